@@ -58,7 +58,9 @@ impl Histogram {
             self.first = bucket;
         }
         let place = usize::from(bucket - self.first);
-        self.buckets.resize(self.buckets.len().max(place + 1), 0);
+        if place >= self.buckets.len() {
+            self.buckets.resize(place + 1, 0);
+        }
         self.buckets[place] += count;
     }
 

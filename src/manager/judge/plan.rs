@@ -7,7 +7,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use super::records::host_no;
 use crate::config::{Fleet, FleetAgent, FleetTarget};
-use crate::model::{Name, Rules, Timed};
+use crate::model::{ByName, Name, Rules, Timed};
 use crate::muted::Span;
 
 /// Numbers that follow each other.
@@ -56,7 +56,7 @@ pub struct Plan {
     /// The agent of each row. Agents are numbered as in the fleet; those that have left it follow.
     pub agents: Vec<AgentNo>,
     pub targets: Vec<PlannedTarget>,
-    target_nos: HashMap<Name, TargetNo>,
+    target_nos: ByName<TargetNo>,
     /// Of each agent: the rows that the fleet file names as its anchors.
     pub anchors: Vec<Vec<RowNo>>,
     /// The targets, each after those it depends on.

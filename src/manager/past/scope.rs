@@ -1,7 +1,6 @@
 //! What a reading of histories is about: its window, and how each target is judged, by the fleet as it is
 //! now. Pure.
 
-use std::collections::HashMap;
 use std::iter::successors;
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use crate::clock::planted_bug;
 use crate::config::{Edits, Fleet, FleetTarget};
 use crate::error::{Error, Result};
 use crate::manager::judge::records::host_no;
-use crate::model::{Name, Rules, Timed, Wall};
+use crate::model::{ByName, Name, Rules, Timed, Wall};
 use crate::muted::{Span, means};
 use crate::stats::Spans;
 
@@ -23,7 +22,7 @@ pub struct Scope {
     pub read: Span,
     /// Changes that are kept of a row.
     pub changes_max: usize,
-    pub targets: HashMap<Name, ScopeTarget>,
+    pub targets: ByName<ScopeTarget>,
     edits: Arc<Edits>,
 }
 
@@ -44,8 +43,7 @@ impl Scope {
             Ok((target.name.clone(), ScopeTarget { place, host, rules, excluded }))
         };
         let targets = fleet.targets.iter().chain(fleet.former_parents());
-        let targets: HashMap<Name, ScopeTarget> =
-            targets.enumerate().map(of).collect::<Result<_>>()?;
+        let targets: ByName<ScopeTarget> = targets.enumerate().map(of).collect::<Result<_>>()?;
         let from = window.from.before(fleet.looks_back());
         let (read, edits) = (Span { from, ..window }, Arc::clone(&fleet.edits));
         Ok(Scope { window, read, changes_max, targets, edits })

@@ -1,7 +1,5 @@
 //! One agent's history, record by record: the timeline of each row, why it failed, and its certificate.
 
-use std::collections::HashMap;
-
 use super::scope::{Scope, ScopeTarget};
 use crate::config::Fleet;
 use crate::manager::judge::health::State;
@@ -9,7 +7,7 @@ use crate::manager::judge::records::Records;
 use crate::manager::judge::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::judge::timeline::Timeline;
 use crate::manager::store::clocks::Clocks;
-use crate::model::{Certificate, Epoch, Failure, Name, Sample, Wall};
+use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Wall};
 use crate::record::Record;
 use crate::stats::Counts;
 
@@ -29,14 +27,14 @@ pub struct Row<C> {
 
 pub struct Walk<C> {
     records: Records,
-    pub rows: HashMap<Name, Box<Row<C>>>,
+    pub rows: ByName<Box<Row<C>>>,
 }
 
 impl<C: Counts> Walk<C> {
     pub fn new(fleet: &Fleet, agent: &Name) -> Walk<C> {
         let own = fleet.agents.iter().find(|known| known.name == *agent);
         let has_anchors = own.is_some_and(|agent| !agent.anchors.is_empty());
-        Walk { records: Records::new(has_anchors), rows: HashMap::new() }
+        Walk { records: Records::new(has_anchors), rows: ByName::default() }
     }
 
     /// Takes the next record. Results from after `now`, as clocks differ, count as from now.
@@ -72,7 +70,7 @@ impl<C: Counts> Walk<C> {
 }
 
 fn put<'w, C: Counts>(
-    rows: &'w mut HashMap<Name, Box<Row<C>>>,
+    rows: &'w mut ByName<Box<Row<C>>>,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,

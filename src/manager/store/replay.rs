@@ -21,7 +21,7 @@ use crate::model::{Epoch, Id, Name, NamesSeen, Wall};
 use crate::record::{Body, Record};
 
 /// Records are passed on in lots of so many.
-const LOT: usize = 256;
+const LOT: usize = 512;
 const LOTS_AHEAD: usize = 8;
 const STACK_BYTES: usize = 256 * 1024;
 /// A record may be this much later than the first one of the next segment: probes take a while, and
@@ -55,8 +55,9 @@ pub fn read_ahead<'s>(
     let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
         let (mut lot, mut seen) = (Vec::with_capacity(LOT), NamesSeen::default());
         let outcome = lines(dir, clocks, since, |epoch, line| {
-            let record = Record::parse_checked(line, &mut seen);
-            lot.extend(record.map(|record| Ok((epoch, record))));
+            if let Ok(record) = Record::parse_checked(line, &mut seen) {
+                lot.push(Ok((epoch, record)));
+            }
             if lot.len() == LOT {
                 send(mem::replace(&mut lot, Vec::with_capacity(LOT)));
             }
