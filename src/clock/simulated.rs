@@ -60,6 +60,8 @@ pub enum Broken {
     SkipSearch,
     /// The rules of now judge what was measured before an edit. Found in the runs with an operator alone.
     JudgeByLatestRules,
+    /// The same with the anchors of now.
+    JudgeByLatestAnchors,
     /// What was stored of a target counts only under the name that it has now. Found there, too.
     ForgetNames,
 }

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use super::rules::rules;
-use super::{Defaults, Fleet, FleetTarget, Settings};
+use super::{Contact, Defaults, Fleet, FleetAgent, FleetTarget, Settings};
 use crate::config::fields::parse;
 use crate::config::keys::{Entry, Keys, line};
-use crate::config::{MAINTENANCE_MAX, TARGETS_MAX};
+use crate::config::{AGENTS_MAX, MAINTENANCE_MAX, TARGETS_MAX};
 use crate::model::{Name, Rules, Timed, Wall, Want};
 use crate::muted::{Called, Maintenance, Span};
 use crate::text::replace_words;
@@ -35,6 +35,8 @@ pub struct Edits {
     /// By their names of now: the targets that were otherwise, each time with its end, the oldest first.
     targets: HashMap<Name, Vec<(Wall, FleetTarget)>>,
     defaults: Vec<(Wall, Settings)>,
+    /// By agent, and by their names of now.
+    anchors: HashMap<Name, Vec<(Wall, Vec<Name>)>>,
     pub maintenance: Vec<(Wall, Vec<Maintenance>)>,
     /// The rules of all other targets with the same settings.
     shared: HashMap<(Settings, Want), Timed<Rules>>,
@@ -46,6 +48,8 @@ struct Edit {
     defaults: Option<Defaults>,
     /// Those that were otherwise, or have left.
     targets: Vec<FleetTarget>,
+    /// Those that had other anchors.
+    agents: Vec<FleetAgent>,
     maintenance: Option<Vec<Maintenance>>,
     renamed: Vec<Renamed>,
 }
@@ -61,6 +65,7 @@ impl Entry for Edit {
         keys.number("until", &mut self.until.0, 0..=u64::MAX);
         keys.key("defaults", &mut self.defaults, |spot| Some(spot.entry::<Defaults>()), line);
         keys.entries("targets", &mut self.targets, TARGETS_MAX);
+        keys.entries("agents", &mut self.agents, AGENTS_MAX);
         keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
         keys.entries("renamed", &mut self.renamed, TARGETS_MAX);
     }
@@ -87,6 +92,7 @@ impl Edit {
             until,
             defaults: Some(defaults).filter(|was| was.settings != settings(now)),
             targets: before.targets.iter().filter(was_otherwise).map(decisive).collect(),
+            agents: with_other_anchors(before, now),
             maintenance: Some(windows(before)).filter(|was| *was != windows(now)),
             renamed: renamed(before, now),
         }
@@ -111,6 +117,18 @@ fn decisive(target: &FleetTarget) -> FleetTarget {
         group: target.group.clone(),
         ..FleetTarget::new(target.name.clone(), target.address.clone())
     }
+}
+
+/// The agents whose anchors were otherwise, each with nothing but those.
+fn with_other_anchors(before: &Fleet, now: &Fleet) -> Vec<FleetAgent> {
+    let anchored = before.anchored().chain(now.anchored());
+    let mut agents: BTreeSet<&Name> = anchored.map(|agent| &agent.name).collect();
+    agents.retain(|agent| before.anchors_of(agent) != now.anchors_of(agent));
+    let as_before = |agent: &Name| FleetAgent {
+        anchors: before.anchors_of(agent).to_vec(),
+        ..FleetAgent::new(agent.clone(), Contact::DialsIn)
+    };
+    agents.into_iter().map(as_before).collect()
 }
 
 fn windows(fleet: &Fleet) -> Vec<Maintenance> {
@@ -222,12 +240,17 @@ impl Edits {
         all.iter_mut().for_each(|edit| edit.until = edit.until.min(now));
         edits.latest = all.last().map(|edit| edit.until).unwrap_or_default();
         let listed: HashSet<&Name> = fleet.targets.iter().map(|target| &target.name).collect();
-        for Edit { until, defaults, targets, maintenance, renamed } in all.into_iter().rev() {
+        for Edit { until, defaults, targets, agents, maintenance, renamed } in all.into_iter().rev()
+        {
             edits.names.add(renamed, until, |name| listed.contains(name));
             let just_before = until.before(Duration::from_millis(1));
             for target in targets {
                 let name = edits.names.now(&target.name, just_before).clone();
                 edits.targets.entry(name).or_default().push((until, target));
+            }
+            for FleetAgent { name, anchors, .. } in agents {
+                let anchors = anchors.iter().map(|was| edits.names.now(was, just_before).clone());
+                edits.anchors.entry(name).or_default().insert(0, (until, anchors.collect()));
             }
             edits.defaults.extend(defaults.map(|was| (until, was.settings)));
             edits.maintenance.extend(maintenance.map(|was| (until, was)));
@@ -312,22 +335,36 @@ impl Fleet {
         shared.unwrap_or_else(|| self.rules_of(target).into())
     }
 
-    /// Targets that have left, and that others depended on before.
-    pub fn former_parents(&self) -> Vec<&FleetTarget> {
-        let is_edited = |target: &&FleetTarget| self.edits.targets.contains_key(&target.name);
-        let edited = self.targets.iter().filter(is_edited);
-        let parents: BTreeSet<&Name> =
-            edited.flat_map(|target| self.dependencies(target)).map(|(parent, _)| parent).collect();
-        let left = parents.into_iter().filter(|parent| self.target(parent).is_none());
+    /// Targets that have left, and whose failures were the cause of others': parents and anchors.
+    pub fn former_causes(&self) -> Vec<&FleetTarget> {
+        let edited = self.targets.iter().filter(|of| self.edits.targets.contains_key(&of.name));
+        let parents = edited.flat_map(|target| self.dependencies(target)).map(|(parent, _)| parent);
+        let anchors = self.edits.anchors.values().flatten().flat_map(|(_, anchors)| anchors);
+        let causes: BTreeSet<&Name> = parents.chain(anchors).collect();
+        let left = causes.into_iter().filter(|cause| self.target(cause).is_none());
         left.filter_map(|name| Some(&self.edits.targets.get(name)?.last()?.1)).collect()
+    }
+
+    fn anchored(&self) -> impl Iterator<Item = &FleetAgent> {
+        self.agents.iter().chain(&self.invited).filter(|agent| !agent.anchors.is_empty())
+    }
+
+    pub fn anchors_of(&self, agent: &Name) -> &[Name] {
+        self.anchored().find(|known| known.name == *agent).map_or(&[], |known| &known.anchors)
+    }
+
+    /// When an agent had anchors, and which: the earliest first.
+    pub fn anchors_over_time(&self, agent: &Name) -> Vec<(Span, &[Name])> {
+        let earlier = self.edits.anchors.get(agent).into_iter().flatten();
+        let eras = eras(earlier.map(|(until, was)| (*until, &was[..])), self.anchors_of(agent));
+        eras.filter(|(_, anchors)| !anchors.is_empty()).collect()
     }
 
     /// What a target depends on, by name, and when: also what it did before.
     pub fn dependencies<'f>(&'f self, target: &'f FleetTarget) -> Vec<(&'f Name, Span)> {
         let earlier = self.edits.targets.get(&target.name).into_iter().flatten();
-        let eras = earlier.map(|(until, was)| (*until, was)).chain([(Wall(u64::MAX), target)]);
-        let (mut all, mut from) = (Vec::<(&Name, Span)>::new(), Wall(0));
-        for (until, was) in eras {
+        let mut all = Vec::<(&Name, Span)>::new();
+        for (Span { from, until }, was) in eras(earlier.map(|(until, was)| (*until, was)), target) {
             for name in &was.depends_on {
                 let name = self.edits.names.now(name, until.before(Duration::from_millis(1)));
                 match all.iter_mut().find(|(known, span)| *known == name && span.until == from) {
@@ -335,7 +372,6 @@ impl Fleet {
                     None => all.push((name, Span { from, until })),
                 }
             }
-            from = until;
         }
         all
     }
@@ -348,13 +384,15 @@ impl Fleet {
     /// The maintenance of each time, the earliest first.
     pub fn maintenance_over_time(&self) -> impl Iterator<Item = (Span, &[Maintenance])> {
         let earlier = self.edits.maintenance.iter().map(|(until, was)| (*until, &was[..]));
-        let mut from = Wall(0);
-        earlier.chain([(Wall(u64::MAX), &self.maintenance[..])]).map(move |(until, was)| {
-            let span = Span { from, until };
-            from = until;
-            (span, was)
-        })
+        eras(earlier, &self.maintenance[..])
     }
+}
+
+/// When something was so, out of what it was until each edit, and what it is now.
+fn eras<T>(earlier: impl Iterator<Item = (Wall, T)>, now: T) -> impl Iterator<Item = (Span, T)> {
+    let mut from = Wall(0);
+    let all = earlier.chain([(Span::ALL.until, now)]);
+    all.map(move |(until, was)| (Span { from: std::mem::replace(&mut from, until), until }, was))
 }
 
 #[cfg(test)]

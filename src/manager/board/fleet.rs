@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::row::LiveRow;
 use super::{Agent, AnnouncedTarget, Board, Event};
-use crate::config::Fleet;
+use crate::config::{Fleet, FleetAgent};
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo, TargetNo};
 use crate::manager::judge::verdicts::Verdicts;
 use crate::model::{self, Name, Wall};
@@ -35,11 +35,10 @@ impl Board {
         let mut known: HashMap<(Name, Name), LiveRow> = self.rows.drain(..).map(by_names).collect();
         let agents = std::mem::take(&mut self.agents).into_iter();
         let mut agents: HashMap<Name, Agent> = agents.map(|a| (a.name.clone(), a)).collect();
-        for listed in &fleet.agents {
-            let name = &listed.name;
+        for FleetAgent { name, .. } in &fleet.agents {
             let before = agents.remove(name).unwrap_or_default();
             let mut agent = Agent { name: name.clone(), groups: fleet.groups_of(name), ..before };
-            agent.records.has_anchors = !listed.anchors.is_empty();
+            agent.records.follow(fleet, name);
             for watched in fleet.watched_by(name) {
                 let old = known.remove(&(name.clone(), watched.target.name.clone()));
                 self.rows.push(match old {

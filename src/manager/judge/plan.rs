@@ -6,7 +6,7 @@ use std::iter::Map;
 use std::ops::{Index, IndexMut, Range};
 
 use super::records::host_no;
-use crate::config::{Fleet, FleetAgent, FleetTarget};
+use crate::config::{Fleet, FleetTarget};
 use crate::model::{ByName, Name, Rules, Timed};
 use crate::muted::Span;
 
@@ -59,6 +59,8 @@ pub struct Plan {
     target_nos: ByName<TargetNo>,
     /// Of each agent: the rows that the fleet file names as its anchors.
     pub anchors: Vec<Vec<RowNo>>,
+    /// The same for each time in which it had any.
+    pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets, each after those it depends on.
     pub order: Vec<TargetNo>,
 }
@@ -80,7 +82,7 @@ pub struct PlannedTarget {
 impl Plan {
     /// For these rows of a fleet, a target's next to each other: its name and its agent's.
     pub fn new<'n>(fleet: &Fleet, rows: impl Iterator<Item = (&'n Name, &'n Name)>) -> Plan {
-        let listed = fleet.targets.iter().chain(fleet.former_parents());
+        let listed = fleet.targets.iter().chain(fleet.former_causes());
         let listed: HashMap<&Name, &FleetTarget> = listed.map(|t| (&t.name, t)).collect();
         let known = fleet.agents.iter().map(|agent| &agent.name);
         let mut agents: HashMap<&Name, AgentNo> = known.zip((0..).map(AgentNo)).collect();
@@ -91,11 +93,7 @@ impl Plan {
             plan.agents.push(*agents.entry(agent).or_insert(next));
         }
         plan.add_dependencies(fleet, &listed);
-        for (agent, FleetAgent { anchors, .. }) in (0..).map(AgentNo).zip(&fleet.agents) {
-            let anchors = anchors.iter().filter_map(|name| plan.row(agent, name));
-            plan.anchors.push(anchors.collect());
-        }
-        plan.anchors.resize(agents.len(), Vec::new());
+        plan.add_anchors(fleet, &agents);
         plan.order = parents_first(&plan.targets);
         (0..).zip(&plan.order).for_each(|(rank, target)| plan.targets[*target].rank = rank);
         plan
@@ -111,6 +109,21 @@ impl Plan {
             self.targets.push(PlannedTarget { group, rows, host, rules, ..Default::default() });
         }
         self.targets.last_mut().expect("as above").rows.end = row + 1;
+    }
+
+    fn add_anchors(&mut self, fleet: &Fleet, agents: &HashMap<&Name, AgentNo>) {
+        self.anchors = vec![Vec::new(); agents.len()];
+        self.anchors_over_time = vec![Vec::new(); agents.len()];
+        for (name, &agent) in agents {
+            for (era, anchors) in fleet.anchors_over_time(name) {
+                let rows: Vec<RowNo> =
+                    anchors.iter().filter_map(|of| self.row(agent, of)).collect();
+                if era.until == Span::ALL.until {
+                    self.anchors[agent].clone_from(&rows);
+                }
+                self.anchors_over_time[agent].push((era, rows));
+            }
+        }
     }
 
     fn add_dependencies(&mut self, fleet: &Fleet, listed: &HashMap<&Name, &FleetTarget>) {

@@ -20,6 +20,14 @@ pub struct Suppression {
     pub span: Span,
 }
 
+impl Suppression {
+    /// What is left of it if its cause was one only for some time.
+    pub fn within(self, era: Span) -> Option<Suppression> {
+        let (last_answer, span) = (self.last_answer.max(era.from), self.span.overlap(era)?);
+        Some(Suppression { last_answer, span })
+    }
+}
+
 /// The times when a cause failed. Times without results are neither failures nor answers. `interval` says how often the
 /// cause was probed.
 pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Vec<Suppression> {

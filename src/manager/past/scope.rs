@@ -42,7 +42,7 @@ impl Scope {
             let (host, rules) = (host_no(target), fleet.rules_over_time(target));
             Ok((target.name.clone(), ScopeTarget { place, host, rules, excluded }))
         };
-        let targets = fleet.targets.iter().chain(fleet.former_parents());
+        let targets = fleet.targets.iter().chain(fleet.former_causes());
         let targets: ByName<ScopeTarget> = targets.enumerate().map(of).collect::<Result<_>>()?;
         let from = window.from.before(fleet.looks_back());
         let (read, edits) = (Span { from, ..window }, Arc::clone(&fleet.edits));

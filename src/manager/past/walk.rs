@@ -32,9 +32,9 @@ pub struct Walk<C> {
 
 impl<C: Counts> Walk<C> {
     pub fn new(fleet: &Fleet, agent: &Name) -> Walk<C> {
-        let own = fleet.agents.iter().find(|known| known.name == *agent);
-        let has_anchors = own.is_some_and(|agent| !agent.anchors.is_empty());
-        Walk { records: Records::new(has_anchors), rows: ByName::default() }
+        let mut records = Records::default();
+        records.follow(fleet, agent);
+        Walk { records, rows: ByName::default() }
     }
 
     /// Takes the next record. Results from after `now`, as clocks differ, count as from now.

@@ -63,6 +63,35 @@ fn failures_seen_with_the_uplink_down_are_no_outage() {
 }
 
 #[test]
+fn failures_are_suppressed_by_the_anchors_of_their_time() {
+    let fleet = |(anchors, gateway): (&str, &str)| {
+        let attic = format!(r#"{{"name":"attic","address":"h:1","anchors":[{anchors}]}}"#);
+        let attic = if anchors == "left" { "" } else { &attic };
+        let text =
+            format!(r#"{{"agents":[{attic}],"local":true,"targets":["web w:80",{gateway}]}}"#);
+        parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+    };
+    let (gateway, router) = (r#""gateway g:80""#, r#""router g:80""#);
+    let (with, without) = ((r#""gateway""#, gateway), ("", gateway));
+    let (first, second) = ((1, 200, 1, 200), (1, 100, 1, 100));
+    let times = &[(800, 600), (300, 200)][..];
+    let data = tempfile::tempdir().unwrap();
+    write_histories(data.path(), &[("attic", &[("web", times), ("gateway", times)])]);
+    for (what, before, after, expected) in [
+        ("an anchor is added", without, with, first),
+        ("it is no anchor any more", with, without, second),
+        ("it leaves the fleet", with, ("", r#""other o:80""#), second),
+        ("its agent leaves the fleet", with, ("left", gateway), second),
+        ("it gets another name", with, (r#""router""#, router), NONE),
+    ] {
+        let (before, mut after) = (fleet(before), fleet(after));
+        after.edits = after.edits_since(&before, ago(500 * S)).into();
+        let report = run(data.path(), &after, SINCE, NOW).unwrap();
+        assert_eq!(down(&report.targets[0].all), expected, "{what}");
+    }
+}
+
+#[test]
 fn failures_behind_a_target_that_is_down_are_no_outage() {
     let fleet = r#"{"agents":[{"name":"attic","address":"h:1"}],
         "defaults":{"interval":"10s"},
