@@ -1,15 +1,15 @@
-//! What a reading of histories is about: its window, and how each target is judged, by the fleet as it is
-//! now. Pure.
+//! What a reading of histories is about: its window, and how each target is judged at each time. Pure.
 
 use std::iter::successors;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::clock::planted_bug;
 use crate::config::{Edits, Fleet, FleetTarget};
 use crate::error::{Error, Result};
 use crate::manager::judge::records::host_no;
 use crate::model::{ByName, Name, Rules, Timed, Wall};
-use crate::muted::{Span, means};
+use crate::muted::{Maintenance, Span, means};
 use crate::stats::Spans;
 
 /// Most times of maintenance that are excluded for a target: daily ones of a quarter of a century.
@@ -37,8 +37,9 @@ pub struct ScopeTarget {
 
 impl Scope {
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
+        let exclusions = exclusions(fleet);
         let of = |(place, target): (usize, &FleetTarget)| {
-            let excluded = excluded(window, fleet, target)?;
+            let excluded = excluded(window, &exclusions, &fleet.edits, target)?;
             let (host, rules) = (host_no(target), fleet.rules_over_time(target));
             Ok((target.name.clone(), ScopeTarget { place, host, rules, excluded }))
         };
@@ -56,22 +57,53 @@ impl Scope {
     }
 }
 
-/// The excluded maintenance of a target, as it was planned at each time.
-fn excluded(window: Span, fleet: &Fleet, target: &FleetTarget) -> Result<Spans> {
-    let (mut spans, is) = (Vec::new(), target.called());
-    for (era, planned) in fleet.maintenance_over_time() {
-        for planned in planned.iter().filter(|planned| planned.exclude) {
-            // A single time says itself when it is, also if it was written later.
-            let is_dated = planned.weekly.is_none() && era.until == Span::ALL.until;
-            let Some(within) = window.overlap(if is_dated { Span::ALL } else { era }) else {
-                continue;
-            };
-            let all = successors(planned.next(within.from), |span| planned.next(span.until));
-            for span in all.map_while(|span| span.overlap(within)) {
-                let was = fleet.edits.was(is, span.from);
-                if means(&planned.targets, was) || is_dated && means(&planned.targets, is) {
-                    spans.push(span);
-                }
+/// An entry of maintenance that excludes, and for which time it counts.
+struct Exclusion<'f> {
+    entry: &'f Maintenance,
+    counts: Span,
+}
+
+/// An entry counts while it is in the fleet file. A single window says itself when it is, so it also counts for the
+/// time before it was written, unless it was corrected later.
+fn exclusions(fleet: &Fleet) -> Vec<Exclusion<'_>> {
+    let (mut all, mut later) = (Vec::new(), Vec::<&Maintenance>::new());
+    for (era, entries) in fleet.maintenance_over_time().collect::<Vec<_>>().into_iter().rev() {
+        later.retain(|new| !entries.iter().any(|entry| is_same(entry, new)));
+        for entry in entries.iter().filter(|entry| entry.exclude) {
+            let is_final = entry.weekly.is_none() && !later.iter().any(|new| corrects(new, entry));
+            let from = if is_final { Wall(0) } else { era.from };
+            all.push(Exclusion { entry, counts: Span { from, ..era } });
+        }
+        later.extend(entries.iter().filter(|entry| entry.weekly.is_none()));
+    }
+    all
+}
+
+fn is_same(a: &Maintenance, b: &Maintenance) -> bool {
+    (&a.targets, a.span, a.exclude) == (&b.targets, b.span, b.exclude)
+}
+
+fn corrects(new: &Maintenance, old: &Maintenance) -> bool {
+    new.targets == old.targets && new.span.overlap(old.span).is_some()
+}
+
+/// The times within a window that are excluded for a target.
+fn excluded(
+    window: Span,
+    exclusions: &[Exclusion<'_>],
+    edits: &Edits,
+    target: &FleetTarget,
+) -> Result<Spans> {
+    let mut spans = Vec::new();
+    for Exclusion { entry, counts } in exclusions {
+        let Some(within) = window.overlap(*counts) else { continue };
+        // An entry means the names of the file that it stands in.
+        let at_last = counts.until.before(Duration::from_millis(1));
+        let all = successors(entry.next(within.from), |span| entry.next(span.until));
+        for span in all.map_while(|span| span.overlap(within)) {
+            let is_meant = |then| means(&entry.targets, edits.was(target.called(), then));
+            if is_meant(span.from) || entry.weekly.is_none() && is_meant(at_last) {
+                spans.push(span);
             }
         }
     }

@@ -587,6 +587,38 @@ fn excluded_maintenance_does_not_count() {
 }
 
 #[test]
+fn a_window_that_was_written_afterwards_counts_until_it_is_corrected() {
+    let out = |from: u64, to: u64| Maintenance {
+        targets: vec!["web".parse().unwrap()],
+        span: Span { from: ago(from * S), until: ago(to * S) },
+        exclude: true,
+        ..Maintenance::default()
+    };
+    let (written, muting) = (out(900, 400), Maintenance { exclude: false, ..out(900, 400) });
+    // `web` fails from 500 until 400 seconds ago. The edits come after that.
+    let data = tempfile::tempdir().unwrap();
+    failing(data.path(), &[(500, 400)], &[(500, 400)]);
+    for (what, edits, down_s) in [
+        ("it stays", vec![vec![written.clone(), out(350, 340)]], 0),
+        ("it is deleted", vec![vec![]], 0),
+        ("another one takes its place", vec![vec![out(350, 340)]], 0),
+        ("its end is corrected", vec![vec![out(900, 450)]], 50),
+        ("it excludes no more", vec![vec![muting.clone()]], 100),
+        ("the same after it was deleted", vec![vec![], vec![muting.clone()], vec![]], 100),
+    ] {
+        let mut fleet = fleet();
+        for (ago_s, maintenance) in
+            (1..30).rev().zip([vec![written.clone()]].into_iter().chain(edits))
+        {
+            let next = Fleet { maintenance, ..fleet.clone() };
+            fleet = Fleet { edits: next.edits_since(&fleet, ago(ago_s * S)).into(), ..next };
+        }
+        let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+        assert_eq!(report.targets[0].all.uptime.down_ms / S, down_s, "{what}");
+    }
+}
+
+#[test]
 fn too_much_excluded_maintenance_is_an_error() {
     let daily = Maintenance {
         comment: None,
