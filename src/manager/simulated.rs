@@ -17,15 +17,20 @@ use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::command::{audit, export};
 use crate::manager::core::Core;
 use crate::manager::judge::health::State;
+use crate::manager::muted::Ask;
 use crate::manager::past::trends::Trends;
 use crate::manager::past::window::Outage;
+use crate::manager::report::{self, Report};
 use crate::manager::shared::Options;
 use crate::manager::show::json;
 use crate::manager::show::view::tables;
-use crate::manager::{report, web};
+use crate::manager::store::clocks::Clocks;
+use crate::manager::store::replay;
+use crate::manager::web;
 use crate::model::{Epoch, Id, Mono, Name, Wall};
 use crate::muted::Span;
 use crate::proto::Hello;
+use crate::record::{Body, Record};
 use crate::threads::Job;
 
 const KEEP_EVERY: Duration = Duration::from_secs(2);
@@ -129,14 +134,38 @@ impl SimManager {
         told
     }
 
-    /// All outages by its report, and by its page.
-    pub fn outages(&self) -> [Vec<Outage>; 2] {
-        let (fleet, now) = (self.core.fleet(), self.now());
-        let report = report::outages(self.core.data(), &fleet, Wall(0), now).expect("a report");
+    /// Its report of all time before `until`.
+    pub fn report(&self, until: Wall) -> Report {
+        report::run(self.core.data(), &self.core.fleet(), Wall(0), until).expect("a report")
+    }
+
+    /// The outages that its pages show, and what it answers at these addresses.
+    pub fn shown(&self, paths: &[String]) -> (Vec<Outage>, Vec<String>) {
         let trends = Trends::of(&self.core);
-        let window = Span { from: Wall(0), until: now };
-        let page = trends.sums().past.outages(window, |_| true);
-        [report, page]
+        let window = Span { from: Wall(0), until: self.now() };
+        let outages = trends.sums().past.outages(window, |_| true);
+        (
+            outages,
+            paths.iter().map(|path| web::simulated::look(&self.core, &trends, path)).collect(),
+        )
+    }
+
+    /// The target of each result in its histories, by its name of then.
+    pub fn results(&self) -> Vec<Name> {
+        let mut all = Vec::new();
+        for (_, _, dir) in replay::histories(self.core.data()).expect("histories") {
+            let each = |_, record: Record| match record.body {
+                Body::Result(sample) if !sample.is_unknown() => all.push(sample.target),
+                _ => {}
+            };
+            replay::replay(&dir, &Clocks::default(), Wall(0), each).expect("a history");
+        }
+        all
+    }
+
+    /// Carries out a command about silences, if that can be done.
+    pub fn mute(&self, ask: &Ask) {
+        _ = self.core.mute(ask, "");
     }
 
     /// What it says to the agent of this name.

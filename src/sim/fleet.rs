@@ -20,7 +20,7 @@ use crate::files;
 use crate::manager::simulated::SimManager;
 use crate::model::{Mono, Name, Why};
 
-const AGENTS: usize = 3;
+pub const AGENTS: usize = 3;
 pub const TARGETS: usize = 5;
 /// Longest storm between two calms, in seconds.
 const STORM_MAX_S: u64 = 400;
@@ -559,6 +559,11 @@ impl Fleet {
     /// Edits the fleet file of all managers.
     pub fn change_fleet(&mut self) {
         self.operator.edit(&mut self.dice);
+        self.save_fleet();
+    }
+
+    /// Writes what the operator has made of it.
+    pub fn save_fleet(&mut self) {
         let mut targets = self.operator.targets();
         targets
             .push(format!(r#"{{"name":"web","address":"w.example:80","agents":["{HOSTILE}"]}}"#));
@@ -566,12 +571,16 @@ impl Fleet {
         let agents: Vec<String> = names
             .chain([HOSTILE.to_string()])
             .enumerate()
-            .map(|(a, name)| format!(r#"{{"name":"{name}","address":"127.0.0.1:{}"}}"#, 1000 + a))
+            .map(|(a, name)| {
+                let (port, anchors) = (1000 + a, self.operator.anchors(a));
+                format!(r#"{{"name":"{name}","address":"127.0.0.1:{port}","anchors":[{anchors}]}}"#)
+            })
             .collect();
         let text = format!(
-            r#"{{"agents":[{}],"targets":[{}],"alerts":[{{"name":"log","run":["/log"],"on":["down","up"],"group_wait":"1s"}}]}}"#,
+            r#"{{"agents":[{}],"targets":[{}],"maintenance":[{}],"alerts":[{{"name":"log","run":["/log"],"on":["down","up"],"group_wait":"1s"}}]}}"#,
             agents.join(","),
-            targets.join(",")
+            targets.join(","),
+            self.operator.maintenance().join(",")
         );
         self.truth.fleet = text;
         self.mend_fleet();

@@ -7,6 +7,7 @@
 //! learn how it works, begin with the main loop in [`fleet`].
 
 mod check;
+mod edited;
 mod extremes;
 mod fault;
 mod fleet;

@@ -1,20 +1,15 @@
-//! Whoever looks after the fleet file: targets get other names, leave and come back, rules and
-//! dependencies change, at any time.
+//! Whoever looks after the fleet file: targets get other names, leave and come back, rules,
+//! dependencies, anchors, agents of targets and maintenance change, at any time.
 //!
 //! Always: a target keeps its address. Of those with odd numbers, the file says what they were called.
 
 use std::time::Duration;
 
-use super::check::Violation;
-use super::fleet::{Fleet, TARGETS};
-use super::wire::Quality;
-use crate::alert::Condition;
-use crate::clock;
-use crate::clock::simulated::{self as time, Broken, Dice};
-use crate::files::simulated as disk;
-use crate::manager::past::window::Outage;
-use crate::model::Name;
+use super::fleet::{AGENTS, TARGETS};
+use crate::clock::simulated::Dice;
+use crate::model::{Name, Wall};
 use crate::muted::Span;
+use crate::units::timestamp;
 
 /// Agents know that it is their own network that fails from as many hosts.
 const HOSTS_MIN: usize = 3;
@@ -35,12 +30,27 @@ struct Entry {
     has_depended: bool,
 }
 
+/// What keeps a manager from saying simply how each target is. Only the first target is an anchor.
+#[derive(Debug, Clone, Default)]
+struct Exceptions {
+    is_anchored: [bool; AGENTS],
+    /// By target: `down_when`, and how many of the agents do not probe it.
+    down_when: [Option<&'static str>; TARGETS],
+    agents_less: [usize; TARGETS],
+    /// Each entry without its targets, and the target that it is about; `None` for all.
+    maintenance: Vec<(String, Option<usize>)>,
+}
+
 #[derive(Debug, Clone)]
 pub struct Operator {
     /// By number.
     targets: Vec<Entry>,
     /// What `down_after` may be.
-    down_after: &'static [u64],
+    pub down_after: &'static [u64],
+    exceptions: Exceptions,
+    /// When there may have been an anchor, and maintenance that reports exclude.
+    pub anchored_from: Option<Wall>,
+    pub excluded: Vec<Span>,
 }
 
 impl Operator {
@@ -56,7 +66,13 @@ impl Operator {
             depends: false,
             has_depended: false,
         };
-        let mut operator = Operator { targets: vec![entry; TARGETS], down_after: &[1, 2, 3] };
+        let mut operator = Operator {
+            targets: vec![entry; TARGETS],
+            down_after: &[1, 2, 3],
+            exceptions: Exceptions::default(),
+            anchored_from: None,
+            excluded: Vec::new(),
+        };
         operator.edit(dice);
         operator
     }
@@ -93,6 +109,47 @@ impl Operator {
         }
     }
 
+    /// Changes one of the exceptions.
+    pub fn edit_exceptions(&mut self, dice: &mut Dice, now: Wall) {
+        let [a, t] = [AGENTS, TARGETS].map(|count| dice.below(count as u64) as usize);
+        match dice.below(6) {
+            0 => {
+                self.exceptions.is_anchored[a] ^= true;
+                self.anchored_from.get_or_insert(now);
+            }
+            1 => self.exceptions.down_when[t] = Some(*dice.one_of(&["\"any\"", "\"all\"", "2"])),
+            2 if t > 0 => self.exceptions.agents_less[t] = a,
+            3 => _ = self.exceptions.maintenance.pop(),
+            _ => self.plan_maintenance(dice, now, t),
+        }
+    }
+
+    /// Adds a single window that is still to come, or a daily one that has begun already.
+    fn plan_maintenance(&mut self, dice: &mut Dice, now: Wall, t: usize) {
+        let minute = |no: u64| Wall((now.0 / 60_000 - 5 + no) * 60_000);
+        let is_daily = dice.once_in(2);
+        let span =
+            Span { from: minute(if is_daily { 0 } else { 6 }), until: minute(7 + dice.below(3)) };
+        let [from, to] = [span.from, span.until].map(timestamp);
+        let when = if is_daily {
+            format!(r#""weekly":"Mon-Sun {}-{}""#, &from[11..16], &to[11..16])
+        } else {
+            format!(r#""from":"{}Z","to":"{}Z""#, &from[..16], &to[..16])
+        };
+        let exclude = dice.once_in(2);
+        self.excluded.extend(
+            exclude
+                .then_some(span.overlap(Span { from: now.before(Duration::from_secs(1)), ..span }))
+                .flatten(),
+        );
+        let entry = format!(r#"{when},"exclude":{exclude}"#);
+        self.exceptions.maintenance.push((entry, dice.once_in(2).then_some(t)));
+    }
+
+    pub fn delete_exceptions(&mut self) {
+        self.exceptions = Exceptions::default();
+    }
+
     /// What target `t` is called now.
     pub fn name(&self, t: usize) -> Name {
         name_of(t, self.targets[t].names)
@@ -104,12 +161,28 @@ impl Operator {
     }
 
     /// Whether the fleet file does not have a target now.
-    fn has_left(&self, name: &Name) -> bool {
-        number(name).is_some_and(|t| !self.targets[t].is_listed)
+    pub fn has_left(&self, t: usize) -> bool {
+        !self.targets[t].is_listed
     }
 
-    fn has_depended(&self, name: &Name) -> bool {
-        number(name).is_some_and(|t| self.targets[t].has_depended)
+    pub fn has_depended(&self, t: usize) -> bool {
+        self.targets[t].has_depended
+    }
+
+    /// The anchors of agent `a`, for a fleet file.
+    pub fn anchors(&self, a: usize) -> String {
+        let is_anchored = self.exceptions.is_anchored.get(a) == Some(&true);
+        if is_anchored { format!("\"{}\"", self.name(0)) } else { String::new() }
+    }
+
+    /// The entries of all maintenance, for a fleet file.
+    pub fn maintenance(&self) -> Vec<String> {
+        let entry = |(when, of): &(String, Option<usize>)| {
+            let targets = of.map_or("t*".to_string(), |t| self.name(t).to_string());
+            format!(r#"{{"targets":["{targets}"],{when}}}"#)
+        };
+        let all = self.exceptions.maintenance.iter();
+        all.filter(|(_, of)| !of.is_some_and(|t| self.has_left(t))).map(entry).collect()
     }
 
     /// The entries of all targets, for a fleet file.
@@ -121,8 +194,14 @@ impl Operator {
             let was = was.map_or(String::new(), |was| format!(r#","was":"{was}""#));
             let depends =
                 if entry.depends { format!("\"{}\"", self.name(0)) } else { String::new() };
+            let agents =
+                (0..AGENTS - self.exceptions.agents_less[t]).map(|a| format!("\"agent-{a}\""));
+            let agents = agents.collect::<Vec<String>>().join(",");
+            let is_alone = self.exceptions.agents_less[t] == AGENTS - 1;
+            let down_when = self.exceptions.down_when[t].filter(|_| !is_alone);
+            let down_when = down_when.unwrap_or("\"majority\"");
             format!(
-                r#"{{"name":"{}","address":"{host}:80","interval":"{interval}","timeout":"3s","down_after":{down_after},"up_after":{up_after},"depends_on":[{depends}],"agents":["agent-0","agent-1","agent-2"]{was}}}"#,
+                r#"{{"name":"{}","address":"{host}:80","interval":"{interval}","timeout":"3s","down_after":{down_after},"up_after":{up_after},"depends_on":[{depends}],"down_when":{down_when},"agents":[{agents}]{was}}}"#,
                 self.name(t)
             )
         };
@@ -144,112 +223,4 @@ pub fn number(name: &Name) -> Option<usize> {
 /// The first name of a target.
 pub fn first_name(name: &Name) -> Name {
     number(name).map_or(name.clone(), |t| format!("t{t}").parse().expect("a name"))
-}
-
-/// A fleet without any fault but those of its targets, whose file is edited all the time. Programs are
-/// stopped and started again, and agents are away during edits. Errors: what does not agree afterwards.
-fn live(seed: u64, broken: Option<Broken>) -> Result<(), String> {
-    let _time = time::start(seed);
-    let _disk = disk::start();
-    time::break_on_purpose(broken);
-    let is_exact = seed % 2 == 0;
-    let mut fleet = Fleet::new(seed);
-    fleet.room = u64::MAX;
-    fleet.operator.down_after = &[1, 1, 3, 6];
-    let delay = Duration::from_millis(1);
-    fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
-    let text = |wrong: Violation| wrong.to_string();
-    // When a manager did not hear one of its agents.
-    let mut cuts: Vec<(usize, Span)> = Vec::new();
-    let end = clock::mono().after(Duration::from_secs(1_000));
-    while clock::mono() < end {
-        let [rest, away] = [(); 2].map(|()| Duration::from_millis(fleet.dice.below(60_000)));
-        fleet.live(clock::mono().after(rest)).map_err(text)?;
-        let (a, m) =
-            (fleet.dice.below(3) as usize, fleet.dice.below(2) as usize % fleet.managers.len());
-        let later = clock::mono().after(away);
-        // Late results may say otherwise. Without any, times are exact.
-        match if is_exact { 1 + fleet.dice.below(9) } else { fleet.dice.below(10) } {
-            0 => fleet.stop_agent(a, later, false),
-            1 => fleet.stop_manager(m, later, false),
-            2 if !is_exact => {
-                fleet.cut(a, m, later, true, true);
-                let from = clock::wall();
-                cuts.push((m, Span { from, until: from.after(away) }));
-            }
-            3 => fleet.break_fleet(),
-            4..7 => fleet.change_fleet(),
-            _ => {
-                let t = fleet.flip_target();
-                // Some outages are so short that it depends on the rules whether they count.
-                if fleet.dice.once_in(2) {
-                    let lasts = Duration::from_millis(fleet.dice.below(30_000));
-                    fleet.live(clock::mono().after(lasts)).map_err(text)?;
-                    fleet.flip(t);
-                }
-            }
-        }
-    }
-    fleet.calm().map_err(text)?;
-    let mut wrong = Vec::new();
-    for (m, host) in fleet.managers.iter().enumerate() {
-        host.enter();
-        let manager = host.program.as_ref().expect("a manager");
-        let [report, page] = manager.outages();
-        if report != page {
-            wrong.push(format!("manager {m}: report {report:#?}, page {page:#?}"));
-        }
-        let told = fleet.delivered[m].iter().flat_map(|message| &message.events);
-        for event in told.filter(|event| {
-            event.was.condition == Condition::Down && event.is.condition == Condition::Fine
-        }) {
-            let (from, until) = (event.was.since, event.is.since);
-            let is_told = |of: &Outage| {
-                // If it left the fleet meanwhile, people heard only of its second part. While it flapped, several
-                // outages were told as one.
-                let began = |first: &Outage| {
-                    let is_within = first.from <= from && first.until.is_none_or(|end| from < end);
-                    first.target == of.target && is_within
-                };
-                let is_same = of.until == Some(until) && report.iter().any(began);
-                let overlaps = of.from < until && of.until.is_none_or(|end| from < end);
-                number(&of.target) == number(event.subject.name())
-                    && if is_exact { is_same } else { overlaps }
-            };
-            let has_left = fleet.operator.has_left(event.subject.name());
-            // What it depends on may turn out later to have failed, too.
-            let has_depended = fleet.operator.has_depended(event.subject.name());
-            // Its late results may have said that the target answered.
-            let outage = Span { from, until };
-            let was_late = cuts.iter().any(|(of, cut)| *of == m && cut.overlap(outage).is_some());
-            if !has_left && !has_depended && !was_late && !report.iter().any(is_told) {
-                let of = |of: &&Outage| number(&of.target) == number(event.subject.name());
-                let known: Vec<_> =
-                    report.iter().filter(of).map(|of| (of.from, of.until)).collect();
-                wrong.push(format!(
-                    "manager {m}: told {} {from:?} {until:?}, report {known:?}",
-                    event.text
-                ));
-            }
-        }
-    }
-    if wrong.is_empty() { Ok(()) } else { Err(wrong.join("; ")) }
-}
-
-#[test]
-fn no_edit_changes_what_was_announced() {
-    let from = super::setting("TCPMON_SEED", 1);
-    for seed in from..from + super::setting("TCPMON_EDITED", 3) {
-        live(seed, None).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
-    }
-}
-
-#[test]
-fn bugs_about_edits_are_found() {
-    // Where all planted bugs are looked for, as for the other runs.
-    let count = super::setting("TCPMON_BROKEN", 1) as usize;
-    for broken in [Broken::ForgetNames, Broken::JudgeByLatestRules].into_iter().take(count) {
-        let is_found = (1..100).any(|seed| live(seed, Some(broken)).is_err());
-        assert!(is_found, "{broken:?} is not found");
-    }
 }
