@@ -2,6 +2,7 @@
 //! goals. Arguments select parts: `make bench ARGS='paced flat'`.
 
 mod agent;
+mod edits;
 mod fake;
 mod load;
 mod manager;
@@ -15,7 +16,7 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 14] = [
+const PARTS: [(&str, Measure); 15] = [
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
@@ -28,6 +29,7 @@ const PARTS: [(&str, Measure); 14] = [
     ("sizes", manager::sizes),
     ("judge", manager::judge),
     ("history", manager::history),
+    ("edits", edits::edits),
     ("rehearse", manager::rehearse),
     ("web", web::web),
 ];

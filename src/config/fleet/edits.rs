@@ -5,6 +5,7 @@
 //! fleet file. Going back from now, line by line, gives the fleet of any time. Pure.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::rules::rules;
@@ -12,7 +13,7 @@ use super::{Contact, Defaults, Fleet, FleetAgent, FleetTarget, Settings};
 use crate::config::fields::parse;
 use crate::config::keys::{Entry, Keys, line};
 use crate::config::{AGENTS_MAX, MAINTENANCE_MAX, TARGETS_MAX};
-use crate::model::{Name, Rules, Timed, Wall, Want};
+use crate::model::{ByName, Name, Rules, Timed, Until, Wall, Want};
 use crate::muted::{Called, Maintenance, Span};
 use crate::text::replace_words;
 use crate::units::HostPort;
@@ -33,14 +34,17 @@ pub struct Edits {
     /// Which targets have other names since the fleet before.
     pub renamed: Vec<Renamed>,
     /// By their names of now: the targets that were otherwise, each time with its end, the oldest first.
-    targets: HashMap<Name, Vec<(Wall, FleetTarget)>>,
+    targets: ByName<Vec<(Wall, FleetTarget)>>,
     defaults: Vec<(Wall, Settings)>,
     /// By agent, and by their names of now.
     anchors: HashMap<Name, Vec<(Wall, Vec<Name>)>>,
     pub maintenance: Vec<(Wall, Vec<Maintenance>)>,
-    /// The rules of all other targets with the same settings.
-    shared: HashMap<(Settings, Want), Timed<Rules>>,
+    /// The rules of the fleet's targets, worked out once for all that are alike.
+    rules: HashMap<Alike, Timed<Rules>>,
 }
+
+/// What targets with the same rules at all times have in common. One that was edited is like no other.
+type Alike = (Settings, Want, Option<Name>);
 
 #[derive(Debug, Clone, PartialEq, Default)]
 struct Edit {
@@ -183,7 +187,7 @@ fn expected(of: &FleetTarget) -> impl PartialEq {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Names {
     /// Until when a name meant which target, by its name of now: the earliest first.
-    meanings: HashMap<Name, Vec<(Wall, Name)>>,
+    meanings: ByName<Vec<(Wall, Name)>>,
 }
 
 impl Names {
@@ -220,9 +224,20 @@ impl Names {
         // Two may swap their names.
         let meanings: Vec<_> = renamed.into_iter().map(meaning).collect();
         for (was, meaning) in meanings {
-            self.meanings.entry(was).or_default().insert(0, meaning);
+            prepend(self.meanings.entry(was).or_default(), meaning);
         }
     }
+}
+
+/// What something was directly before `end`, unless it is still so.
+fn before<T>(end: Wall, earlier: &[(Wall, T)]) -> Option<&T> {
+    earlier.get(earlier.partition_point(|(until, _)| *until < end)).map(|(_, was)| was)
+}
+
+/// Most lists have a single item, so they get no room for more.
+fn prepend<T>(list: &mut Vec<T>, item: T) {
+    list.reserve_exact(1);
+    list.insert(0, item);
 }
 
 fn text_of(edit: &Edit) -> String {
@@ -246,41 +261,48 @@ impl Edits {
             let just_before = until.before(Duration::from_millis(1));
             for target in targets {
                 let name = edits.names.now(&target.name, just_before).clone();
-                edits.targets.entry(name).or_default().push((until, target));
+                prepend(edits.targets.entry(name).or_default(), (until, target));
             }
             for FleetAgent { name, anchors, .. } in agents {
                 let anchors = anchors.iter().map(|was| edits.names.now(was, just_before).clone());
-                edits.anchors.entry(name).or_default().insert(0, (until, anchors.collect()));
+                prepend(edits.anchors.entry(name).or_default(), (until, anchors.collect()));
             }
             edits.defaults.extend(defaults.map(|was| (until, was.settings)));
             edits.maintenance.extend(maintenance.map(|was| (until, was)));
         }
-        edits.targets.values_mut().for_each(|all| all.reverse());
         edits.defaults.reverse();
         edits.maintenance.reverse();
-        for target in fleet.targets.iter().filter(|_| !edits.defaults.is_empty()) {
-            let key = (judging(target.settings), target.want);
-            if !edits.targets.contains_key(&target.name) && !edits.shared.contains_key(&key) {
-                let rules = edits.rules(fleet, target);
-                edits.shared.insert(key, rules);
+        let mut seen = HashMap::new();
+        for target in fleet.targets.iter().filter(|_| edits.latest > Wall(0)) {
+            if !edits.rules.contains_key(&edits.alike(target)) {
+                let rules = edits.work_out_rules(fleet, target, &mut seen);
+                edits.rules.insert(edits.alike(target), rules);
             }
         }
         edits
     }
 
-    /// The rules of a target of `fleet`, now and before.
-    fn rules(&self, fleet: &Fleet, target: &FleetTarget) -> Timed<Rules> {
+    fn alike(&self, target: &FleetTarget) -> Alike {
+        let own = self.targets.contains_key(&target.name).then(|| target.name.clone());
+        (judging(target.settings), target.want, own)
+    }
+
+    /// The rules of a target of `fleet`, now and before. Equal ones share their memory with those `seen` already.
+    fn work_out_rules(
+        &self,
+        fleet: &Fleet,
+        target: &FleetTarget,
+        seen: &mut HashMap<Rules, Arc<Rules>>,
+    ) -> Timed<Rules> {
         let own = self.targets.get(&target.name).map_or(&[][..], |all| all);
         let ends = own.iter().map(|was| was.0).chain(self.defaults.iter().map(|was| was.0));
-        let ends: BTreeSet<Wall> = ends.collect();
-        let (now, mut earlier) = (fleet.rules_of(target), Vec::new());
-        for end in ends.into_iter().rev() {
-            let target = own.iter().find(|was| end <= was.0).map_or(target, |was| &was.1);
-            let usual = self.defaults.iter().find(|was| end <= was.0);
-            let usual = usual.map_or(fleet.defaults.settings, |was| was.1);
-            let was = rules(target.settings.or(usual), target.want);
-            if was != earlier.last().map_or(now, |(_, later)| *later) {
-                earlier.push((end, was));
+        let (now, mut earlier) = (fleet.rules_of(target), Vec::<Until<Rules>>::new());
+        for end in ends.collect::<BTreeSet<Wall>>().into_iter().rev() {
+            let target = before(end, own).unwrap_or(target);
+            let usual = before(end, &self.defaults).unwrap_or(&fleet.defaults.settings);
+            let was = rules(target.settings.or(*usual), target.want);
+            if was != earlier.last().map_or(now, |(_, later)| **later) {
+                earlier.push((end, Arc::clone(seen.entry(was).or_insert_with(|| was.into()))));
             }
         }
         earlier.reverse();
@@ -328,11 +350,8 @@ impl Fleet {
     }
 
     pub fn rules_over_time(&self, target: &FleetTarget) -> Timed<Rules> {
-        if self.edits.targets.contains_key(&target.name) {
-            return self.edits.rules(self, target);
-        }
-        let shared = self.edits.shared.get(&(judging(target.settings), target.want)).cloned();
-        shared.unwrap_or_else(|| self.rules_of(target).into())
+        let known = self.edits.rules.get(&self.edits.alike(target)).cloned();
+        known.unwrap_or_else(|| self.edits.work_out_rules(self, target, &mut HashMap::new()))
     }
 
     /// Targets that have left, and whose failures were the cause of others': parents and anchors.

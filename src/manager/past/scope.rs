@@ -9,7 +9,7 @@ use crate::config::{Edits, Fleet, FleetTarget};
 use crate::error::{Error, Result};
 use crate::manager::judge::records::host_no;
 use crate::model::{ByName, Name, Rules, Timed, Wall};
-use crate::muted::{Maintenance, Span, means};
+use crate::muted::{Maintenance, Pattern, Span, means};
 use crate::stats::Spans;
 
 /// Most times of maintenance that are excluded for a target: daily ones of a quarter of a century.
@@ -37,9 +37,9 @@ pub struct ScopeTarget {
 
 impl Scope {
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
-        let exclusions = exclusions(fleet);
+        let exclusions = exclusions(fleet, window);
         let of = |(place, target): (usize, &FleetTarget)| {
-            let excluded = excluded(window, &exclusions, &fleet.edits, target)?;
+            let excluded = excluded(&exclusions, &fleet.edits, target)?;
             let (host, rules) = (host_no(target), fleet.rules_over_time(target));
             Ok((target.name.clone(), ScopeTarget { place, host, rules, excluded }))
         };
@@ -57,26 +57,41 @@ impl Scope {
     }
 }
 
-/// An entry of maintenance that excludes, and for which time it counts.
+/// One time of maintenance that reports exclude.
 struct Exclusion<'f> {
-    entry: &'f Maintenance,
-    counts: Span,
+    span: Span,
+    targets: &'f [Pattern],
+    /// These are the names of that moment.
+    named_at: Wall,
 }
 
-/// An entry counts while it is in the fleet file. A single window says itself when it is, so it also counts for the
-/// time before it was written, unless it was corrected later.
-fn exclusions(fleet: &Fleet) -> Vec<Exclusion<'_>> {
+/// Those within a window. An entry counts while it is in the fleet file. A single window says itself when it is, so it
+/// also counts for the time before it was written, unless it was corrected later.
+fn exclusions(fleet: &Fleet, window: Span) -> Vec<Exclusion<'_>> {
     let (mut all, mut later) = (Vec::new(), Vec::<&Maintenance>::new());
     for (era, entries) in fleet.maintenance_over_time().collect::<Vec<_>>().into_iter().rev() {
         later.retain(|new| !entries.iter().any(|entry| is_same(entry, new)));
         for entry in entries.iter().filter(|entry| entry.exclude) {
-            let is_final = entry.weekly.is_none() && !later.iter().any(|new| corrects(new, entry));
-            let from = if is_final { Wall(0) } else { era.from };
-            all.push(Exclusion { entry, counts: Span { from, ..era } });
+            let targets = &entry.targets[..];
+            for span in times(entry, era, window) {
+                all.push(Exclusion { span, targets, named_at: span.from });
+            }
+            if entry.weekly.is_none() && !later.iter().any(|new| corrects(new, entry)) {
+                let named_at = era.until.before(Duration::from_millis(1));
+                let until_then = times(entry, Span { from: Wall(0), ..era }, window);
+                all.extend(until_then.map(|span| Exclusion { span, targets, named_at }));
+            }
         }
         later.extend(entries.iter().filter(|entry| entry.weekly.is_none()));
     }
     all
+}
+
+/// The times of an entry within an era and a window. One more than is allowed tells that they are too many.
+fn times(entry: &Maintenance, era: Span, window: Span) -> impl Iterator<Item = Span> {
+    let within = era.overlap(window).unwrap_or_default();
+    let all = successors(entry.next(within.from), |span| entry.next(span.until));
+    all.map_while(move |span| span.overlap(within)).take(EXCLUDED_MAX + 1)
 }
 
 fn is_same(a: &Maintenance, b: &Maintenance) -> bool {
@@ -87,26 +102,10 @@ fn corrects(new: &Maintenance, old: &Maintenance) -> bool {
     new.targets == old.targets && new.span.overlap(old.span).is_some()
 }
 
-/// The times within a window that are excluded for a target.
-fn excluded(
-    window: Span,
-    exclusions: &[Exclusion<'_>],
-    edits: &Edits,
-    target: &FleetTarget,
-) -> Result<Spans> {
-    let mut spans = Vec::new();
-    for Exclusion { entry, counts } in exclusions {
-        let Some(within) = window.overlap(*counts) else { continue };
-        // An entry means the names of the file that it stands in.
-        let at_last = counts.until.before(Duration::from_millis(1));
-        let all = successors(entry.next(within.from), |span| entry.next(span.until));
-        for span in all.map_while(|span| span.overlap(within)) {
-            let is_meant = |then| means(&entry.targets, edits.was(target.called(), then));
-            if is_meant(span.from) || entry.weekly.is_none() && is_meant(at_last) {
-                spans.push(span);
-            }
-        }
-    }
+/// The times that are excluded for a target.
+fn excluded(exclusions: &[Exclusion<'_>], edits: &Edits, target: &FleetTarget) -> Result<Spans> {
+    let is_meant = |of: &&Exclusion<'_>| means(of.targets, edits.was(target.called(), of.named_at));
+    let spans: Vec<Span> = exclusions.iter().filter(is_meant).map(|of| of.span).collect();
     if spans.len() > EXCLUDED_MAX {
         return Err(Error::new(format!(
             "{} has more than {EXCLUDED_MAX} times of maintenance to exclude: ask for less with --since",

@@ -45,7 +45,7 @@ fn a_rule_holds_from_its_edit_on() {
         (vec![(Wall(6), any)], "udduuduuuuu"),
         (vec![(Wall(4), all), (Wall(9), any)], "uuuuudduduu"),
     ] {
-        let rules = Timed::new(all, edits);
+        let rules = Timed::new(all, edits.into_iter().map(|(at, was)| (at, was.into())).collect());
         assert_eq!(text(&of_target(&rules, &seen).changes, 11), expected, "{rules:?}");
     }
 }
