@@ -63,7 +63,7 @@ pub enum Way {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Form {
-    /// The message as it is written: see [`Message`].
+    /// The message as it is written: see [`Notification`].
     #[default]
     Json,
     /// For Slack and compatible services (Mattermost, Rocket.Chat).
@@ -277,7 +277,7 @@ pub struct AlertEvent {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Message {
+pub struct Notification {
     /// The same for every attempt to deliver it.
     pub id: String,
     pub at: Wall,

@@ -14,7 +14,7 @@ use crate::error::{Context, Error};
 use crate::files;
 use crate::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
-use crate::net::line::{LineError, LineReader, Step};
+use crate::net::line::{LineEnd, LineError, LineReader};
 use crate::net::stream::{TimedStream, timed_out};
 use crate::net::{self, resolve::Resolver};
 use crate::proto::handshake::{Opening, Refusal, Secrets, Side, read_opening};
@@ -40,8 +40,8 @@ pub struct Channel {
     /// read in between.
     pub asked: Mono,
     pub heard: Mono,
-    pub reader: Reader,
-    pub writer: Writer,
+    pub reader: ChannelReader,
+    pub writer: ChannelWriter,
 }
 
 impl Channel {
@@ -53,25 +53,25 @@ impl Channel {
     }
 }
 
-pub struct Reader {
+pub struct ChannelReader {
     lines: LineReader<TimedStream>,
     opener: Direction,
     plain: Vec<u8>,
 }
 
-impl Reader {
-    /// Waits for the next line, which is then in [`Reader::line`]. Returns false if there is none at
+impl ChannelReader {
+    /// Waits for the next line, which is then in [`ChannelReader::line`]. Returns false if there is none at
     /// `until`. Errors: why the connection to this `peer` is over: `closed by the agent`.
     pub fn wait(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
         let silence = Duration::from_secs(SILENCE_MAX_S);
         self.stream().deadline = until.min(self.stream().heard.after(silence));
         match self.lines.step() {
             // One that does not open is an error, after which nothing more is to be read.
-            Ok(Step::Whole) => {
+            Ok(LineEnd::Whole) => {
                 Ok(self.opener.open(self.lines.line(), &mut self.plain).map(|()| true)?)
             }
-            Ok(Step::End) => Err(Error::new(format!("closed by the {peer}"))),
-            Ok(Step::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
+            Ok(LineEnd::End) => Err(Error::new(format!("closed by the {peer}"))),
+            Ok(LineEnd::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
             Err(error) if !error.is_timeout() => Err(Error::new(error.to_string())),
             // A part of a line may have come.
             Err(_) if clock::mono() < self.stream().heard.after(silence) => Ok(false),
@@ -94,12 +94,12 @@ impl Reader {
     }
 }
 
-pub struct Writer {
+pub struct ChannelWriter {
     pub stream: TcpStream,
     sealer: Direction,
 }
 
-impl Writer {
+impl ChannelWriter {
     /// Writes whole lines, each with its newline.
     pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
         let mut sealed = Vec::new();
@@ -276,7 +276,7 @@ impl Greeting {
     /// The peer's first line, if it says anything at all.
     fn first(&mut self) -> Result<Option<Vec<u8>>, Error> {
         match self.lines.step() {
-            Ok(Step::End) => Ok(None),
+            Ok(LineEnd::End) => Ok(None),
             Err(LineError::Io(error)) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
             step => self.took(step).map(Some),
         }
@@ -287,10 +287,10 @@ impl Greeting {
         self.took(step)
     }
 
-    fn took(&self, step: Result<Step, LineError>) -> Result<Vec<u8>, Error> {
+    fn took(&self, step: Result<LineEnd, LineError>) -> Result<Vec<u8>, Error> {
         Err(Error::new(match step {
-            Ok(Step::Whole) => return Ok(self.lines.line().to_vec()),
-            Ok(Step::End | Step::Torn) => "closed before its hello".to_string(),
+            Ok(LineEnd::Whole) => return Ok(self.lines.line().to_vec()),
+            Ok(LineEnd::End | LineEnd::Torn) => "closed before its hello".to_string(),
             Err(error) if error.is_timeout() => format!("no hello within {HELLO_WITHIN_S} s"),
             Err(error) => format!("hello: {error}"),
         }))
@@ -348,8 +348,8 @@ impl Greeting {
             fresh,
             asked: self.asked,
             heard: self.heard,
-            reader: Reader { lines: self.lines, opener, plain: Vec::new() },
-            writer: Writer { stream, sealer },
+            reader: ChannelReader { lines: self.lines, opener, plain: Vec::new() },
+            writer: ChannelWriter { stream, sealer },
         })
     }
 }

@@ -7,10 +7,10 @@ mod run;
 
 use std::path::Path;
 
-use crate::alert::{AlertRule, Form, Message, Way};
+use crate::alert::{AlertRule, Form, Notification, Way};
 use crate::error::Context;
 use crate::files;
-use crate::http::{self, Failed, Next, Refusals};
+use crate::http::{self, Failed, Refusals, Retry};
 use crate::net::resolve::Resolver;
 
 /// Tries once to deliver `message` as `rule` says. Programs run in `dir`, and a webhook's file is
@@ -19,7 +19,7 @@ use crate::net::resolve::Resolver;
 pub fn deliver(
     resolver: &Resolver,
     rule: &AlertRule,
-    message: &Message,
+    message: &Notification,
     dir: &Path,
 ) -> Result<(), Failed> {
     let (url, body) = match &rule.way {
@@ -37,7 +37,7 @@ pub fn deliver(
         let (bytes, refusals) = (post.body.as_bytes(), refusals(body));
         match http::post(resolver, &post.url, &headers, bytes, rule.timeout, refusals) {
             // One bad event must not keep the others away.
-            Err(failed) if matches!(failed.next, Next::Less | Next::SomethingElse) => {
+            Err(failed) if matches!(failed.next, Retry::Less | Retry::SomethingElse) => {
                 refused = Err(failed);
             }
             other => other?,

@@ -9,7 +9,7 @@ mod tally;
 
 use std::fmt::Write;
 
-pub use tally::{Counted, PHASES, Tally, of_tls, write_rows};
+pub use tally::{LabelledTally, PHASES, Tally, of_tls, write_rows};
 
 pub const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -58,7 +58,7 @@ impl<K, T> Waiting<K, T> {
 
 /// What is known of the network up to some distance.
 #[derive(Debug, Clone, Copy, Default)]
-struct Way {
+struct Route {
     /// When the latest probe began that something answered there or farther away.
     heard: Option<Mono>,
     /// Since when nothing does.
@@ -82,7 +82,7 @@ pub struct NetworkState {
 #[derive(Debug)]
 pub struct Network<K, T> {
     /// By distance.
-    ways: [Way; 3],
+    ways: [Route; 3],
     /// Oldest first.
     waiting: Vec<Waiting<K, T>>,
     /// Targets whose silence is known to be their own.

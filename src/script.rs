@@ -35,12 +35,12 @@ impl Script {
 pub enum Step {
     Send(Vec<u8>),
     Expect(Expect),
-    Tls(Tls),
+    Tls(StartTls),
 }
 
 /// Begin TLS. Whatever follows is said inside.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Tls {
+pub struct StartTls {
     /// Which host is meant; empty: any. With [`CertRule::Trusted`], it is the target's address, if that is
     /// known.
     pub host: String,

@@ -60,7 +60,7 @@ words! {
 }
 
 /// How every connection is treated.
-struct Plan {
+struct Behaviour {
     mode: Mode,
     banner: Vec<u8>,
     /// Waited before each answer.
@@ -74,7 +74,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
 }
 
 fn run(args: Args) -> Result<ExitCode, Fail> {
-    let plan = Arc::new(Plan {
+    let plan = Arc::new(Behaviour {
         mode: args.value("--mode", str::parse)?,
         banner: args.value("--banner", script::unescape)?,
         delay: args.value("--delay", parse_duration)?,
@@ -100,7 +100,7 @@ fn run(args: Args) -> Result<ExitCode, Fail> {
 fn accept(
     mut listeners: Vec<TcpListener>,
     bound: &[SocketAddr],
-    plan: &Arc<Plan>,
+    plan: &Arc<Behaviour>,
     flap: Option<(Duration, Duration)>,
 ) -> Result<()> {
     let pool = Pool::new("connection", STACK_BYTES, CONNECTIONS_MAX);
@@ -143,7 +143,7 @@ fn flap(text: &str) -> Result<(Duration, Duration), String> {
 }
 
 /// Serves one connection until it ends, and logs it.
-fn serve(stream: TcpStream, peer: SocketAddr, plan: &Plan) {
+fn serve(stream: TcpStream, peer: SocketAddr, plan: &Behaviour) {
     let port = stream.local_addr().map_or(0, |addr| addr.port());
     let began = clock::mono();
     let ended = match talk(&mut TimedStream::new(stream, began), plan) {
@@ -156,7 +156,7 @@ fn serve(stream: TcpStream, peer: SocketAddr, plan: &Plan) {
     }
 }
 
-fn talk(stream: &mut TimedStream, plan: &Plan) -> io::Result<()> {
+fn talk(stream: &mut TimedStream, plan: &Behaviour) -> io::Result<()> {
     stream.deadline = clock::mono().after(plan.delay + IDLE_MAX);
     if matches!(plan.mode, Mode::Banner | Mode::Close) {
         clock::sleep(plan.delay);

@@ -6,7 +6,7 @@ mod http;
 pub mod leave;
 
 use crate::model::{Failure, Mono, Why};
-use crate::script::{Expect, KEPT_BYTES_MAX, Script, Step, Tls, escape};
+use crate::script::{Expect, KEPT_BYTES_MAX, Script, StartTls, Step, escape};
 use crate::text::cut;
 use crate::units::duration_text;
 use http::Answers;
@@ -16,11 +16,11 @@ const SHOWN_BYTES_MAX: usize = 80;
 
 /// What the caller has to do.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Next<'s> {
+pub enum TalkStep<'s> {
     /// Write all of this, then call [`Talk::step_done`].
     Send(&'s [u8]),
     /// Begin TLS, then call [`Talk::step_done`].
-    Tls(&'s Tls),
+    Tls(&'s StartTls),
     /// Read, until then at the latest, and pass on what came.
     Read {
         until: Mono,
@@ -54,18 +54,18 @@ impl<'s> Talk<'s> {
     }
 
     /// What to do now, or why the probe has failed.
-    pub fn next(&mut self, now: Mono) -> Result<Next<'s>, Failure> {
+    pub fn next(&mut self, now: Mono) -> Result<TalkStep<'s>, Failure> {
         loop {
             let Some((step, rest)) = self.steps.split_first() else {
-                return Ok(Next::Done);
+                return Ok(TalkStep::Done);
             };
             let waiting = match step {
-                Step::Send(bytes) => return Ok(Next::Send(bytes)),
-                Step::Tls(tls) => return Ok(Next::Tls(tls)),
+                Step::Send(bytes) => return Ok(TalkStep::Send(bytes)),
+                Step::Tls(tls) => return Ok(TalkStep::Tls(tls)),
                 Step::Expect(expect) => self.judge(expect, now)?,
             };
             if let Some(until) = waiting {
-                return Ok(Next::Read { until });
+                return Ok(TalkStep::Read { until });
             }
             self.steps = rest;
             self.begin(now);

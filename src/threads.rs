@@ -40,7 +40,7 @@ pub fn start(
 }
 
 /// The same for all kinds of work: std's code for this is long, and would be there once for each.
-fn start_job(name: &str, stack_bytes: usize, work: Job) -> Result<Thread> {
+fn start_job(name: &str, stack_bytes: usize, work: Task) -> Result<Thread> {
     #[cfg(test)]
     if crate::clock::simulated::is_on() {
         return Ok(Thread(None));
@@ -57,7 +57,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// What a thread of a pool does.
-pub type Job = Box<dyn FnOnce() + Send>;
+pub type Task = Box<dyn FnOnce() + Send>;
 
 /// Threads that wait for work: waking one costs far less than starting one. There are as many
 /// as there were jobs at once lately, and never more than `max`; other jobs wait their turn.
@@ -65,7 +65,7 @@ pub struct Pool {
     name: &'static str,
     stack_bytes: usize,
     max: usize,
-    state: Mutex<State>,
+    state: Mutex<Tasks>,
     /// There is a job.
     work: Condvar,
     /// A job is done.
@@ -73,8 +73,8 @@ pub struct Pool {
 }
 
 #[derive(Default)]
-struct State {
-    jobs: VecDeque<Job>,
+struct Tasks {
+    jobs: VecDeque<Task>,
     /// Jobs that wait or are being done.
     open: usize,
     threads: usize,
@@ -92,7 +92,7 @@ impl Pool {
         self.run_job(Box::new(job))
     }
 
-    fn run_job(self: &Arc<Pool>, job: Job) -> io::Result<()> {
+    fn run_job(self: &Arc<Pool>, job: Task) -> io::Result<()> {
         let mut state = lock(&self.state);
         state.jobs.push_back(job);
         state.open += 1;
@@ -115,7 +115,7 @@ impl Pool {
 
     /// Takes the jobs, to do them in simulated time.
     #[cfg(test)]
-    pub fn take_jobs(&self) -> Vec<Job> {
+    pub fn take_jobs(&self) -> Vec<Task> {
         let mut state = lock(&self.state);
         (state.open, state.threads) = (0, 0);
         state.jobs.drain(..).collect()
@@ -128,7 +128,7 @@ impl Pool {
 
     /// Blocks while there are as many jobs as there may be threads.
     pub fn wait_for_room(&self) {
-        let is_full = |s: &mut State| s.open >= self.max;
+        let is_full = |s: &mut Tasks| s.open >= self.max;
         drop(self.room.wait_while(lock(&self.state), is_full).expect("thread pool"));
     }
 
@@ -144,7 +144,7 @@ impl Pool {
                 continue;
             }
             state.idle += 1;
-            let is_idle = |s: &mut State| s.jobs.is_empty();
+            let is_idle = |s: &mut Tasks| s.jobs.is_empty();
             let waited = self.work.wait_timeout_while(state, IDLE_MAX, is_idle);
             state = waited.expect("thread pool").0;
             state.idle -= 1;
@@ -160,7 +160,7 @@ impl Pool {
 pub struct Lane {
     pool: Arc<Pool>,
     /// Those that wait, and whether one is being done.
-    jobs: Mutex<(VecDeque<Job>, bool)>,
+    jobs: Mutex<(VecDeque<Task>, bool)>,
     done: Condvar,
 }
 
@@ -180,7 +180,7 @@ impl Lane {
             job();
             return Ok(());
         }
-        let is_full = |jobs: &mut (VecDeque<Job>, bool)| jobs.0.len() >= LANE_JOBS_MAX;
+        let is_full = |jobs: &mut (VecDeque<Task>, bool)| jobs.0.len() >= LANE_JOBS_MAX;
         let mut jobs = self.done.wait_while(lock(&self.jobs), is_full).expect("lane");
         jobs.0.push_back(Box::new(job));
         if std::mem::replace(&mut jobs.1, true) {
@@ -203,7 +203,7 @@ impl Lane {
         drop(self.done.wait_while(lock(&self.jobs), |jobs| jobs.1).expect("lane"));
     }
 
-    fn next(&self) -> Option<Job> {
+    fn next(&self) -> Option<Task> {
         let mut jobs = lock(&self.jobs);
         let next = jobs.0.pop_front();
         jobs.1 = next.is_some();

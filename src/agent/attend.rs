@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Agent;
 use super::sender::Sender;
 use super::session::{Session, admit};
-use crate::channel::{self, Channel, NoChannel, Reader, Writer};
+use crate::channel::{self, Channel, ChannelReader, ChannelWriter, NoChannel};
 use crate::error::{Context, Result};
 use crate::key::Key;
 use crate::log;
@@ -52,7 +52,7 @@ pub fn attend(session: Arc<Session>, channel: Channel, whence: &str) -> bool {
 }
 
 /// Reads until the session ends; the text says why.
-fn run(session: &Arc<Session>, mut reader: Reader, writer: Writer) -> Result<String> {
+fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter) -> Result<String> {
     let closer = writer.stream.try_clone().context(|| "set up the connection".to_string())?;
     let sending = Arc::clone(session);
     let sender = threads::start("send", STACK_BYTES, move || send(&sending, writer))?;
@@ -65,7 +65,7 @@ fn run(session: &Arc<Session>, mut reader: Reader, writer: Writer) -> Result<Str
 }
 
 /// Sends until the session ends, then closes the connection.
-fn send(session: &Arc<Session>, mut writer: Writer) {
+fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
     let mut sender = Sender::new(Arc::clone(session));
     while !session.over() {
         let heard = session.agent.bell.heard();

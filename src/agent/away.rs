@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Agent;
-use crate::alert::{AlertEvent, AlertRule, Change, Condition, Message, Subject, Way};
+use crate::alert::{AlertEvent, AlertRule, Change, Condition, Notification, Subject, Way};
 use crate::clock;
 use crate::deliver::deliver;
 use crate::error::Result;
 use crate::files;
-use crate::http::Next;
+use crate::http::Retry;
 use crate::log;
 use crate::model::{Mono, Name, Wall};
 use crate::net::{dial::dial, listen, resolve::Resolver};
@@ -98,8 +98,8 @@ fn look(agent: &Agent, resolver: &Resolver, rule: &AlertRule, watch: &mut Watch,
             log::line(format!("alert: {}", failed.error));
         }
         let again = match failed.next {
-            Next::Again(pause) => clock::mono().after(pause.max(TRY_EVERY)),
-            Next::Less | Next::SomethingElse | Next::Nothing => Mono(u64::MAX),
+            Retry::Again(pause) => clock::mono().after(pause.max(TRY_EVERY)),
+            Retry::Less | Retry::SomethingElse | Retry::Nothing => Mono(u64::MAX),
         };
         watch.failed = Some((id, again));
         return;
@@ -142,14 +142,14 @@ fn message(
     (is, since): (Condition, Wall),
     agent: &Name,
     now: Wall,
-) -> Message {
+) -> Notification {
     let (was, is, what) = match is {
         Condition::Away => (Condition::Fine.since(since), is.since(since), "away for"),
         _ => (Condition::Away.since(since), is.since(now), "back after"),
     };
     let text = format!("manager {manager} is {what} {}, says {agent}", age_text(now.since(since)));
     let change = Change::new(Subject::Manager(manager.clone()), was, is);
-    Message {
+    Notification {
         id: format!("{id:016x}"),
         at: now,
         alert: agent.clone(),

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::options::Options;
+use super::options::AgentOptions;
 use super::{Agent, attend, session, start};
 use crate::channel;
 use crate::error::{Context, Result};
@@ -28,7 +28,8 @@ impl BuiltIn {
     pub fn start(dir: &Path, name: &Name, sync_plain_every: Duration) -> Result<BuiltIn> {
         files::ensure_dir(dir)?;
         let lock = files::lock(dir)?;
-        let agent = start(dir, Options::built_in(name, sync_plain_every), Resolver::default())?;
+        let agent =
+            start(dir, AgentOptions::built_in(name, sync_plain_every), Resolver::default())?;
         Ok(BuiltIn { agent, _lock: lock })
     }
 

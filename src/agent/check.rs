@@ -18,9 +18,9 @@ use crate::cli;
 use crate::clock;
 use crate::model::{Wall, Why};
 use crate::text;
-use ask::{Seen, ask, validity};
+use ask::{Probed, ask, validity};
 pub use options::PROGRAM;
-use options::{Asked, Check, State};
+use options::{Check, Invocation, PluginState};
 
 /// The plugin that the program is called as: `imap` if by a link named `check_imap`.
 pub fn plugin() -> Option<String> {
@@ -31,13 +31,13 @@ pub fn plugin() -> Option<String> {
 /// Runs this plugin with the arguments that follow its name.
 pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
     let (text, state) = match options::read(plugin, args) {
-        Ok(Asked::Check(check)) => report(&check, &ask(&check), clock::wall()),
+        Ok(Invocation::Check(check)) => report(&check, &ask(&check), clock::wall()),
         // An -h in place of -H must never pass for ok.
-        Ok(Asked::Print(text)) => (text, State::Unknown),
+        Ok(Invocation::Print(text)) => (text, PluginState::Unknown),
         Err(mistake) => {
             // Monitoring systems show what is on stdout.
             let (name, mistake) = (PROGRAM.name, text::escape(&mistake));
-            (format!("{name}: {mistake}\nsee {name} --help\n"), State::Unknown)
+            (format!("{name}: {mistake}\nsee {name} --help\n"), PluginState::Unknown)
         }
     };
     cli::print(&text);
@@ -45,21 +45,21 @@ pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
 }
 
 /// The line to print, with the steps below it, and the state that it tells.
-fn report(check: &Check, seen: &Seen, now: Wall) -> (String, State) {
+fn report(check: &Check, seen: &Probed, now: Wall) -> (String, PluginState) {
     let took_s = seen.took.as_secs_f64();
     let over = |limit: Option<Duration>| limit.is_some_and(|limit| seen.took > limit);
     let by_time = match (over(check.critical), over(check.warning)) {
-        (true, _) => State::Critical,
-        (false, true) => State::Warning,
-        (false, false) => State::Ok,
+        (true, _) => PluginState::Critical,
+        (false, true) => PluginState::Warning,
+        (false, false) => PluginState::Ok,
     };
     let (state, is_timed, said) = match &seen.failure {
         Some(failure) => {
             let state = match failure.why {
-                Why::Unsupported | Why::Local => State::Unknown,
+                Why::Unsupported | Why::Local => PluginState::Unknown,
                 Why::Refused => check.refused,
-                Why::Mismatch if by_time != State::Critical => check.mismatch,
-                _ => State::Critical,
+                Why::Mismatch if by_time != PluginState::Critical => check.mismatch,
+                _ => PluginState::Critical,
             };
             (state, failure.why == Why::Mismatch, failure.text.clone())
         }
@@ -73,7 +73,7 @@ fn report(check: &Check, seen: &Seen, now: Wall) -> (String, State) {
             };
             let slow = slow.unwrap_or_default();
             let said = format!("{took_s:.3} second response time on {place}{slow}{ends}");
-            (if state == State::Ok { by_time } else { state }, true, said)
+            (if state == PluginState::Ok { by_time } else { state }, true, said)
         }
     };
     // A bar in what the peer says would end the text.

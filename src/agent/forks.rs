@@ -1,6 +1,6 @@
 //! Runs whose past has changed. When a virtual machine is put back to a snapshot with its memory, the
 //! agent goes on, and gives numbers again under which a manager has other records. For this manager,
-//! the rest of the run then gets a new epoch: a [`Fork`]. [`Search`] finds where it begins.
+//! the rest of the run then gets a new epoch: a [`Fork`]. [`ForkSearch`] finds where it begins.
 //!
 //! Always: records keep their numbers, lines and files. Other managers notice nothing, so one that
 //! makes up differences harms only itself.
@@ -35,7 +35,7 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
 
 /// Looks for the last record that this process and a manager have in common.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Search {
+pub struct ForkSearch {
     /// Up to here, both have the same.
     pub same: u64,
     /// From here on, they differ, or only one of them has records.
@@ -44,13 +44,13 @@ pub struct Search {
     pub is_forked: bool,
 }
 
-impl Search {
+impl ForkSearch {
     /// The agent has `range`, the manager all up to `seq`, which includes what it `acknowledged` to
     /// this process. Of its current run, a manager can't have more than the agent.
-    pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> Search {
+    pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);
-        Search { same, differs: last + 1, is_forked: is_current && seq > range.last }
+        ForkSearch { same, differs: last + 1, is_forked: is_current && seq > range.last }
     }
 
     /// Takes the checksums of record `seq`. One that is missing proves nothing: it may have been
@@ -119,7 +119,7 @@ mod tests {
         unknown: impl Fn(u64) -> bool,
     ) -> (Option<u64>, u32) {
         let range = EpochRange { epoch: RUN, first: 1, last };
-        let mut search = Search::new(&range, seq, acknowledged, is_current);
+        let mut search = ForkSearch::new(&range, seq, acknowledged, is_current);
         let sum = |n: u64, side: &str| {
             let text = if n <= same { n.to_string() } else { format!("{n} {side}") };
             Some(text).filter(|_| !unknown(n))

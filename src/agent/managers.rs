@@ -29,7 +29,7 @@ const FORKS_MAX: usize = 100;
 /// Most of those whose keys may only read.
 pub const READERS_MAX: usize = 4;
 
-struct Known {
+struct KnownManager {
     id: Id,
     name: Name,
     /// What its key may do; everything without keys.
@@ -40,7 +40,7 @@ struct Known {
     has_left: bool,
     /// See [`forks`]. Cursors have the epochs of parts.
     forks: Vec<Fork>,
-    cursors: HashMap<Epoch, Cursor>,
+    cursors: HashMap<Epoch, Fetched>,
     /// The latest session, and the process that it is with; `None` once it has ended.
     latest: u64,
     session: Option<Id>,
@@ -48,11 +48,11 @@ struct Known {
     heard: Mono,
 }
 
-object_fields!(Known: id, name, rights, since_run, has_left or false, forks or Vec::new();
+object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
     cursors, latest, session, heard);
 
 /// How far a manager has got with an epoch.
-struct Cursor {
+struct Fetched {
     /// The session in which it last said so.
     serial: u64,
     under_way: UnderWay,
@@ -63,7 +63,7 @@ pub struct Managers {
     /// The first run of which a new manager gets all records: the current one, or 0 if the list was
     /// lost, as the manager may have been on it.
     since: u64,
-    known: Vec<Known>,
+    known: Vec<KnownManager>,
     serial: u64,
     /// The list on disk lacks something.
     unsaved: bool,
@@ -75,7 +75,7 @@ impl Managers {
     /// missing one is noticed.
     pub fn open(dir: &Path, run: u64) -> Result<Managers> {
         let path = dir.join("managers.json");
-        let known = files::load_own::<Vec<Known>>(&path, "a list of managers")?;
+        let known = files::load_own::<Vec<KnownManager>>(&path, "a list of managers")?;
         let is_new = known.is_none() && run == 1;
         let was_lost = match &known {
             Some(known) => known.iter().any(|k| k.since_run == 0),
@@ -150,7 +150,7 @@ impl Managers {
                 "{MANAGERS_MAX} managers are known already; to make room, run tcpmon-agent --forget NAME"
             ));
         }
-        self.known.push(Known {
+        self.known.push(KnownManager {
             id: hello.id,
             name: hello.name.clone(),
             rights,
@@ -186,7 +186,8 @@ impl Managers {
 
     /// Notes that a session's manager wants no more. One that came in this run and has only looked is forgotten.
     pub fn said_goodbye(&mut self, serial: u64) {
-        let is_new = |known: &Known| known.since_run == self.since && known.cursors.is_empty();
+        let is_new =
+            |known: &KnownManager| known.since_run == self.since && known.cursors.is_empty();
         self.known.retain(|known| !(known.is_in(serial) && is_new(known)));
         self.save_or_log();
     }
@@ -225,7 +226,7 @@ impl Managers {
             planted_bug!(KeepOldCursors, let said = cursor);
             let mut under_way = said.map(|cursor| cursor.under_way).unwrap_or_default();
             change(&mut under_way);
-            known.cursors.insert(epoch, Cursor { serial, under_way });
+            known.cursors.insert(epoch, Fetched { serial, under_way });
         }
     }
 
@@ -273,7 +274,7 @@ impl Managers {
 
     /// The run that an epoch of whatever manager belongs to, and the last number before the epoch.
     pub fn place_of(&self, epoch: Epoch) -> (Epoch, u64) {
-        let found = self.known.iter().find_map(|Known { forks, .. }| {
+        let found = self.known.iter().find_map(|KnownManager { forks, .. }| {
             let fork = forks.iter().find(|fork| fork.epoch == epoch)?;
             Some((forks::run_of(forks, epoch), fork.after))
         });
@@ -298,7 +299,7 @@ impl Managers {
 
     /// Forgets how runs were divided that are not among these.
     pub fn keep_runs(&mut self, runs: &[RunPart]) {
-        for Known { forks, .. } in &mut self.known {
+        for KnownManager { forks, .. } in &mut self.known {
             let all = forks.clone();
             let is_kept = |epoch| runs.iter().any(|run| run.range.epoch == epoch);
             forks.retain(|fork| is_kept(forks::run_of(&all, fork.of)));
@@ -331,7 +332,7 @@ impl Managers {
 
     /// The id of the manager with this name, or with this id if several have the same name.
     pub fn meant(&self, name: &Name) -> Result<Id> {
-        let means = |k: &&Known| k.name == *name || k.id.to_string() == name.as_str();
+        let means = |k: &&KnownManager| k.name == *name || k.id.to_string() == name.as_str();
         let meant: Vec<Id> = self.known.iter().filter(means).map(|k| k.id).collect();
         let list = |known: &mut dyn Iterator<Item = String>| known.collect::<Vec<_>>().join(", ");
         let why = match meant[..] {
@@ -371,7 +372,7 @@ fn whole(run: Epoch) -> RunPart {
     RunPart { order: 0, range: EpochRange { epoch: run, first: 1, last: SEQ_MAX } }
 }
 
-impl Known {
+impl KnownManager {
     /// The parts of a run, as this manager calls them.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         forks::parts(&self.forks, run)

@@ -46,10 +46,10 @@ use crate::threads::{Pool, STACK_BYTES, lock};
 use crate::units::{Reach, counted};
 
 use managers::Managers;
-use options::{Options, PROGRAM};
+use options::{AgentOptions, PROGRAM};
 use prober::Prober;
 use recorder::Recorder;
-use settings::Settings;
+use settings::InForce;
 use spool::{RunPart, Spool};
 
 /// How to join a manager.
@@ -70,7 +70,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         Some(word @ ("help" | "status")) => args[0] = format!("--{word}").into(),
         Some("check") => return check::main("tcp", args.split_off(1)),
         Some("join") => {
-            let run = |dir: &Path| Ok(run(dir, Options::usual(join::joined(dir)?)?)?);
+            let run = |dir: &Path| Ok(run(dir, AgentOptions::usual(join::joined(dir)?)?)?);
             return join::main(args.split_off(1), run);
         }
         _ => {}
@@ -85,7 +85,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
             return Ok(ExitCode::SUCCESS);
         }
         let dir = own_dir(&args)?;
-        let options = Options::read(&args, join::joined(&dir)?)?;
+        let options = AgentOptions::read(&args, join::joined(&dir)?)?;
         if args.flag("--json") {
             return Err(Fail::Usage("--json: goes with --status".into()));
         }
@@ -122,7 +122,7 @@ struct Agent {
     bell: Arc<Bell>,
     recorder: Arc<Recorder>,
     prober: Arc<Prober>,
-    settings: Mutex<Settings>,
+    settings: Mutex<InForce>,
     managers: Mutex<Managers>,
 }
 
@@ -141,7 +141,7 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
         return Err(control::not_running(dir));
     }
     let _lock = files::lock(dir)?;
-    let (mut settings, _) = Settings::open(dir, Reach::default());
+    let (mut settings, _) = InForce::open(dir, Reach::default());
     let mut managers = Managers::open(dir, 0)?;
     let id = match (managers.meant(name), name.as_str().parse()) {
         (Ok(id), _) => id,
@@ -155,7 +155,7 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     Ok(())
 }
 
-fn run(dir: &Path, mut options: Options) -> Result<()> {
+fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     let held = files::take_dir(dir)?;
     let listener = options.listen.map(listen::bind).transpose()?;
     let managers = std::mem::take(&mut options.managers);
@@ -202,12 +202,12 @@ fn run(dir: &Path, mut options: Options) -> Result<()> {
 }
 
 /// Opens the data directory and starts probing from the last good configuration.
-fn start(dir: &Path, options: Options, resolver: Resolver) -> Result<Arc<Agent>> {
+fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Agent>> {
     files::remove_leftovers(dir);
     let identity = files::own_identity(dir)?;
     let bell = Arc::new(Bell::default());
     let spool = Spool::open(dir, identity.id, options.spool, Arc::clone(&bell))?;
-    let (settings, targets) = Settings::open(dir, options.reach.clone());
+    let (settings, targets) = InForce::open(dir, options.reach.clone());
     let recorder = Arc::new(Recorder::new(spool));
     let version = env!("CARGO_PKG_VERSION").to_string();
     recorder.spool.push(clock::wall(), &Body::Start { version });

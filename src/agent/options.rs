@@ -67,7 +67,7 @@ pub const PROGRAM: Program = Program {
     free_max: 0,
 };
 
-pub struct Options {
+pub struct AgentOptions {
     /// See [`super::built_in`].
     pub is_built_in: bool,
     /// `None` if it only connects to managers.
@@ -75,29 +75,29 @@ pub struct Options {
     pub managers: Vec<HostPort>,
     pub keys: Option<Vec<Key>>,
     pub name: Name,
-    pub spool: spool::Options,
+    pub spool: spool::SpoolOptions,
     /// The addresses that may be probed.
     pub reach: Reach,
-    pub web: Option<web::Options>,
+    pub web: Option<web::WebOptions>,
     /// Who is notified when a manager is away.
     pub alert: Option<AlertRule>,
 }
 
-impl Options {
+impl AgentOptions {
     /// What an agent without arguments does, when it has joined this manager.
-    pub fn usual(joined: Option<Joined>) -> Result<Options, Fail> {
-        Options::read(&cli::parse(&PROGRAM, Vec::new())?, joined)
+    pub fn usual(joined: Option<Joined>) -> Result<AgentOptions, Fail> {
+        AgentOptions::read(&cli::parse(&PROGRAM, Vec::new())?, joined)
     }
 
     /// What the agent within the manager does.
-    pub fn built_in(name: &Name, sync_plain_every: Duration) -> Options {
-        let mut usual = Options::usual(None).expect("no option is needed");
+    pub fn built_in(name: &Name, sync_plain_every: Duration) -> AgentOptions {
+        let mut usual = AgentOptions::usual(None).expect("no option is needed");
         usual.spool.sync_plain_every = sync_plain_every.max(usual.spool.sync_plain_every);
-        Options { is_built_in: true, listen: None, name: name.clone(), ..usual }
+        AgentOptions { is_built_in: true, listen: None, name: name.clone(), ..usual }
     }
 
     /// Reads it, key files included, beside the manager that the agent has joined.
-    pub fn read(args: &Args, joined: Option<Joined>) -> Result<Options, Fail> {
+    pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, Fail> {
         let mut managers = addresses(args)?;
         managers.extend(joined.as_ref().map(|joined| joined.manager.clone()));
         let listen = if managers.is_empty() {
@@ -112,14 +112,14 @@ impl Options {
         let of_key = keys.iter().flatten().find_map(|key| key.agent.clone());
         let name = args.parsed("--name", str::parse)?.or(of_key);
         let name = name.unwrap_or_else(|| files::host_name("agent"));
-        Ok(Options {
+        Ok(AgentOptions {
             is_built_in: false,
             listen,
             managers,
             keys,
             alert: args.parsed("--alert", |text| alert(&name, text))?,
             name,
-            spool: spool::Options {
+            spool: spool::SpoolOptions {
                 limit: args.value("--spool-limit", |text| size_from(spool::LIMIT_MIN, text))?,
                 flush: args.value("--flush", |text| flush_within(FLUSH_MAX, text))?,
                 sync_plain_every: spool::SYNC_PLAIN_EVERY,
@@ -148,7 +148,7 @@ fn alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
 }
 
 /// How HTTP is answered, if it is.
-fn read_web(args: &Args) -> Result<Option<web::Options>, Fail> {
+fn read_web(args: &Args) -> Result<Option<web::WebOptions>, Fail> {
     let file = args.get("--modules");
     let Some(access) = Access::read(args)? else {
         return match file {
@@ -168,7 +168,7 @@ fn read_web(args: &Args) -> Result<Option<web::Options>, Fail> {
         Some(_) => Some(Reach::parse(args.all("--allow"), args.all("--deny"))?),
         None => None,
     };
-    Ok(Some(web::Options { access, modules, allowed }))
+    Ok(Some(web::WebOptions { access, modules, allowed }))
 }
 
 const EXAMPLE: &str =

@@ -26,7 +26,7 @@ const TLS_AGAIN: Duration = Duration::from_secs(1800);
 /// A resolver that gives no answers for so long is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
 
-struct Latest {
+struct LatestResult {
     target: Arc<Target>,
     at: Wall,
     us: u64,
@@ -43,8 +43,8 @@ struct Latest {
 }
 
 #[derive(Default)]
-struct Table {
-    rows: HashMap<Name, Latest>,
+struct LatestResults {
+    rows: HashMap<Name, LatestResult>,
     /// The targets that can't be probed as no name server says where they are, and since when.
     unresolved: HashMap<Name, Mono>,
     /// Wall minus monotonic time, as last recorded, in microseconds.
@@ -53,7 +53,7 @@ struct Table {
 
 pub struct Recorder {
     pub spool: Arc<Spool>,
-    table: Mutex<Table>,
+    table: Mutex<LatestResults>,
 }
 
 impl Recorder {
@@ -96,13 +96,13 @@ impl Recorder {
         let (since, notable, unsettled) = match row.as_deref() {
             None => (at, seq, if fails { UNSETTLED } else { 0 }),
             Some(latest) if latest.failure.is_some() != fails => (at, seq, UNSETTLED),
-            Some(Latest { since, unsettled: more @ 1.., .. }) => (*since, seq, more - 1),
+            Some(LatestResult { since, unsettled: more @ 1.., .. }) => (*since, seq, more - 1),
             Some(latest) => (latest.since, latest.notable, 0),
         };
         let known = row.as_mut().and_then(|latest| latest.tls.take());
         let tls = sample.tls.map(|tls| (tls, started)).or(known);
         let (target, failure) = (Arc::clone(target), sample.failure.map(Box::new));
-        let latest = Latest { target, at, us, since, notable, failure, unsettled, tls };
+        let latest = LatestResult { target, at, us, since, notable, failure, unsettled, tls };
         match row {
             Some(row) => *row = latest,
             None => drop(table.rows.insert(latest.target.name.clone(), latest)),
@@ -110,7 +110,7 @@ impl Recorder {
     }
 
     /// Records the wall clock's offset, at start and whenever the clock was set.
-    fn watch_clock(&self, table: &mut Table, wall: Wall, mono: Mono) {
+    fn watch_clock(&self, table: &mut LatestResults, wall: Wall, mono: Mono) {
         let offset = i128::from(wall.0) * 1000 - i128::from(mono.0);
         let step = i128::from(micros(CLOCK_STEP_MIN));
         if table.wall_offset.is_none_or(|known| (offset - known).abs() > step) {
@@ -172,7 +172,7 @@ pub fn up(at: Mono) -> Up {
     Up { boot: files::boot_id(), up_ms }
 }
 
-fn now(latest: &Latest) -> TargetNow {
+fn now(latest: &LatestResult) -> TargetNow {
     let failure = latest.failure.as_ref();
     TargetNow {
         target: latest.target.name.clone(),

@@ -37,7 +37,7 @@ pub struct Run {
 object_fields!(UnderWay: acknowledged, sent);
 object_fields!(Run: epoch, order, last, left_over; under_way);
 
-pub struct Runs {
+pub struct OwnRuns {
     path: PathBuf,
     /// Oldest first.
     pub all: Vec<Run>,
@@ -45,13 +45,13 @@ pub struct Runs {
     save_at: Mono,
 }
 
-impl Runs {
+impl OwnRuns {
     /// Reads the file in the data directory `dir`. A damaged one is renamed.
-    pub fn open(dir: &Path) -> Result<Runs> {
+    pub fn open(dir: &Path) -> Result<OwnRuns> {
         let path = dir.join("runs.json");
         let runs = files::load_own(&path, "a list of runs")?;
         let runs = runs.unwrap_or_default();
-        Ok(Runs { path, all: runs, is_changed: false, save_at: clock::mono() })
+        Ok(OwnRuns { path, all: runs, is_changed: false, save_at: clock::mono() })
     }
 
     /// The order number for a run that begins now.

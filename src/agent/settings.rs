@@ -50,7 +50,7 @@ fn replaces(
 
 /// The configuration in force and its file.
 #[derive(Debug)]
-pub struct Settings {
+pub struct InForce {
     path: PathBuf,
     reach: Reach,
     pub revision: Option<Revision>,
@@ -60,12 +60,12 @@ pub struct Settings {
     pub rejected: LogLimit,
 }
 
-impl Settings {
+impl InForce {
     /// Reads the last good configuration kept in `dir`, and its targets. A file that
     /// can't be used is logged and kept; there are no targets then. What is offered
     /// later has to lie within `reach`.
-    pub fn open(dir: &Path, reach: Reach) -> (Settings, Vec<Target>) {
-        let mut settings = Settings {
+    pub fn open(dir: &Path, reach: Reach) -> (InForce, Vec<Target>) {
+        let mut settings = InForce {
             path: dir.join("config.jsonl"),
             reach,
             revision: None,

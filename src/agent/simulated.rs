@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::sender::Sender;
 use super::session::{self, Session};
-use super::{Agent, Options, lock, spool, start};
+use super::{Agent, AgentOptions, lock, spool, start};
 use crate::clock;
 use crate::error::Result;
 use crate::journal::Follower;
@@ -32,9 +32,9 @@ impl SimAgent {
     /// Starts an agent on what is in `dir`, with so much room for its records.
     pub fn start(dir: &Path, name: &Name, spool_limit: u64) -> Result<SimAgent> {
         crate::files::ensure_dir(dir)?;
-        let usual = Options::built_in(name, Duration::ZERO);
-        let spool = spool::Options { limit: spool_limit, ..usual.spool };
-        let options = Options { is_built_in: false, spool, ..usual };
+        let usual = AgentOptions::built_in(name, Duration::ZERO);
+        let spool = spool::SpoolOptions { limit: spool_limit, ..usual.spool };
+        let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
         Ok(SimAgent { agent, probes })

@@ -16,7 +16,7 @@ use std::time::Duration;
 use queue::{QUEUE_MAX, Queue, span_of};
 use room::Room;
 
-use super::runs::Runs;
+use super::runs::OwnRuns;
 use crate::bell::Bell;
 use crate::clock::{self, planted_bug};
 use crate::error::{Error, Result};
@@ -43,7 +43,7 @@ pub const RETRY_EVERY: Duration = Duration::from_secs(1);
 pub const LIMIT_MIN: u64 = 256 * 1024;
 
 /// How a spool is kept.
-pub struct Options {
+pub struct SpoolOptions {
     pub limit: u64,
     /// Records are written within this time of their making.
     pub flush: Duration,
@@ -58,14 +58,14 @@ pub struct Spool {
     wanted: Condvar,
     index: Mutex<Index>,
     appender: Mutex<Appender>,
-    runs: Mutex<Runs>,
+    runs: Mutex<OwnRuns>,
     room: Mutex<Room>,
     bell: Arc<Bell>,
     data: PathBuf,
     /// The current epoch, and its place among the agent's runs.
     pub epoch: Epoch,
     pub order: u64,
-    options: Options,
+    options: SpoolOptions,
     #[cfg(test)]
     threads: Mutex<tests::Threads>,
 }
@@ -81,7 +81,12 @@ pub struct RunPart {
 impl Spool {
     /// Opens the spool in the data directory `data` for a new epoch of `agent`. It rings `bell`
     /// when there are new records.
-    pub fn open(data: &Path, agent: Id, options: Options, bell: Arc<Bell>) -> Result<Arc<Spool>> {
+    pub fn open(
+        data: &Path,
+        agent: Id,
+        options: SpoolOptions,
+        bell: Arc<Bell>,
+    ) -> Result<Arc<Spool>> {
         let dir = &dir_in(data);
         files::ensure_dir(dir)?;
         files::remove_leftovers(dir);
@@ -92,7 +97,7 @@ impl Spool {
         for note in notes {
             log::line(format_args!("spool: {note}"));
         }
-        let mut runs = Runs::open(data)?;
+        let mut runs = OwnRuns::open(data)?;
         index.epochs().for_each(|held| runs.reached(held.epoch, held.order, held.last()));
         let order = index.next_order().max(runs.next_order());
         let base = Base::new(agent, Epoch(clock::random()), order);

@@ -34,16 +34,16 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(500);
 const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 
-pub struct Options {
+pub struct WebOptions {
     pub access: Arc<Access>,
     pub modules: Vec<ProbeModule>,
     /// Other addresses that may be probed; `None`: none.
     pub allowed: Option<Reach>,
 }
 
-struct Site {
+struct AgentWeb {
     agent: Arc<Agent>,
-    options: Options,
+    options: WebOptions,
     started: Wall,
     /// Probes under way, and most of them.
     probes: AtomicUsize,
@@ -51,22 +51,22 @@ struct Site {
 }
 
 /// Begins to answer HTTP. Returns the bound address.
-pub fn start(agent: &Arc<Agent>, options: Options) -> Result<SocketAddr> {
+pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
     let (agent, started, probes) = (Arc::clone(agent), clock::wall(), AtomicUsize::new(0));
     let probes_max = files_max().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
-    let site = Site { agent, options, started, probes, probes_max };
-    server::start(&access, probes_max, move |request| answer(&site, request))
+    let web = AgentWeb { agent, options, started, probes, probes_max };
+    server::start(&access, probes_max, move |request| answer(&web, request))
 }
 
-fn answer(site: &Site, request: &Request) -> Answer {
+fn answer(web: &AgentWeb, request: &Request) -> Answer {
     if !request.only_reads() {
         return method_not_allowed().into();
     }
     if request.path == "/healthz" {
         return Reply::text(200, "ok").into();
     }
-    if let Err(reply) = site.options.access.grant(request) {
+    if let Err(reply) = web.options.access.grant(request) {
         return reply.into();
     }
     match request.path.as_str() {
@@ -75,16 +75,16 @@ fn answer(site: &Site, request: &Request) -> Answer {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
         "/probe" => {
-            let has_room = site.probes.fetch_add(1, Ordering::Relaxed) < site.probes_max;
+            let has_room = web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max;
             let busy =
-                || Reply::text(503, &format!("{} other probes are under way", site.probes_max));
-            let probed = if has_room { probe_asked(site, request) } else { Err(busy()) };
-            site.probes.fetch_sub(1, Ordering::Relaxed);
+                || Reply::text(503, &format!("{} other probes are under way", web.probes_max));
+            let probed = if has_room { probe_asked(web, request) } else { Err(busy()) };
+            web.probes.fetch_sub(1, Ordering::Relaxed);
             probed.unwrap_or_else(|refusal| refusal)
         }
         "/metrics" => {
             let mut out = Exposition::default();
-            write_process(&mut out, "tcpmon-agent", site.started);
+            write_process(&mut out, "tcpmon-agent", web.started);
             Reply::new(metrics::KIND, out.finish())
         }
         _ => {
@@ -95,18 +95,18 @@ fn answer(site: &Site, request: &Request) -> Answer {
 }
 
 /// A probe on demand. Errors: why there is none.
-fn probe_asked(site: &Site, request: &Request) -> Result<Reply, Reply> {
+fn probe_asked(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let bad = |text: String| Reply::text(400, &text);
     let text = request.query("target").unwrap_or_default();
     let wrong = |expected: String| bad(format!("target: {expected}, found \"{text}\""));
     let address: HostPort = text.parse().map_err(wrong)?;
     let name = request.query("module").filter(|name| !name.is_empty()).unwrap_or(MODULE_DEFAULT);
-    let module = site.options.modules.iter().find(|m| m.name.as_str() == name);
+    let module = web.options.modules.iter().find(|m| m.name.as_str() == name);
     let module = module.ok_or_else(|| bad(format!("module: unknown module {name}")))?;
     let anywhere = Reach::default();
-    let reach = match &site.options.allowed {
+    let reach = match &web.options.allowed {
         Some(reach) => reach,
-        None if site.agent.recorder.probes(&address) => &anywhere,
+        None if web.agent.recorder.probes(&address) => &anywhere,
         None => {
             let text = format!("{address} is not a target of this agent; --allow permits others");
             return Err(Reply::text(403, &text));

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{AgentView, AlertEvent, Change, Condition, Message, On, Subject};
+use super::{AgentView, AlertEvent, Change, Condition, Notification, On, Subject};
 use crate::json::{Field, Value, object, object_fields};
 use crate::model::{Name, Wall, millis};
 use crate::text;
@@ -17,13 +17,13 @@ const NAMES_MAX: usize = 5;
 impl Subject {
     /// The key that its name has in JSON.
     pub fn key(&self) -> &'static str {
-        let is_own = |(_, kind): &&(&str, Kind)| kind(self.name().clone()) == *self;
+        let is_own = |(_, kind): &&(&str, SubjectOf)| kind(self.name().clone()) == *self;
         KINDS.iter().find(is_own).map_or("", |(key, _)| *key)
     }
 }
 
-type Kind = fn(Name) -> Subject;
-const KINDS: [(&str, Kind); 6] = [
+type SubjectOf = fn(Name) -> Subject;
+const KINDS: [(&str, SubjectOf); 6] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Places),
@@ -47,7 +47,7 @@ impl Field for Subject {
     }
 }
 
-impl Message {
+impl Notification {
     /// One line, the most important first: `db, web down; cache up`.
     pub fn subject(&self) -> String {
         if self.test {
@@ -78,13 +78,13 @@ impl Message {
     }
 }
 
-impl Field for Message {
-    fn read(value: &Value<'_>) -> Result<Message, String> {
+impl Field for Notification {
+    fn read(value: &Value<'_>) -> Result<Notification, String> {
         let events: Vec<AlertEvent> = value.field("events")?;
         if events.is_empty() {
             return Err("there are no events".to_string());
         }
-        Ok(Message {
+        Ok(Notification {
             id: value.field("id")?,
             at: value.field("at")?,
             alert: value.field("alert")?,

@@ -53,7 +53,7 @@ pub struct Steady {
 
 /// What came of a look at the host's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Change {
+pub enum ClockChange {
     /// It is off by so many milliseconds from now on, and is ignored.
     Jumped(i64),
     /// It is back where it was.
@@ -92,7 +92,7 @@ impl Steady {
     }
 
     /// Compares itself with the host's clock; to be called every second or so.
-    pub fn look(&mut self, at: Reading) -> Option<Change> {
+    pub fn look(&mut self, at: Reading) -> Option<ClockChange> {
         let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
         if slept_ms >= SLEPT_MS_MIN {
             // That time has passed, though the monotonic clock did not count it.
@@ -107,17 +107,17 @@ impl Steady {
         let by_ms = zero_ms - self.zero_ms;
         if by_ms.unsigned_abs() <= JUMP_MS {
             self.zero_ms = zero_ms;
-            return self.doubted.take().map(|_| Change::Back);
+            return self.doubted.take().map(|_| ClockChange::Back);
         }
         let same = |(known, _): &(i64, Mono)| known.abs_diff(zero_ms) <= JUMP_MS;
         let since = self.doubted.filter(same).map_or(at.mono, |(_, since)| since);
         let has_held = at.mono.since(since) >= HELD && at.wall >= NEVER_SET;
         if is_first || has_held {
             (self.zero_ms, self.doubted, self.latest) = (zero_ms, None, Wall(0));
-            return Some(Change::Set(by_ms));
+            return Some(ClockChange::Set(by_ms));
         }
         let was_told = self.doubted.replace((zero_ms, since)).is_some();
-        (!was_told).then_some(Change::Jumped(by_ms))
+        (!was_told).then_some(ClockChange::Jumped(by_ms))
     }
 }
 
@@ -125,16 +125,16 @@ fn signed(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX / 4)
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for ClockChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let long = |ms: i64| age_text(Duration::from_millis(ms.unsigned_abs()));
         match *self {
-            Change::Jumped(ms) => {
+            ClockChange::Jumped(ms) => {
                 let (long, way) = (long(ms), if ms < 0 { "behind" } else { "ahead" });
                 write!(f, "this host's clock is {long} {way}, and is ignored for now")
             }
-            Change::Back => f.write_str("this host's clock is right again"),
-            Change::Set(ms) => {
+            ClockChange::Back => f.write_str("this host's clock is right again"),
+            ClockChange::Set(ms) => {
                 let (long, way) = (long(ms), if ms < 0 { "back" } else { "forward" });
                 write!(f, "this host's clock is used again: time moves {long} {way}")
             }

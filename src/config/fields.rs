@@ -78,19 +78,19 @@ impl Problems {
 
 /// Where a value lies, linked to its parent on the stack: text is made only for problems.
 #[derive(Debug, Clone, Copy)]
-pub enum Path<'p> {
+pub enum KeyPath<'p> {
     Root,
-    Key(&'p Path<'p>, &'p str),
-    Index(&'p Path<'p>, usize),
+    Key(&'p KeyPath<'p>, &'p str),
+    Index(&'p KeyPath<'p>, usize),
 }
 
-impl fmt::Display for Path<'_> {
+impl fmt::Display for KeyPath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Path::Root => Ok(()),
-            Path::Key(Path::Root, key) => f.write_str(key),
-            Path::Key(parent, key) => write!(f, "{parent}.{key}"),
-            Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
+            KeyPath::Root => Ok(()),
+            KeyPath::Key(KeyPath::Root, key) => f.write_str(key),
+            KeyPath::Key(parent, key) => write!(f, "{parent}.{key}"),
+            KeyPath::Index(parent, index) => write!(f, "{parent}[{index}]"),
         }
     }
 }
@@ -98,7 +98,7 @@ impl fmt::Display for Path<'_> {
 /// A value being read, with its path and the place to report problems.
 pub struct Spot<'s, 'v> {
     pub value: Value<'v>,
-    pub path: Path<'s>,
+    pub path: KeyPath<'s>,
     pub problems: &'s mut Problems,
 }
 
@@ -136,7 +136,7 @@ impl<'v> Spot<'_, 'v> {
         }
         let (mut list, mut index) = (Vec::new(), 0);
         self.value.each_item(|value| {
-            let path = Path::Index(&self.path, index);
+            let path = KeyPath::Index(&self.path, index);
             let item = each(&mut Spot { value, path, problems: self.problems });
             list.extend(item.filter(|_| index < len_max));
             index += 1;
@@ -146,7 +146,7 @@ impl<'v> Spot<'_, 'v> {
     }
 
     pub fn below<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> Spot<'c, 'v> {
-        Spot { value, path: Path::Key(&self.path, key), problems: self.problems }
+        Spot { value, path: KeyPath::Key(&self.path, key), problems: self.problems }
     }
 
     /// What `parse` makes of this string. `expected` names what else it may be for
@@ -181,7 +181,7 @@ pub fn parse<T>(text: &[u8], read: impl FnOnce(&mut Spot<'_, '_>) -> T) -> Resul
     let text = saved::json(text);
     let mut problems = Problems::default();
     let item = match json::parse(&text) {
-        Ok(value) => Some(read(&mut Spot { value, path: Path::Root, problems: &mut problems })),
+        Ok(value) => Some(read(&mut Spot { value, path: KeyPath::Root, problems: &mut problems })),
         Err(error) => {
             problems.add(error.at, "", || format!("not valid JSON: {error}"));
             None

@@ -33,9 +33,9 @@ mod targets;
 mod written;
 
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, key_needed};
-pub use edits::{Edits, Names};
+pub use edits::{Edits, NameHistory};
 pub use groups::{FleetGroup, Part};
-pub use list::{Lack, Row, rows};
+pub use list::{Lack, Service, rows};
 pub use page::PageSettings;
 pub use settings::{Defaults, Settings};
 pub use targets::FleetTarget;

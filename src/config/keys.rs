@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::fields::{Path, Spot, parse, quoted};
+use super::fields::{KeyPath, Spot, parse, quoted};
 use super::{Problem, whole, within};
 use crate::json::{self, Field, Kind, Value, quote};
 use crate::model::Name;
@@ -30,14 +30,14 @@ pub trait Entry: Clone + Default {
 }
 
 /// The field of a key, which may be there or not.
-pub trait Slot<T> {
+pub trait KeyField<T> {
     /// Whether a value is written even if it is the default.
     const OPTIONAL: bool;
     fn put(&mut self, value: T);
     fn value(&self) -> Option<&T>;
 }
 
-impl<T> Slot<T> for T {
+impl<T> KeyField<T> for T {
     const OPTIONAL: bool = false;
 
     fn put(&mut self, value: T) {
@@ -49,7 +49,7 @@ impl<T> Slot<T> for T {
     }
 }
 
-impl<T> Slot<T> for Option<T> {
+impl<T> KeyField<T> for Option<T> {
     const OPTIONAL: bool = true;
 
     fn put(&mut self, value: T) {
@@ -73,11 +73,11 @@ pub struct Keys<'s, 'v> {
     object: Option<Spot<'s, 'v>>,
     /// Its first members.
     members: Vec<json::Member<'v>>,
-    written: Vec<Member>,
+    written: Vec<WrittenKey>,
 }
 
 #[derive(PartialEq)]
-struct Member {
+struct WrittenKey {
     name: &'static str,
     json: String,
     /// Whether it is written even if it is the default.
@@ -117,7 +117,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     /// A key of any type: `read` reports what is wrong with a value, `write` gives its JSON.
-    pub fn key<T, S: Slot<T>>(
+    pub fn key<T, S: KeyField<T>>(
         &mut self,
         name: &'static str,
         slot: &mut S,
@@ -133,7 +133,7 @@ impl<'v> Keys<'_, 'v> {
             }
         } else if let Some(value) = S::value(slot) {
             let always = S::OPTIONAL || self.always.contains(&name);
-            self.written.push(Member { name, json: write(value), always });
+            self.written.push(WrittenKey { name, json: write(value), always });
         }
     }
 
@@ -141,14 +141,14 @@ impl<'v> Keys<'_, 'v> {
     pub fn text<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<T>,
+        slot: &mut impl KeyField<T>,
         expected: &str,
     ) {
         self.key(name, slot, |spot| spot.string(expected, parsed::<T>), quoted_text);
     }
 
     /// A URL. As it may hold a secret, problems do not repeat it.
-    pub fn url(&mut self, name: &'static str, slot: &mut impl Slot<HttpUrl>) {
+    pub fn url(&mut self, name: &'static str, slot: &mut impl KeyField<HttpUrl>) {
         let read = |spot: &mut Spot<'_, '_>| match spot.value.str() {
             Some(text) => text.parse().map_err(|expected: String| spot.problem(expected)).ok(),
             None => spot.string("a URL in quotes", str::parse),
@@ -165,32 +165,32 @@ impl<'v> Keys<'_, 'v> {
         self.text("name", slot, "a name in quotes");
     }
 
-    pub fn address(&mut self, slot: &mut impl Slot<HostPort>) {
+    pub fn address(&mut self, slot: &mut impl KeyField<HostPort>) {
         self.text("address", slot, "HOST:PORT in quotes");
     }
 
-    pub fn path(&mut self, name: &'static str, slot: &mut impl Slot<String>) {
+    pub fn path(&mut self, name: &'static str, slot: &mut impl KeyField<String>) {
         self.text::<String>(name, slot, "a path in quotes");
     }
 
     pub fn checked(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<String>,
+        slot: &mut impl KeyField<String>,
         expected: &str,
         check: impl FnOnce(&str) -> Result<String, String>,
     ) {
         self.key(name, slot, |spot| spot.string(expected, check), |text| quote(text));
     }
 
-    pub fn flag(&mut self, name: &'static str, slot: &mut impl Slot<bool>) {
+    pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
         self.key(name, slot, |spot| spot.bool(), bool::to_string);
     }
 
     pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<T>,
+        slot: &mut impl KeyField<T>,
         range: RangeInclusive<T>,
     ) {
         self.key(name, slot, |spot| spot.number(|n| whole(n, range)), T::to_string);
@@ -199,7 +199,7 @@ impl<'v> Keys<'_, 'v> {
     pub fn duration(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<Duration>,
+        slot: &mut impl KeyField<Duration>,
         range: RangeInclusive<Duration>,
     ) {
         let expected = "a duration such as \"10s\"";
@@ -212,7 +212,7 @@ impl<'v> Keys<'_, 'v> {
     pub fn millis(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<Duration>,
+        slot: &mut impl KeyField<Duration>,
         range: RangeInclusive<Duration>,
     ) {
         let parse = |ms: Option<u64>| match ms {
@@ -226,7 +226,7 @@ impl<'v> Keys<'_, 'v> {
     pub fn texts<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<Vec<T>>,
+        slot: &mut impl KeyField<Vec<T>>,
         len_max: usize,
         expected: &str,
     ) {
@@ -245,7 +245,7 @@ impl<'v> Keys<'_, 'v> {
     pub fn entries<T: Entry>(
         &mut self,
         name: &'static str,
-        slot: &mut impl Slot<Vec<T>>,
+        slot: &mut impl KeyField<Vec<T>>,
         len_max: usize,
     ) {
         // After a problem nothing is kept, as the whole text is rejected.
@@ -300,7 +300,7 @@ impl<'v> Spot<'_, 'v> {
                 None => self.problems.add(at, self.path, || unknown(&key, names)),
                 Some(place) if std::mem::replace(&mut seen[place], true) => {
                     let text = || "this key is given twice; remove one".to_string();
-                    self.problems.add(at, Path::Key(&self.path, &key), text);
+                    self.problems.add(at, KeyPath::Key(&self.path, &key), text);
                 }
                 Some(_) => {}
             }

@@ -22,7 +22,7 @@ pub use agent::{agent_config_json, parse_agent_config};
 pub use fields::{Problem, Problems, problems_at, quoted, unknown};
 pub use fleet::{
     BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, Lack,
-    Names, PageSettings, Part, Row, Settings, key_needed, name_of, parse_fleet, rows,
+    NameHistory, PageSettings, Part, Service, Settings, key_needed, name_of, parse_fleet, rows,
 };
 pub use keys::{Entry, changed, settings};
 pub use modules::{

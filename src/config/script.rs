@@ -7,7 +7,8 @@ use crate::json::{Kind, quote};
 use crate::model::Want;
 use crate::script::preset::{NAMES, Preset};
 use crate::script::{
-    CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, Step, TEXT_BYTES_MAX, Tls, escape, unescape,
+    CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
+    unescape,
 };
 use crate::text::nearest;
 use crate::units::{Family, Host, HostPort, is_host};
@@ -63,7 +64,7 @@ impl Exchange {
             object.problem_of("tls", "the script begins TLS itself; remove one of the two");
         }
         let anywhere = HostPort::default();
-        let upgrades = |preset: &Preset| preset.starttls(&anywhere, Tls::default()).is_some();
+        let upgrades = |preset: &Preset| preset.starttls(&anywhere, StartTls::default()).is_some();
         let does = matches!(&self.script, Some(FleetScript::Preset(preset)) if upgrades(preset));
         if self.tls == Some(Begin::StartTls) && !does && !has_own {
             let can = NAMES.into_iter().filter(|name| upgrades(&Preset::new(name)));
@@ -81,8 +82,10 @@ impl Exchange {
     pub fn expand(&self, address: &HostPort) -> Script {
         // Most certificates are only for names. By its address alone, a host may have any.
         let by_name = address.literal().is_none().then(|| address.host.to_string());
-        let tls =
-            Tls { host: self.server_name.clone().or(by_name).unwrap_or_default(), cert: self.cert };
+        let tls = StartTls {
+            host: self.server_name.clone().or(by_name).unwrap_or_default(),
+            cert: self.cert,
+        };
         let mut steps = match &self.script {
             None => Vec::new(),
             Some(FleetScript::Steps(steps)) => steps.iter().filter_map(Draft::step).collect(),
@@ -246,7 +249,7 @@ impl Draft {
             self.clone();
         match (send, tls, anywhere.is_empty() && start.is_empty()) {
             (Some(bytes), None, true) => Some(Step::Send(bytes)),
-            (None, Some(host), true) => Some(Step::Tls(Tls { host, cert })),
+            (None, Some(host), true) => Some(Step::Tls(StartTls { host, cert })),
             (None, None, false) => Some(Step::Expect(Expect { anywhere, start, reject })),
             _ => None,
         }
@@ -319,7 +322,7 @@ pub fn check_port(address: &HostPort, family: Family, want: Want, object: &mut S
 pub fn script_json(script: &Script) -> String {
     let draft = |step: &Step| match step.clone() {
         Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },
-        Step::Tls(Tls { host, cert }) => Draft { tls: Some(host), cert, ..Draft::default() },
+        Step::Tls(StartTls { host, cert }) => Draft { tls: Some(host), cert, ..Draft::default() },
         Step::Expect(Expect { anywhere, start, reject }) => {
             Draft { expect: anywhere, expect_start: start, reject, ..Draft::default() }
         }

@@ -11,12 +11,12 @@ pub const BLOCKS: usize = 16;
 /// column's byte in that block.
 type Slices = [u64; 8];
 /// The rows of the blocks, whose bytes are columns of four.
-type State = [Slices; 4];
+type Sliced = [Slices; 4];
 /// A bit of each number in GF(16), for z^4 = z + 1.
 type Half = [u64; 4];
 
 pub struct Aes {
-    rounds: Vec<State>,
+    rounds: Vec<Sliced>,
 }
 
 impl Aes {
@@ -63,7 +63,7 @@ fn substitute_word(word: u32) -> u32 {
     transposed(&substitute(&transposed(&[word.into(), 0, 0, 0, 0, 0, 0, 0])))[0] as u32
 }
 
-fn sliced(blocks: &[Block; BLOCKS]) -> State {
+fn sliced(blocks: &[Block; BLOCKS]) -> Sliced {
     std::array::from_fn(|row| {
         transposed(&std::array::from_fn(|word| {
             let byte = |at: usize| blocks[at % 2 * 8 + word][at / 2 * 4 + row];
@@ -73,7 +73,7 @@ fn sliced(blocks: &[Block; BLOCKS]) -> State {
 }
 
 /// The opposite.
-fn blocks_of(state: &State) -> [Block; BLOCKS] {
+fn blocks_of(state: &Sliced) -> [Block; BLOCKS] {
     let rows: [[[u8; 8]; 8]; 4] =
         std::array::from_fn(|row| transposed(&state[row]).map(u64::to_le_bytes));
     std::array::from_fn(|block| {
@@ -94,20 +94,20 @@ fn transposed(words: &Slices) -> Slices {
     exchanged(&words, 4, 0x0f0f_0f0f_0f0f_0f0f)
 }
 
-fn add(a: &State, b: &State) -> State {
+fn add(a: &Sliced, b: &Sliced) -> Sliced {
     std::array::from_fn(|row| std::array::from_fn(|bit| a[row][bit] ^ b[row][bit]))
 }
 
 /// SubBytes and ShiftRows.
-fn substitute_and_shift(state: &State) -> State {
+fn substitute_and_shift(state: &Sliced) -> Sliced {
     std::array::from_fn(|row| {
         substitute(&state[row]).map(|bits| bits.rotate_right(row as u32 * 16))
     })
 }
 
-fn mix_columns(state: &State) -> State {
+fn mix_columns(state: &Sliced) -> Sliced {
     // The sum of a row and the next one.
-    let sums: State = std::array::from_fn(|row| {
+    let sums: Sliced = std::array::from_fn(|row| {
         std::array::from_fn(|bit| state[row][bit] ^ state[(row + 1) % 4][bit])
     });
     std::array::from_fn(|row| {

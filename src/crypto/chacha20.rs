@@ -12,11 +12,11 @@ const DOUBLE_ROUNDS: usize = 10;
 const COUNTER: usize = 12;
 
 /// The sixteen words that a block is made of, row by row.
-type State = [u32; 16];
+type Words = [u32; 16];
 
 /// The key stream of one key and nonce, block by block.
 pub struct ChaCha20 {
-    next: State,
+    next: Words,
 }
 
 impl ChaCha20 {
@@ -62,7 +62,7 @@ fn fill(words: &mut [u32], bytes: &[u8]) {
 
 /// The twenty rounds. Written plainly: the compiler makes rows of vectors of it,
 /// which measured better than rows or several blocks at once written by hand.
-fn permute(mut state: State) -> State {
+fn permute(mut state: Words) -> Words {
     for _ in 0..DOUBLE_ROUNDS {
         quarter_round(&mut state, 0, 4, 8, 12);
         quarter_round(&mut state, 1, 5, 9, 13);
@@ -76,7 +76,7 @@ fn permute(mut state: State) -> State {
     state
 }
 
-fn quarter_round(state: &mut State, a: usize, b: usize, c: usize, d: usize) {
+fn quarter_round(state: &mut Words, a: usize, b: usize, c: usize, d: usize) {
     step(state, a, b, d, 16);
     step(state, c, d, b, 12);
     step(state, a, b, d, 8);
@@ -84,7 +84,7 @@ fn quarter_round(state: &mut State, a: usize, b: usize, c: usize, d: usize) {
 }
 
 /// `a += b; d ^= a; d <<<= turn`
-fn step(state: &mut State, a: usize, b: usize, d: usize, turn: u32) {
+fn step(state: &mut Words, a: usize, b: usize, d: usize, turn: u32) {
     state[a] = state[a].wrapping_add(state[b]);
     state[d] = (state[d] ^ state[a]).rotate_left(turn);
 }

@@ -1,18 +1,18 @@
 //! Key agreement and signatures on the curves P-256 and P-384 (NIST SP 800-186, section 3.2.1), for TLS. No
 //! branch and no index depends on a secret; signatures are public.
 
-use super::field::{Field, Number, bytes, hex, number, reversed, small};
+use super::field::{Number, PrimeField, bytes, hex, number, reversed, small};
 use super::multiple::{Point, digits, multiples};
 
 /// The curve y² = x³ - 3x + b. Secret keys and coordinates have `8 * N` bytes.
 pub struct Curve<const N: usize> {
-    field: Field<N>,
+    field: PrimeField<N>,
     /// In Montgomery's form.
     b: Number<N>,
     /// The point that public keys are multiples of.
     base: Point<N>,
     /// So many points are multiples of the base.
-    order: Field<N>,
+    order: PrimeField<N>,
 }
 
 pub static P256: Curve<4> = Curve::new([
@@ -34,9 +34,9 @@ pub static P384: Curve<6> = Curve::new([
 impl<const N: usize> Curve<N> {
     /// Hex digits, as the standard has them: the prime, the order, b and the base point.
     const fn new([prime, order, b, x, y]: [&str; 5]) -> Curve<N> {
-        let field = Field::new(hex(prime));
+        let field = PrimeField::new(hex(prime));
         let base = [field.inward(hex(x)), field.inward(hex(y)), field.one];
-        Curve { b: field.inward(hex(b)), base, order: Field::new(hex(order)), field }
+        Curve { b: field.inward(hex(b)), base, order: PrimeField::new(hex(order)), field }
     }
 
     /// The public key to a secret one, which may be any random bytes: an uncompressed point (SEC 1, section

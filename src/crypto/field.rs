@@ -1,5 +1,5 @@
 //! Numbers modulo a prime, for the curves and for Poly1305. RSA has products of two primes, which only
-//! [`Field::inverse`] does not work for.
+//! [`PrimeField::inverse`] does not work for.
 //!
 //! A number is `N` limbs of 64 bits, and `R` is 2^(64 * N). For products, one side stands in Montgomery's
 //! form: `x` as `x * R`. No branch and no index depends on a number's value.
@@ -9,7 +9,7 @@
 /// A number below the prime, lowest limb first.
 pub type Number<const N: usize> = [u64; N];
 
-pub struct Field<const N: usize> {
+pub struct PrimeField<const N: usize> {
     prime: Number<N>,
     /// `-1 / prime` modulo 2^64.
     inverse: u64,
@@ -18,9 +18,9 @@ pub struct Field<const N: usize> {
     square: Number<N>,
 }
 
-impl<const N: usize> Field<N> {
+impl<const N: usize> PrimeField<N> {
     /// The prime must be odd.
-    pub const fn new(prime: Number<N>) -> Field<N> {
+    pub const fn new(prime: Number<N>) -> PrimeField<N> {
         // Each step doubles the bits that are right.
         let (mut inverse, mut bits) = (1u64, 1);
         while bits < 64 {
@@ -28,7 +28,7 @@ impl<const N: usize> Field<N> {
             bits *= 2;
         }
         let inverse = inverse.wrapping_neg();
-        let mut field = Field { prime, inverse, one: small(0), square: small(0) };
+        let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
         // From the highest power of two below the prime to R and 2^N * R, and from there in six squares to R * R.
         let (mut power, mut count) = (small(0), bit_len(&prime) - 1);
         power[count / 64] = 1 << (count % 64);

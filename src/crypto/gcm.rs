@@ -10,14 +10,14 @@ const SPARSE: u128 = 0x2108_4210_8421_0842_1084_2108_4210_8421;
 /// Encrypts `text` in place, and gives the tag for it and for `aad`, which stays readable. The key has
 /// 16 or 32 bytes.
 pub fn gcm_seal(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8]) -> Block {
-    let stream = Stream::new(key, nonce);
+    let stream = Keystream::new(key, nonce);
     stream.apply(text);
     stream.tag(aad, text)
 }
 
 /// Whether `tag` is that of `text` and `aad`. Only then is `text` decrypted in place.
 pub fn gcm_open(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8], tag: &Block) -> bool {
-    let stream = Stream::new(key, nonce);
+    let stream = Keystream::new(key, nonce);
     let genuine = same(&stream.tag(aad, text), tag);
     if genuine {
         stream.apply(text);
@@ -26,7 +26,7 @@ pub fn gcm_open(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8], tag: 
 }
 
 /// The encrypted counters of a key and nonce.
-struct Stream<'n> {
+struct Keystream<'n> {
     aes: Aes,
     nonce: &'n [u8; 12],
     /// Instead of counter 0, which is never used, a block of zeros: it becomes the tag's point. The next
@@ -34,12 +34,12 @@ struct Stream<'n> {
     first: [Block; BLOCKS],
 }
 
-impl Stream<'_> {
-    fn new<'n>(key: &[u8], nonce: &'n [u8; 12]) -> Stream<'n> {
+impl Keystream<'_> {
+    fn new<'n>(key: &[u8], nonce: &'n [u8; 12]) -> Keystream<'n> {
         let aes = Aes::new(key);
         let mut counters = counters(nonce, 0);
         counters[0] = [0; 16];
-        Stream { first: aes.encrypt(&counters), aes, nonce }
+        Keystream { first: aes.encrypt(&counters), aes, nonce }
     }
 
     /// Encrypts or decrypts.

@@ -1,11 +1,11 @@
 //! Poly1305 (RFC 8439, section 2.5): the text's 16-byte blocks as coefficients of a polynomial,
 //! evaluated at a secret point modulo 2^130 - 5. A key is for one text.
 
-use super::field::{Field, Number, small};
+use super::field::{Number, PrimeField, small};
 
 pub const BLOCK_LEN: usize = 16;
 
-const FIELD: Field<4> = Field::new([u64::MAX - 4, u64::MAX, 3, 0]);
+const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 4, u64::MAX, 3, 0]);
 
 pub struct Poly1305 {
     /// In Montgomery's form, so that its product with the sum is a plain number.

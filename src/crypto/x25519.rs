@@ -2,9 +2,9 @@
 //! public one arrive at the same shared secret; who sees both public ones does not. No branch and no
 //! index depends on a secret.
 
-use super::field::{Field, Number, bytes, either, number, small};
+use super::field::{Number, PrimeField, bytes, either, number, small};
 
-const FIELD: Field<4> = Field::new([u64::MAX - 18, u64::MAX, u64::MAX, u64::MAX >> 1]);
+const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 18, u64::MAX, u64::MAX, u64::MAX >> 1]);
 /// (A - 2) / 4 of the curve.
 const A24: Number<4> = small(121_665);
 /// The point that public keys are multiples of.

@@ -1,6 +1,6 @@
 //! Messages for the tests of deliveries.
 
-use crate::alert::Message;
+use crate::alert::Notification;
 use crate::json::{self, Field};
 
 /// A target that two agents see down.
@@ -14,15 +14,15 @@ pub const MISSED: &str = r#"{"kind":"alive","manager":"hq","state":"away","was":
 pub const HOSTILE: &str = r#"{"kind":"slow","target":"web","state":"slow","was":"up","since":1764037800000,"text":"banner \u001b[2J<b>\"$(id)\"&\r\n\u0000\u202eok\\","agents":[]}"#;
 
 /// A message with these events.
-pub fn message(events: &[&str]) -> Message {
+pub fn message(events: &[&str]) -> Notification {
     let (count, events) = (events.len(), events.join(","));
     let line = format!(
         r#"{{"id":"8f3a52c10e6d4b97","at":1764037810000,"alert":"ops","manager":"hq","count":{count},"events":[{events}]}}"#
     );
-    Message::read(&json::parse(line.as_bytes()).unwrap()).expect(&line)
+    Notification::read(&json::parse(line.as_bytes()).unwrap()).expect(&line)
 }
 
 /// The example in the documentation.
-pub fn example() -> Message {
+pub fn example() -> Notification {
     message(&[DOWN, UP])
 }

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use crate::alert::{AlertEvent, Condition, Form, Message, On, Subject};
+use crate::alert::{AlertEvent, Condition, Form, Notification, On, Subject};
 use crate::http::request::query_pairs;
 use crate::json::{self, Field, Object};
 use crate::text;
@@ -67,7 +67,7 @@ pub struct Post {
 }
 
 /// The message as `form` has it, for the webhook at `url`: one request, but for PagerDuty.
-pub fn posts(message: &Message, url: &HttpUrl, form: &Form) -> Vec<Post> {
+pub fn posts(message: &Notification, url: &HttpUrl, form: &Form) -> Vec<Post> {
     let mut url = url.clone();
     let bodies = match form {
         Form::Json => vec![message.json()],
@@ -103,7 +103,7 @@ fn inert(text: &str) -> String {
 }
 
 /// Which manager says what: others may write to the same place.
-fn title(message: &Message) -> String {
+fn title(message: &Notification) -> String {
     if message.test {
         message.subject()
     } else {
@@ -112,7 +112,7 @@ fn title(message: &Message) -> String {
 }
 
 /// The title, and a line an event.
-fn chat(message: &Message, (len_max, escape, [before, between, after]): Chat) -> String {
+fn chat(message: &Notification, (len_max, escape, [before, between, after]): Chat) -> String {
     let text = inert(&format!("{}\n{}", title(message), message.text()));
     let text = fit(&text, len_max, escape);
     let texts = if between.is_empty() { vec![&*text] } else { text.lines().collect() };
@@ -166,13 +166,13 @@ fn with_query(url: &mut HttpUrl) -> impl Fn(String) -> String + use<> {
 }
 
 /// The events that open or close an incident. Nobody is called for an outage that is over.
-fn incidents(message: &Message) -> impl Iterator<Item = &AlertEvent> {
+fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }
 
 /// As "Send an Alert Event" describes it. All events of a subject have one key, so its end closes the
 /// incident, and a repeated event opens no other.
-fn pagerduty(message: &Message, event: &AlertEvent) -> String {
+fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     let manager = text::cut(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let (kind, name) = (event.subject.key(), event.subject.name().as_str());
     // Each test calls somebody.
@@ -197,7 +197,7 @@ fn pagerduty(message: &Message, event: &AlertEvent) -> String {
 }
 
 /// As "Alerts API" describes it. The labels tell alerts apart, so they are those of the subject alone.
-fn alertmanager(message: &Message) -> String {
+fn alertmanager(message: &Notification) -> String {
     let alert = |event: &AlertEvent| {
         let since = event.is.since.min(message.at);
         let is_alive = event.is.condition == Condition::Alive;
@@ -243,7 +243,7 @@ fn topic(target: &str) -> (String, String) {
 }
 
 /// As ntfy publishes JSON: posted to the server's root.
-fn ntfy(message: &Message, topic: &str) -> String {
+fn ntfy(message: &Notification, topic: &str) -> String {
     let well = message.events.iter().all(|event| event.is_well());
     let down = message.events.iter().any(|event| event.on == On::Down && !event.is_well());
     let (priority, tag) = match (well, down) {
@@ -268,7 +268,7 @@ fn is_json(template: &str) -> bool {
 }
 
 /// The template with its placeholders replaced. Other text between braces stays as it is.
-fn fill(template: &str, message: &Message) -> String {
+fn fill(template: &str, message: &Notification) -> String {
     let is_json = is_json(template);
     let mut out = String::new();
     let mut rest = template;
@@ -289,7 +289,7 @@ fn fill(template: &str, message: &Message) -> String {
 }
 
 /// The value of a placeholder, for each of [`crate::alert::PLACEHOLDERS`].
-pub fn value<'m>(message: &'m Message, name: &str) -> Option<Cow<'m, str>> {
+pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> {
     let event = message.events.first()?;
     let plain = |text: &'m str| text::escape(text);
     Some(match name {

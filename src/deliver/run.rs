@@ -11,7 +11,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use super::forms::value;
-use crate::alert::{Message, PLACEHOLDERS};
+use crate::alert::{Notification, PLACEHOLDERS};
 use crate::clock;
 use crate::error::{Context, Error, Result};
 use crate::json::Field;
@@ -30,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Runs the program `argv[0]`, in `dir`, until it ends or `timeout` has passed. A relative path with a
 /// `/` counts from `dir`, a bare name is looked for in `PATH`. Errors: `run PROGRAM: ` and why it may
 /// not have taken the message.
-pub fn run(argv: &[String], message: &Message, timeout: Duration, dir: &Path) -> Result<()> {
+pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Path) -> Result<()> {
     let Some((program, args)) = argv.split_first() else {
         return Err(Error::new("run: no program is named"));
     };
@@ -50,7 +50,7 @@ pub fn run(argv: &[String], message: &Message, timeout: Duration, dir: &Path) ->
     }
 }
 
-fn start(program: &str, args: &[String], message: &Message, dir: &Path) -> io::Result<Child> {
+fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> io::Result<Child> {
     let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
     // Systems differ in whether they look for it before or after they go to `dir`.
     let is_path = program.contains(std::path::is_separator);
@@ -112,7 +112,7 @@ fn kill(child: &mut Child) {
 
 /// The environment of a program: what a template has placeholders for. All variables are set, even to
 /// nothing, so that none is inherited.
-pub fn variables(message: &Message) -> Vec<(String, String)> {
+pub fn variables(message: &Notification) -> Vec<(String, String)> {
     let names = PLACEHOLDERS.iter().filter(|name| **name != "json");
     let variable = |name: &&str| {
         let value = value(message, name).unwrap_or_default();

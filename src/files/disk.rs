@@ -10,7 +10,7 @@ use std::time::SystemTime;
 
 /// What can be seen of a file without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Seen {
+pub struct FileFacts {
     pub modified: Option<SystemTime>,
     pub bytes: u64,
     pub is_dir: bool,
@@ -19,7 +19,7 @@ pub struct Seen {
     pub inode: u64,
 }
 
-fn seen(found: &fs::Metadata) -> Seen {
+fn seen(found: &fs::Metadata) -> FileFacts {
     #[cfg(unix)]
     let (device, inode) = {
         use std::os::unix::fs::MetadataExt;
@@ -27,7 +27,7 @@ fn seen(found: &fs::Metadata) -> Seen {
     };
     #[cfg(not(unix))]
     let (device, inode) = (0, 0);
-    Seen {
+    FileFacts {
         modified: found.modified().ok(),
         bytes: found.len(),
         is_dir: found.is_dir(),
@@ -54,7 +54,7 @@ pub fn create(path: &Path) -> io::Result<File> {
 
 /// Who may use a new file.
 #[derive(Debug, Clone, Copy)]
-pub enum Mode {
+pub enum FileMode {
     /// Its owner alone (mode 0600 on Unix).
     Owner,
     /// Whoever may use the file that it replaces; without one, whom the user's umask lets.
@@ -62,15 +62,15 @@ pub enum Mode {
 }
 
 /// Creates a file that was not there, to replace `old`. It has its mode before it has content.
-pub fn create_new(path: &Path, old: &Path, mode: Mode) -> io::Result<File> {
+pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
-    if let Mode::Owner = mode {
+    if let FileMode::Owner = mode {
         for_owner(&mut options);
     }
     let file = options.open(path)?;
     let before = fs::symlink_metadata(old).ok();
-    let before = before.filter(|found| matches!(mode, Mode::AsBefore) && found.is_file());
+    let before = before.filter(|found| matches!(mode, FileMode::AsBefore) && found.is_file());
     if let Some(found) = before {
         #[cfg(unix)]
         give(&file, &found)?;
@@ -103,12 +103,12 @@ pub fn sync_file(path: &Path) -> io::Result<()> {
 }
 
 /// Looks at a file, or at what a symbolic link points to.
-pub fn look(path: &Path) -> io::Result<Seen> {
+pub fn look(path: &Path) -> io::Result<FileFacts> {
     fs::metadata(path).map(|found| seen(&found))
 }
 
 /// Looks at an open file itself, whatever its name leads to by now.
-pub fn look_at_open(file: &File) -> io::Result<Seen> {
+pub fn look_at_open(file: &File) -> io::Result<FileFacts> {
     file.metadata().map(|found| seen(&found))
 }
 

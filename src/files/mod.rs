@@ -29,7 +29,7 @@ mod secret;
 mod temporary;
 mod token;
 
-use disk::Mode;
+use disk::FileMode;
 
 /// More than an id needs.
 const ID_BYTES_MAX: usize = 128;
@@ -41,7 +41,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// More than a host's name needs.
 const HOST_NAME_BYTES_MAX: usize = 4096;
 
-pub use disk::Seen as Stamp;
+pub use disk::FileFacts as Stamp;
 pub use kept::{keep_surely, load_surely};
 pub use lock::{CONTROL, DirLock, is_locked, is_on, lock, try_lock};
 pub use owner::{Deed, Owner, begin, is_trusted, typed};
@@ -152,7 +152,7 @@ pub fn is_program(path: &Path) -> bool {
 /// link stays and its file is replaced. On failure the old file is untouched and the temporary
 /// one is removed.
 pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
-    replace_as(path, bytes, Mode::Owner)
+    replace_as(path, bytes, FileMode::Owner)
 }
 
 /// The same for a file of the user's that may still hold `before`, if only that it is not there. An existing
@@ -172,7 +172,7 @@ pub fn save(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
     }
     let is_same = !exists(path) && before.is_empty()
         || read_bounded(path, before.len()).is_ok_and(|now| now == before);
-    let saved = if is_same { replace_as(path, after, Mode::AsBefore) } else { Ok(()) };
+    let saved = if is_same { replace_as(path, after, FileMode::AsBefore) } else { Ok(()) };
     let _ = remove(&lock);
     saved.map(|()| is_same)
 }
@@ -183,11 +183,11 @@ pub fn jot(path: &Path, bytes: &[u8]) -> Result<()> {
     write().context(|| format!("write {}", path.display()))
 }
 
-fn replace_as(path: &Path, bytes: &[u8], mode: Mode) -> Result<()> {
+fn replace_as(path: &Path, bytes: &[u8], mode: FileMode) -> Result<()> {
     replace_real(path, bytes, mode).context(|| format!("write {}", path.display()))
 }
 
-fn replace_real(path: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
+fn replace_real(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
     let path = match fs::symlink_metadata(path) {
         Ok(found) if found.is_symlink() && !is_trusted(path) => {
             return Err(io::Error::other(

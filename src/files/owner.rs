@@ -31,14 +31,14 @@ const NOTHING: i32 = 3;
 const PART_BYTES_MAX: u64 = 1 << 20;
 
 /// What a deed returns; `None` if there is nothing.
-pub type Done = Result<Option<Vec<u8>>>;
+pub type DeedResult = Result<Option<Vec<u8>>>;
 
 /// Something that is done with a path and an input, also by other processes, which know it by its name.
-pub struct Deed(pub &'static str, pub fn(&Path, &[u8]) -> Done);
+pub struct Deed(pub &'static str, pub fn(&Path, &[u8]) -> DeedResult);
 
 impl Deed {
     /// Does it. If another user can change what root's path leads to, a process of that user does.
-    pub fn on(&self, path: &Path, input: &[u8]) -> Done {
+    pub fn on(&self, path: &Path, input: &[u8]) -> DeedResult {
         let Some(owner) = Owner::of(path) else {
             return (self.1)(path, input);
         };

@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::disk::{self, Mode};
+use super::disk::{self, FileMode};
 use super::{exists, sync_parent};
 use crate::clock;
 use crate::error::{Context, Error, Result};
@@ -118,7 +118,7 @@ pub(super) fn open_to_others(_path: &Path, _found: &std::fs::Metadata) -> Option
 pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
     let text: String = keys.iter().map(Key::line).collect();
     let write = || {
-        let mut file = disk::create_new(path, path, Mode::Owner)?;
+        let mut file = disk::create_new(path, path, FileMode::Owner)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         sync_parent(path)
@@ -161,11 +161,11 @@ impl Holder {
 pub struct KeyFile {
     pub path: PathBuf,
     holder: Holder,
-    state: Mutex<State>,
+    state: Mutex<KeysRead>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct KeysRead {
     keys: Vec<Key>,
     trouble: Option<String>,
 }
@@ -175,7 +175,7 @@ impl KeyFile {
     /// without keys.
     pub fn open(path: PathBuf, holder: Holder) -> Result<KeyFile> {
         let keys = holder.fit(&path, read_keys(&path)?)?;
-        let state = State { keys, trouble: None };
+        let state = KeysRead { keys, trouble: None };
         Ok(KeyFile { path, holder, state: Mutex::new(state) })
     }
 

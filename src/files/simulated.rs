@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
-pub use real::{Mode, Seen};
+pub use real::{FileFacts, FileMode};
 
 use crate::clock::{self, simulated::Dice};
 
@@ -255,9 +255,9 @@ impl Disk {
         self.changes.push(change);
     }
 
-    fn look(&mut self, path: &Path) -> io::Result<Seen> {
+    fn look(&mut self, path: &Path) -> io::Result<FileFacts> {
         if self.dirs.contains(path) {
-            return Ok(Seen { modified: None, bytes: 0, is_dir: true, device: 0, inode: 0 });
+            return Ok(FileFacts { modified: None, bytes: 0, is_dir: true, device: 0, inode: 0 });
         }
         Ok(lock(self.node(path)?).look())
     }
@@ -464,8 +464,8 @@ fn apply(names: &mut BTreeMap<PathBuf, Node>, change: &Change) {
 }
 
 impl Content {
-    fn look(&self) -> Seen {
-        Seen {
+    fn look(&self) -> FileFacts {
+        FileFacts {
             modified: Some(SystemTime::UNIX_EPOCH + self.modified),
             bytes: self.bytes.len() as u64,
             is_dir: false,
@@ -642,7 +642,7 @@ pub fn create(path: &Path) -> io::Result<File> {
     on(|disk| disk.create(path).map(File::Simulated), || real::create(path).map(File::Real))
 }
 
-pub fn create_new(path: &Path, old: &Path, mode: Mode) -> io::Result<File> {
+pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let real = || real::create_new(path, old, mode).map(File::Real);
     on(|disk| disk.create(path).map(File::Simulated), real)
 }
@@ -651,11 +651,11 @@ pub fn sync_file(path: &Path) -> io::Result<()> {
     on(|disk| disk.open(path)?.sync(), || real::sync_file(path))
 }
 
-pub fn look(path: &Path) -> io::Result<Seen> {
+pub fn look(path: &Path) -> io::Result<FileFacts> {
     on(|disk| disk.look(path), || real::look(path))
 }
 
-pub fn look_at_open(file: &File) -> io::Result<Seen> {
+pub fn look_at_open(file: &File) -> io::Result<FileFacts> {
     match file {
         File::Real(file) => real::look_at_open(file),
         File::Simulated(file) => Ok(lock(&file.node).look()),

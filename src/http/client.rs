@@ -10,7 +10,7 @@ use crate::error::{Context, Error, Result, plain};
 use crate::model::Wall;
 use crate::net::dial::dial;
 use crate::net::resolve::Resolver;
-use crate::probe::Line;
+use crate::probe::Connection;
 use crate::units::{Family, HttpUrl, Reach, duration_text, micros, parse_http_date, parse_seconds};
 
 /// How long the rest of an answer is waited for, once its status is known: it may ask for a pause.
@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// What follows if something may not have been taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Next {
+pub enum Retry {
     /// The same again, after this pause.
     Again(Duration),
     /// The same would always be refused. Less of it, or something else, may be taken.
@@ -36,12 +36,12 @@ pub enum Next {
 #[derive(Debug, PartialEq, Eq)]
 pub struct Failed {
     pub error: Error,
-    pub next: Next,
+    pub next: Retry,
 }
 
 impl From<Error> for Failed {
     fn from(error: Error) -> Failed {
-        Failed { error, next: Next::Again(Duration::ZERO) }
+        Failed { error, next: Retry::Again(Duration::ZERO) }
     }
 }
 
@@ -55,13 +55,13 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    fn next(self, status: u16, pause: Duration) -> Next {
+    fn next(self, status: u16, pause: Duration) -> Retry {
         match status {
-            _ if self.everything.contains(&status) => Next::Nothing,
+            _ if self.everything.contains(&status) => Retry::Nothing,
             // RFC 9110, section 15.5.14.
-            413 => Next::Less,
-            _ if self.content.contains(&status) => Next::SomethingElse,
-            _ => Next::Again(pause),
+            413 => Retry::Less,
+            _ if self.content.contains(&status) => Retry::SomethingElse,
+            _ => Retry::Again(pause),
         }
     }
 }
@@ -112,7 +112,7 @@ fn exchange(
     let deadline = clock::mono().after(timeout);
     let address = (&url.address, Family::Any);
     let dialled = dial(resolver, &Reach::default(), address, deadline, 0, |_, _, _| {});
-    let mut line = Line::new(dialled.outcome.map_err(|failure| failure.text)?);
+    let mut line = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
     let broken = |error: io::Error| match error.kind() {
         io::ErrorKind::TimedOut => format!("timed out after {}", duration_text(timeout)),
         _ => plain(&error.to_string()),
@@ -188,7 +188,11 @@ fn pause(heard: &[u8], now: Wall) -> Duration {
     Duration::from_secs(micros(pause).div_ceil(1_000_000))
 }
 
-fn hear(line: &mut Line, heard: &mut Vec<u8>, enough: impl Fn(&[u8]) -> bool) -> io::Result<()> {
+fn hear(
+    line: &mut Connection,
+    heard: &mut Vec<u8>,
+    enough: impl Fn(&[u8]) -> bool,
+) -> io::Result<()> {
     while !enough(heard) && heard.len() < ANSWER_BYTES_MAX {
         match line.hear()? {
             bytes if bytes.is_empty() => break,

@@ -10,4 +10,4 @@ pub mod reply;
 pub mod request;
 pub mod server;
 
-pub use client::{Failed, Next, Refusals, post};
+pub use client::{Failed, Refusals, Retry, post};

@@ -38,10 +38,10 @@ const READ_WITHIN: Duration = Duration::from_secs(2);
 pub enum Answer {
     Whole(Reply),
     /// Events, until the function ends or the client is gone.
-    Events(Box<Stream>),
+    Events(Box<EventSource>),
 }
 
-type Stream = dyn FnOnce(&mut Events) -> io::Result<()>;
+type EventSource = dyn FnOnce(&mut Events) -> io::Result<()>;
 
 impl From<Reply> for Answer {
     fn from(reply: Reply) -> Answer {

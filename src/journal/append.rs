@@ -18,13 +18,13 @@ use crate::error::{Context, Error, Result};
 use crate::files::disk::{self, File};
 use crate::journal::index::Segment;
 use crate::journal::segment::Base;
-use crate::record::{GapWhy, Span};
+use crate::record::{GapWhy, SeqSpan};
 
 /// Memory kept for lines once they are written.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
 #[derive(Debug)]
-struct Open {
+struct OpenSegment {
     file: Arc<File>,
     path: PathBuf,
     bytes: u64,
@@ -68,7 +68,7 @@ impl SyncJob {
     }
 }
 
-impl Open {
+impl OpenSegment {
     /// Whether the file still has its name and its length.
     fn check(&self) -> Result<()> {
         planted_bug!(TrustNames, return Ok(()));
@@ -107,8 +107,8 @@ pub struct Appender {
     /// Bytes written since the last sync.
     pub unsynced_bytes: usize,
     /// Segments that are full, and not durable yet, oldest first.
-    full: Vec<Open>,
-    open: Option<Open>,
+    full: Vec<OpenSegment>,
+    open: Option<OpenSegment>,
     syncing: Option<Arc<SyncJob>>,
 }
 
@@ -139,7 +139,7 @@ impl Appender {
     }
 
     /// Takes a line that covers these numbers, and says why if it is a gap.
-    pub fn add(&mut self, line: &str, span: Span, gap: Option<GapWhy>) {
+    pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapWhy>) {
         self.lines.push_str(line);
         self.taken.last = span.seq;
         self.taken.totals.add(span, gap);
@@ -202,7 +202,7 @@ impl Appender {
     }
 
     fn check(&mut self) -> Result<()> {
-        self.open.as_ref().map_or(Ok(()), Open::check).inspect_err(|_| self.give_up())
+        self.open.as_ref().map_or(Ok(()), OpenSegment::check).inspect_err(|_| self.give_up())
     }
 
     fn try_write(&mut self) -> Result<Written> {
@@ -235,7 +235,7 @@ impl Appender {
         let bytes = line.len() as u64;
         let segment = Segment { path: path.clone(), base, last: base.last, bytes };
         let file = Arc::new(file);
-        self.open = Some(Open { file, path, bytes, durable_bytes: 0, fresh: true });
+        self.open = Some(OpenSegment { file, path, bytes, durable_bytes: 0, fresh: true });
         Ok(segment)
     }
 

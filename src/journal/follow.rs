@@ -10,7 +10,7 @@ use crate::files;
 use crate::journal::index::Index;
 use crate::journal::segment::{Item, Scanner};
 use crate::model::{Epoch, Wall};
-use crate::record::{self, Body, GapWhy, Record, Span};
+use crate::record::{self, Body, GapWhy, Record, SeqSpan};
 
 /// A reader's place in one epoch.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl Follower {
                     self.next = span.seq + 1;
                 }
                 Ok(Item::Hole(span)) => {
-                    let part = Span { seq: span.seq.min(until), ..span };
+                    let part = SeqSpan { seq: span.seq.min(until), ..span };
                     push_gap(out, part, now, GapWhy::Damaged);
                     self.next = part.seq + 1;
                     if part != span {
@@ -117,7 +117,7 @@ impl Follower {
     /// Skips numbers up to `through` that will never come, with a gap record.
     pub fn give_up(&mut self, through: u64, why: GapWhy, now: Wall, out: &mut Vec<u8>) {
         if self.next <= through {
-            let span = Span { first: self.next, seq: through };
+            let span = SeqSpan { first: self.next, seq: through };
             push_gap(out, span, now, why);
             self.next = through + 1;
             self.open = None;
@@ -162,7 +162,7 @@ impl Follower {
 
 /// Appends a line. If a gap or a summary begins before `next`, only the rest follows, as a gap. A
 /// line that is no record although its checksum is right becomes a gap, too.
-fn push_from(out: &mut Vec<u8>, span: Span, line: &[u8], next: u64, now: Wall) {
+fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
     let record = Record::parse(line).ok().filter(|r| r.span() == span);
     let (at, why) = match record {
         Some(_) if span.first >= next => {
@@ -174,10 +174,10 @@ fn push_from(out: &mut Vec<u8>, span: Span, line: &[u8], next: u64, now: Wall) {
         None => (now, GapWhy::Damaged),
     };
     let first = span.first.max(next);
-    push_gap(out, Span { first, ..span }, at, why);
+    push_gap(out, SeqSpan { first, ..span }, at, why);
 }
 
-fn push_gap(out: &mut Vec<u8>, span: Span, at: Wall, why: GapWhy) {
+fn push_gap(out: &mut Vec<u8>, span: SeqSpan, at: Wall, why: GapWhy) {
     let mut line = String::new();
     let body = Body::Gap { first: span.first, why };
     record::write_line(&mut line, span, at, &body);

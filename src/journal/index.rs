@@ -9,7 +9,7 @@ use crate::error::{Context, Result};
 use crate::files::{disk, read_bounded, remove, replace};
 use crate::journal::segment::{Base, Item, Scanner, Totals};
 use crate::model::{Epoch, Id};
-use crate::record::{self, GapWhy, LINE_BYTES_MAX, Record, Span};
+use crate::record::{self, GapWhy, LINE_BYTES_MAX, Record, SeqSpan};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Segment {
@@ -101,7 +101,7 @@ impl UnderWay {
 
 /// Whether to believe a successful sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trust {
+pub enum SyncTrust {
     Whole,
     /// One has failed before: after that, a later one may succeed although data is lost.
     Lost,
@@ -169,14 +169,14 @@ impl Index {
     }
 
     /// Makes the epoch's files durable, as their writer may have been killed before. With
-    /// [`Trust::Lost`], or if a sync fails, the newest is written again.
-    pub fn secure(&self, epoch: Epoch, trust: Trust) -> Result<()> {
+    /// [`SyncTrust::Lost`], or if a sync fails, the newest is written again.
+    pub fn secure(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());
         };
         let path = &newest.path;
         let sync = || disk::sync_file(path).and_then(|()| disk::sync_dir(&self.dir));
-        if trust == Trust::Whole && sync().is_ok() {
+        if trust == SyncTrust::Whole && sync().is_ok() {
             return Ok(());
         }
         let bytes = read_bounded(path, SEGMENT_BYTES_MAX)?;
@@ -410,7 +410,7 @@ fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
 }
 
 /// Why a line replaces others, if it does. Only lines that begin with `first` can.
-pub fn gap_of(span: Span, line: &[u8]) -> Option<GapWhy> {
+pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapWhy> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {
         return None;

@@ -16,11 +16,11 @@ mod walk;
 pub use append::{Appender, SyncJob};
 pub use follow::Follower;
 pub use index::{
-    Depth, EpochIndex, Index, Segment, SegmentName, Trust, UnderWay, gap_of, list_segments,
+    Depth, EpochIndex, Index, Segment, SegmentName, SyncTrust, UnderWay, gap_of, list_segments,
 };
 pub use segment::{Base, Item, Scanner, Totals, base_of, last_line};
 pub use thin::{shrink, summary, thin};
-pub use walk::{Damage, Walked, walk};
+pub use walk::{DamagedLines, Walked, walk};
 
 #[cfg(test)]
 mod tests;

@@ -7,8 +7,8 @@ use crate::error::{Context, Error, Result};
 use crate::files::disk::{self, File};
 use crate::json::{self, Field, object_fields};
 use crate::model::{Epoch, Id};
-use crate::net::line::{LineError, LineReader, Step};
-use crate::record::{self, GapWhy, LINE_BYTES_MAX, Span};
+use crate::net::line::{LineEnd, LineError, LineReader};
+use crate::record::{self, GapWhy, LINE_BYTES_MAX, SeqSpan};
 
 /// What became of an epoch's numbers, up to some point. Sums never exceed the largest number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -32,7 +32,7 @@ impl Totals {
     }
 
     /// Counts a line that covers `span`.
-    pub fn add(&mut self, span: Span, gap: Option<GapWhy>) {
+    pub fn add(&mut self, span: SeqSpan, gap: Option<GapWhy>) {
         let sum = match gap {
             None => &mut self.stored,
             Some(GapWhy::Summarised) => &mut self.summarised,
@@ -140,9 +140,9 @@ pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Item<'a> {
     /// A record line, without its newline, that covers `Span`.
-    Line(Span, &'a [u8]),
+    Line(SeqSpan, &'a [u8]),
     /// Numbers whose lines are damaged or missing.
-    Hole(Span),
+    Hole(SeqSpan),
     /// Nothing more, for now.
     End,
 }
@@ -154,7 +154,7 @@ pub struct Scanner {
     /// The number expected next: one past the last that was handed out.
     pub next: u64,
     /// The current line, if a gap before it was returned first.
-    held: Option<Span>,
+    held: Option<SeqSpan>,
     /// How many lines failed their check, the base line's included.
     pub damaged: u64,
     /// How many numbers it has skipped.
@@ -187,7 +187,7 @@ impl Scanner {
     /// Reads the base line; only before the first [`Scanner::item`].
     pub fn base(&mut self) -> Option<Base> {
         match self.reader.step() {
-            Ok(Step::Whole) => Base::parse(self.reader.line()),
+            Ok(LineEnd::Whole) => Base::parse(self.reader.line()),
             _ => None,
         }
     }
@@ -203,7 +203,7 @@ impl Scanner {
             },
         };
         if span.first > self.next {
-            let hole = Span { first: self.next, seq: span.first - 1 };
+            let hole = SeqSpan { first: self.next, seq: span.first - 1 };
             self.next = span.first;
             self.held = Some(span);
             return Ok(Item::Hole(hole));
@@ -213,18 +213,18 @@ impl Scanner {
     }
 
     /// Gives back the line just handed out: it comes again.
-    pub fn unread(&mut self, span: Span) {
+    pub fn unread(&mut self, span: SeqSpan) {
         self.next = span.first;
         self.held = Some(span);
     }
 
     /// Goes to the next good line with new numbers in it.
-    fn advance(&mut self) -> Result<Option<Span>> {
+    fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.step() {
-                Ok(Step::Whole) => {}
-                Ok(Step::End) => return Ok(None),
-                Ok(Step::Torn) => {
+                Ok(LineEnd::Whole) => {}
+                Ok(LineEnd::End) => return Ok(None),
+                Ok(LineEnd::Torn) => {
                     self.torn = true;
                     return Ok(None);
                 }

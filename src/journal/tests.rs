@@ -8,7 +8,7 @@ use super::*;
 use crate::clock::simulated::Dice;
 use crate::files::{self, simulated};
 use crate::model::{Epoch, Id, Wall};
-use crate::record::{self, Body, GapWhy, Record, Span};
+use crate::record::{self, Body, GapWhy, Record, SeqSpan};
 
 const AGENT: Id = Id(7);
 const EPOCH: Epoch = Epoch(0xe);
@@ -18,7 +18,7 @@ fn line(seq: u64) -> String {
     let mut line = String::new();
     let body =
         Body::Ended { target: format!("t{seq}").parse().unwrap(), address: "h:1".parse().unwrap() };
-    record::write_line(&mut line, Span { first: seq, seq }, Wall(seq), &body);
+    record::write_line(&mut line, SeqSpan { first: seq, seq }, Wall(seq), &body);
     line
 }
 
@@ -45,7 +45,7 @@ fn write_through(
     last: u64,
 ) -> crate::error::Result<()> {
     for seq in appender.taken.last + 1..=last {
-        appender.add(&line(seq), Span { first: seq, seq }, None);
+        appender.add(&line(seq), SeqSpan { first: seq, seq }, None);
     }
     write(appender, index)
 }
@@ -540,7 +540,7 @@ fn an_invalid_record_with_a_correct_checksum_is_read_as_a_gap() {
     for (seq, us) in [(2, 1), (3, u64::MAX)] {
         let mut line = format!(r#"{{"seq":{seq},"at":1,"target":"web","ok":true,"us":{us}}}"#);
         record::add_checksum(&mut line, 0);
-        appender.add(&line, Span { first: seq, seq }, None);
+        appender.add(&line, SeqSpan { first: seq, seq }, None);
         write(&mut appender, &index).unwrap();
     }
     append(&mut appender, &index, 4).unwrap();

@@ -16,7 +16,7 @@ use crate::error::{Context, Result};
 use crate::files::{self, disk};
 use crate::log;
 use crate::model::{Name, Sample, Wall};
-use crate::record::{self, Body, GapWhy, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, Span, Sums};
+use crate::record::{self, Body, GapWhy, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums};
 
 /// A pause between two results that is this many times the usual one is a gap.
 const PAUSE_FACTOR: u64 = 3;
@@ -102,9 +102,9 @@ struct Window {
 enum Piece {
     /// A line as it is.
     Line(String),
-    Plain(Span),
+    Plain(SeqSpan),
     /// Numbers whose lines are damaged.
-    Hole(Span),
+    Hole(SeqSpan),
 }
 
 impl<'u> Thinner<'u> {
@@ -120,7 +120,7 @@ impl<'u> Thinner<'u> {
         }
     }
 
-    fn take(&mut self, span: Span, line: &[u8]) {
+    fn take(&mut self, span: SeqSpan, line: &[u8]) {
         self.flush_at_edges();
         self.before = span.seq;
         let stays = self.under_way.iter().any(|part| part.contains(span.seq));
@@ -176,7 +176,7 @@ impl<'u> Thinner<'u> {
         }
         match window.kept.last_mut() {
             Some(Piece::Plain(span)) => span.seq = seq,
-            _ => window.kept.push(Piece::Plain(Span { first: seq, seq })),
+            _ => window.kept.push(Piece::Plain(SeqSpan { first: seq, seq })),
         }
         let target = &sample.target;
         let place = window.places.get(target).copied();
@@ -216,7 +216,7 @@ impl<'u> Thinner<'u> {
                     let mut span = *span;
                     // There are at least as many numbers as targets, so all figures find a line.
                     while lots.len() > 1 && span.first < span.seq {
-                        let one = Span { first: span.first, seq: span.first };
+                        let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
                         self.summary(one, window.from, lots.next());
                     }
@@ -226,12 +226,12 @@ impl<'u> Thinner<'u> {
         }
     }
 
-    fn summary(&mut self, span: Span, at: Wall, of: Option<&[Sums]>) {
+    fn summary(&mut self, span: SeqSpan, at: Wall, of: Option<&[Sums]>) {
         let of = of.unwrap_or_default().to_vec();
         self.write(span, at, |first| Body::Summary { first, of });
     }
 
-    fn write(&mut self, span: Span, at: Wall, body: impl FnOnce(u64) -> Body) {
+    fn write(&mut self, span: SeqSpan, at: Wall, body: impl FnOnce(u64) -> Body) {
         record::write_line(&mut self.out, span, at, &body(span.first));
     }
 }

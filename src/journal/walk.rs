@@ -10,11 +10,11 @@ use super::index::SegmentName;
 use super::segment::{Item, Scanner};
 use crate::error::Result;
 use crate::files;
-use crate::record::Span;
+use crate::record::SeqSpan;
 
 /// Lines of a segment that fail their check.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Damage {
+pub struct DamagedLines {
     pub path: PathBuf,
     pub lines: u64,
 }
@@ -24,7 +24,7 @@ pub struct Damage {
 pub struct Walked {
     /// One past the last number.
     pub next: u64,
-    pub damage: Vec<Damage>,
+    pub damage: Vec<DamagedLines>,
     /// How many numbers came a second time.
     pub repeated: u64,
     /// A segment disappeared before it was read.
@@ -42,7 +42,7 @@ pub fn walk(
     let mut walked = Walked { next, ..Walked::default() };
     for segment in segments {
         if walked.next < segment.first {
-            each(Item::Hole(Span { first: walked.next, seq: segment.first - 1 }));
+            each(Item::Hole(SeqSpan { first: walked.next, seq: segment.first - 1 }));
             walked.next = segment.first;
         }
         // Left by a failed sync.
@@ -61,14 +61,14 @@ pub fn walk(
                 Item::End => break,
                 Item::Hole(span) => each(Item::Hole(span)),
                 Item::Line(span, line) => {
-                    each(Item::Line(Span { first: span.first.max(walked.next), ..span }, line));
+                    each(Item::Line(SeqSpan { first: span.first.max(walked.next), ..span }, line));
                 }
             }
             walked.next = scanner.next;
         }
         walked.repeated += scanner.repeated.saturating_sub(overlap);
         if scanner.damaged > 0 {
-            walked.damage.push(Damage { path, lines: scanner.damaged });
+            walked.damage.push(DamagedLines { path, lines: scanner.damaged });
         }
     }
     Ok(walked)

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use crate::config::Edits;
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo};
-use crate::manager::judge::records::Records;
+use crate::manager::judge::records::RowSorter;
 use crate::manager::judge::verdicts::Verdicts;
 use crate::manager::muted::Cause;
 use crate::model::{Epoch, Id, Name, Sample, Wall};
@@ -38,14 +38,14 @@ pub use facts::{Facts, Look};
 pub use link::{CLOCK_OFF_MS, LinkState};
 pub use places::PARTLY_AFTER;
 use row::{Finding, LiveRow};
-pub use snapshot::{AWAY_MIN, AgentStatus, Overall, Row, Snapshot, TargetStatus};
+pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
 
 /// Latest results of a row, for its figures and its sparkline.
 const RECENT_MAX: usize = 128;
 
 /// An agent, beside its rows.
 #[derive(Debug, Default)]
-struct Agent {
+struct LiveAgent {
     name: Name,
     /// The groups that it belongs to, and why one of them is muted.
     groups: Vec<Name>,
@@ -53,7 +53,7 @@ struct Agent {
     link: Option<LinkState>,
     /// The condition that was announced last.
     announced: Option<Fact>,
-    records: Records,
+    records: RowSorter,
     newest: Option<(Epoch, u64)>,
     /// Its latest states are as of this record, and older records have not come yet.
     behind: Option<(Epoch, u64)>,
@@ -64,7 +64,7 @@ struct Agent {
 #[derive(Debug, Default)]
 pub struct Board {
     /// In the fleet's order.
-    agents: Vec<Agent>,
+    agents: Vec<LiveAgent>,
     agent_nos: HashMap<Name, AgentNo>,
     /// Sorted by target, then agent.
     rows: Vec<LiveRow>,
@@ -95,13 +95,13 @@ pub struct Board {
 }
 
 impl Board {
-    fn agent_mut(&mut self, name: &Name) -> Option<&mut Agent> {
+    fn agent_mut(&mut self, name: &Name) -> Option<&mut LiveAgent> {
         Some(&mut self.agents[*self.agent_nos.get(name)?])
     }
 
     /// The agent that was last seen with this id.
     pub fn agent_with(&self, id: Id) -> Option<&Name> {
-        let has = |agent: &&Agent| agent.link.as_ref().is_some_and(|link| link.id == Some(id));
+        let has = |agent: &&LiveAgent| agent.link.as_ref().is_some_and(|link| link.id == Some(id));
         self.agents.iter().find(has).map(|agent| &agent.name)
     }
 
@@ -251,7 +251,7 @@ impl Board {
     }
 }
 
-impl Agent {
+impl LiveAgent {
     /// Turns the agent's time into the manager's, never in the future. Small offsets of its clock
     /// count as none, so that times agree with those in records.
     fn clock(&self, now: Wall) -> impl Fn(Wall) -> Wall + use<> {

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::clock::{self, steady::Change};
+use crate::clock::{self, steady::ClockChange};
 use crate::config::FleetAgent;
 use crate::error::{Error, Result};
 use crate::files::{self, DirLock, Stamp};
@@ -21,7 +21,7 @@ use crate::manager::collect::link::Link;
 use crate::manager::export::Exports;
 use crate::manager::fleet_file;
 use crate::manager::notify::Receivers;
-use crate::manager::shared::{Options, Shared, reading};
+use crate::manager::shared::{ManagerOptions, Shared, reading};
 use crate::manager::store::invitations;
 use crate::model::{Name, Wall};
 use crate::threads::{self, STACK_BYTES, lock};
@@ -63,7 +63,7 @@ impl Deref for Core {
 
 impl Core {
     /// Takes the data directory and starts, without a fleet yet.
-    pub fn start(options: Options) -> Result<Arc<Core>> {
+    pub fn start(options: ManagerOptions) -> Result<Arc<Core>> {
         let lock = files::take_dir(&options.data)?;
         let core = Core::assemble(options, Some(lock))?;
         let (keeper, judge) = (Arc::clone(&core), Arc::clone(&core));
@@ -73,7 +73,7 @@ impl Core {
     }
 
     /// A manager without running workers.
-    pub(super) fn assemble(options: Options, lock: Option<DirLock>) -> Result<Arc<Core>> {
+    pub(super) fn assemble(options: ManagerOptions, lock: Option<DirLock>) -> Result<Arc<Core>> {
         for part in ["agents", "alerts", "history"] {
             files::ensure_dir(&options.data.join(part))?;
         }
@@ -171,7 +171,7 @@ impl Core {
     #[cfg(test)]
     pub(super) fn deliver_all(
         &self,
-        send: &mut dyn FnMut(&crate::alert::Message) -> Result<(), String>,
+        send: &mut dyn FnMut(&crate::alert::Notification) -> Result<(), String>,
     ) -> crate::model::Mono {
         self.receivers.turn_all(self, send)
     }
@@ -238,7 +238,7 @@ impl Core {
     /// Follows the host's clock slowly: the manager's own time does not jump when that is set.
     fn watch_clock(&self) {
         let change = lock(&self.time).look(reading());
-        if let Some(Change::Set(by_ms)) = change {
+        if let Some(ClockChange::Set(by_ms)) = change {
             self.board().move_times(by_ms);
             self.receivers.move_times(by_ms);
             self.all_links().iter().for_each(|link| link.move_times(by_ms));

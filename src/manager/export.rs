@@ -15,11 +15,11 @@ use crate::clock;
 use crate::error::{Error, Result};
 use crate::export::ExportRule;
 use crate::files::{self, TokenFile};
-use crate::http::{self, Failed, Next, Refusals};
+use crate::http::{self, Failed, Refusals, Retry};
 use crate::json::object_fields;
 use crate::manager::shared::Shared;
 use crate::manager::store::clocks::AllClocks;
-use crate::manager::store::tail::{Places, Tail, places};
+use crate::manager::store::tail::{Positions, Tail, places};
 use crate::model::{Mono, Name, NamesSeen, Wall};
 use crate::net::back_off::back_off;
 use crate::record::Record;
@@ -41,7 +41,7 @@ const REFUSALS: Refusals = Refusals { content: &[400, 422], everything: &[] };
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
     /// `None` before the first look.
-    places: Option<Places>,
+    places: Option<Positions>,
     pub delivered: u64,
     /// Numbers that were deleted before they went out.
     pub missed: u64,
@@ -96,7 +96,7 @@ impl Exports {
 }
 
 /// What the thread of an export has under way.
-struct Reader {
+struct Outbox {
     tail: Tail,
     names: NamesSeen,
     clocks: AllClocks,
@@ -146,7 +146,7 @@ impl Export {
                 Err(Failed { error, next }) => {
                     self.failed(manager, error.to_string());
                     failures += 1;
-                    let asked = if let Next::Again(pause) = next { pause } else { Duration::ZERO };
+                    let asked = if let Retry::Again(pause) = next { pause } else { Duration::ZERO };
                     back_off(failures, clock::random()).max(asked)
                 }
             };
@@ -159,7 +159,7 @@ impl Export {
     }
 
     /// Sends the batch that was not taken yet, or else the next one. Returns whether there is more.
-    fn turn(&self, manager: &Shared, reader: &mut Option<Reader>) -> Result<bool, Failed> {
+    fn turn(&self, manager: &Shared, reader: &mut Option<Outbox>) -> Result<bool, Failed> {
         let reader = match reader {
             Some(reader) => reader,
             None => reader.insert(self.begin(manager)?),
@@ -171,18 +171,18 @@ impl Export {
     }
 
     /// Where to continue. A new export begins as configured.
-    fn begin(&self, manager: &Shared) -> Result<Reader> {
+    fn begin(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let known = self.progress().places.clone();
         let places = known.map_or_else(|| places(manager.data(), since), Ok)?;
         let (tail, names) = (Tail::new(manager.data(), places), NamesSeen::default());
         let (clocks, text) = (AllClocks::default(), String::new());
         let part_bytes = usize::MAX;
-        Ok(Reader { tail, names, clocks, text, results: 0, missed: 0, part_bytes, refused: None })
+        Ok(Outbox { tail, names, clocks, text, results: 0, missed: 0, part_bytes, refused: None })
     }
 
-    fn collect(&self, manager: &Shared, reader: &mut Reader) -> Result<bool> {
-        let Reader { tail, names, clocks, text, results, missed, .. } = reader;
+    fn collect(&self, manager: &Shared, reader: &mut Outbox) -> Result<bool> {
+        let Outbox { tail, names, clocks, text, results, missed, .. } = reader;
         let fleet = manager.fleet();
         let groups = fleet.targets.iter().filter_map(|of| Some((&of.name, of.group.as_ref()?)));
         let groups: HashMap<&Name, &Name> = groups.collect();
@@ -205,7 +205,7 @@ impl Export {
 
     /// Sends the batch, in as many parts as the receiver wants. Errors: why the rest has to be sent
     /// again.
-    fn deliver(&self, manager: &Shared, reader: &mut Reader) -> Result<(), Failed> {
+    fn deliver(&self, manager: &Shared, reader: &mut Outbox) -> Result<(), Failed> {
         let ExportRule { url, token_file, timeout, .. } = &self.rule;
         let open = |file: &String| TokenFile::open(manager.fleet().base.join(file))?.token();
         let token =
@@ -216,11 +216,11 @@ impl Export {
             let part = whole_lines(&reader.text, reader.part_bytes);
             let (bytes, len, lines) = (part.as_bytes(), part.len(), part.lines().count());
             match http::post(&manager.resolver, url, &headers, bytes, *timeout, REFUSALS) {
-                Err(Failed { next: Next::Less, .. }) if lines > 1 => {
+                Err(Failed { next: Retry::Less, .. }) if lines > 1 => {
                     reader.part_bytes = len / 2;
                     continue;
                 }
-                Err(Failed { error, next: Next::Less | Next::SomethingElse }) => {
+                Err(Failed { error, next: Retry::Less | Retry::SomethingElse }) => {
                     let before = reader.refused.take().map_or(0, |(count, _)| count);
                     reader.refused = Some((before + lines as u64, error));
                 }
@@ -232,7 +232,7 @@ impl Export {
     }
 
     /// Counts a batch as delivered or refused.
-    fn taken(&self, manager: &Shared, reader: &mut Reader) {
+    fn taken(&self, manager: &Shared, reader: &mut Outbox) {
         let refusal = reader.refused.take();
         let refused = refusal.as_ref().map_or(0, |(count, _)| *count);
         let delivered = std::mem::take(&mut reader.results) - refused;

@@ -34,7 +34,7 @@ words! {
 
 /// One time in which some targets are muted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct Muting {
     pub cause: Cause,
     /// At least one; a silence has just one.
     pub targets: Vec<Pattern>,
@@ -87,12 +87,12 @@ impl Muted<'_> {
 /// All silences, the oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
-    silences: Vec<Entry>,
+    silences: Vec<Muting>,
     /// Targets are called as they were then.
     named_at: Option<Wall>,
 }
 
-object_fields!(Entry: cause, targets, from, until, until_up, note);
+object_fields!(Muting: cause, targets, from, until, until_up, note);
 object_fields!(Silences: silences, named_at);
 
 impl Silences {
@@ -140,14 +140,14 @@ impl Silences {
 
     /// The silences that are not over, and the current or next window of each maintenance, in order
     /// of beginning.
-    pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<Entry> {
+    pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<Muting> {
         let windows = fleet.maintenance.iter().filter_map(|window| {
             let (targets, Span { from, until }) = (window.targets.clone(), window.next(now)?);
             let (until_up, note) = (None, String::new());
-            Some(Entry { cause: Cause::Maintenance, targets, from, until, until_up, note })
+            Some(Muting { cause: Cause::Maintenance, targets, from, until, until_up, note })
         });
         let silences = self.silences.iter().filter(|silence| silence.until > now).cloned();
-        let mut entries: Vec<Entry> = windows.chain(silences).collect();
+        let mut entries: Vec<Muting> = windows.chain(silences).collect();
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
@@ -164,22 +164,22 @@ impl Silences {
                 let (targets, note) = (targets.clone(), note.clone());
                 let (cause, until_up) = (Cause::Silence, until_up.then_some(true));
                 let (from, until) = (from.unwrap_or(now), *until);
-                self.silence(Entry { cause, targets, from, until, until_up, note }, now)
+                self.silence(Muting { cause, targets, from, until, until_up, note }, now)
             }
             Ask::Unsilence(which) => self.unsilence(which.as_deref(), now),
         }
     }
 
-    fn silence(&mut self, all: Entry, now: Wall) -> Result<String> {
+    fn silence(&mut self, all: Muting, now: Wall) -> Result<String> {
         for one in &all.targets {
-            let same = |old: &&mut Entry| old.until > all.from && old.targets[0] == *one;
+            let same = |old: &&mut Muting| old.until > all.from && old.targets[0] == *one;
             self.silences.iter_mut().filter(same).for_each(|old| old.until = all.from);
             if self.silences.len() == SILENCES_MAX {
                 let over = self.silences.iter().position(|silence| silence.until <= all.from);
                 let most = || Error::new(format!("there can be at most {SILENCES_MAX} silences"));
                 self.silences.remove(over.ok_or_else(most)?);
             }
-            self.silences.push(Entry { targets: vec![one.clone()], ..all.clone() });
+            self.silences.push(Muting { targets: vec![one.clone()], ..all.clone() });
         }
         let colon = if all.note.is_empty() { "" } else { ": " };
         let (targets, until) = (names(&all.targets), all.until_text());
@@ -226,7 +226,7 @@ impl Silences {
     }
 }
 
-impl Entry {
+impl Muting {
     pub fn until_text(&self) -> String {
         self.until_up.map_or_else(|| utc_text(self.until), |_| "up again".to_string())
     }

@@ -12,8 +12,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use self::receiver::{Kept, Receiver};
-use crate::alert::{AlertRule, Fact, Message};
+use self::receiver::{Receiver, ReceiverState};
+use crate::alert::{AlertRule, Fact, Notification};
 use crate::bell::Bell;
 use crate::clock;
 use crate::config::{Fleet, Part};
@@ -123,7 +123,7 @@ impl Running {
 
     /// The thread of a receiver. It ends when the fleet file does not have it any more.
     fn run(&self, manager: &Shared) {
-        let send = |rule: &AlertRule, message: &Message| {
+        let send = |rule: &AlertRule, message: &Notification| {
             deliver(&manager.resolver, rule, message, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
@@ -139,7 +139,7 @@ impl Running {
     fn turn(
         &self,
         manager: &Shared,
-        send: impl FnOnce(&AlertRule, &Message) -> std::result::Result<(), Failed>,
+        send: impl FnOnce(&AlertRule, &Notification) -> std::result::Result<(), Failed>,
     ) -> Option<Mono> {
         let now = manager.now();
         let mut receiver = self.receiver();
@@ -163,7 +163,7 @@ impl Running {
         None
     }
 
-    fn save(&self, manager: &Shared, kept: &Kept) {
+    fn save(&self, manager: &Shared, kept: &ReceiverState) {
         let stopped = lock(&self.stopped);
         if *stopped {
             return;

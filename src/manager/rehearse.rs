@@ -10,34 +10,34 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::thread;
 
-use crate::alert::{AlertRule, Condition, Message, Subject};
+use crate::alert::{AlertRule, Condition, Notification, Subject};
 use crate::config::Fleet;
 use crate::error::{Error, Result};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Board, LinkState};
 use crate::manager::muted::Silences;
-use crate::manager::notify::receiver::{Kept, Receiver};
+use crate::manager::notify::receiver::{Receiver, ReceiverState};
 use crate::manager::store::replay::whole_since;
 use crate::model::{Name, Wall};
 use crate::muted::Span;
 
-use stream::{Came, Stream};
+use stream::{Arrivals, Came};
 
 /// An outage that messages told of.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outage {
+pub struct ToldOutage {
     pub target: Name,
     pub span: Span,
 }
 
 /// What a receiver would have got.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Heard {
+pub struct Compared {
     pub receiver: Name,
     /// By the rules in force; `None` if these do not have it.
-    pub now: Option<Vec<Message>>,
+    pub now: Option<Vec<Notification>>,
     /// By those of the file.
-    pub with_file: Option<Vec<Message>>,
+    pub with_file: Option<Vec<Notification>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub struct Rehearsal {
     /// When the first of the results came that were played.
     pub first: Option<Wall>,
     /// By name.
-    pub receivers: Vec<Heard>,
+    pub receivers: Vec<Compared>,
 }
 
 /// Plays the records of `window` to the fleet in force, and to another one.
@@ -58,7 +58,7 @@ pub fn run(data: &Path, in_force: &Fleet, other: &Fleet, window: Span) -> Result
     let window = Span { from: window.from.max(from.after(looks_back)), ..window };
     let play = |fleet: &Fleet| -> Result<_> {
         let span = Span { from, ..window };
-        let stream = Stream::new(data, fleet, span)?;
+        let stream = Arrivals::new(data, fleet, span)?;
         let mut stage = Stage::new(fleet, &silences, &stream.links, from);
         let mut first = None;
         stream.read(|agent, came| {
@@ -77,17 +77,17 @@ pub fn run(data: &Path, in_force: &Fleet, other: &Fleet, window: Span) -> Result
     let names: BTreeSet<Name> = now.keys().chain(with_file.keys()).cloned().collect();
     let heard = |receiver: Name| {
         let (now, with_file) = (now.remove(&receiver), with_file.remove(&receiver));
-        Heard { receiver, now, with_file }
+        Compared { receiver, now, with_file }
     };
     Ok(Rehearsal { window, first, receivers: names.into_iter().map(heard).collect() })
 }
 
-impl Heard {
+impl Compared {
     /// Outages that the receiver was told of by the rules in force, and would not hear of by the others.
-    pub fn missed(&self) -> Vec<Outage> {
+    pub fn missed(&self) -> Vec<ToldOutage> {
         let [now, other] =
             [&self.now, &self.with_file].map(|messages| outages(messages.iter().flatten()));
-        let overlaps = |a: &Outage, b: &Outage| {
+        let overlaps = |a: &ToldOutage, b: &ToldOutage| {
             a.target == b.target && a.span.from < b.span.until && b.span.from < a.span.until
         };
         now.into_iter()
@@ -97,8 +97,8 @@ impl Heard {
 }
 
 /// The outages that messages tell of, each once, in the order in which they are told.
-fn outages<'m>(messages: impl Iterator<Item = &'m Message>) -> Vec<Outage> {
-    let mut all: Vec<Outage> = Vec::new();
+fn outages<'m>(messages: impl Iterator<Item = &'m Notification>) -> Vec<ToldOutage> {
+    let mut all: Vec<ToldOutage> = Vec::new();
     for event in messages.flat_map(|message| &message.events) {
         let Subject::Target(target) = &event.subject else {
             continue;
@@ -113,7 +113,7 @@ fn outages<'m>(messages: impl Iterator<Item = &'m Message>) -> Vec<Outage> {
         match open.filter(|outage| outage.span.until == Wall::LAST) {
             Some(outage) if !is_down => outage.span.until = until.max(outage.span.from),
             Some(_) => {}
-            None => all.push(Outage { target: target.clone(), span: Span { from, until } }),
+            None => all.push(ToldOutage { target: target.clone(), span: Span { from, until } }),
         }
     }
     all
@@ -128,7 +128,7 @@ struct Stage<'f> {
     board: Board,
     rounds: Rounds,
     /// Each with what it was told.
-    receivers: Vec<(Receiver, Vec<Message>)>,
+    receivers: Vec<(Receiver, Vec<Notification>)>,
     /// When it judged last, and when it does next.
     judged: Wall,
     next_at: Wall,
@@ -150,7 +150,7 @@ impl<'f> Stage<'f> {
         }
         let receiver = |rule: &AlertRule| {
             let part = fleet.part(&rule.targets);
-            (Receiver::new(rule.clone(), part, Kept::default()), Vec::new())
+            (Receiver::new(rule.clone(), part, ReceiverState::default()), Vec::new())
         };
         let (rounds, receivers) = (Rounds::default(), fleet.alerts.iter().map(receiver).collect());
         Stage { fleet, silences, links, board, rounds, receivers, judged: from, next_at: from }
@@ -165,7 +165,7 @@ impl<'f> Stage<'f> {
         }
     }
 
-    fn told_since(self, from: Wall) -> BTreeMap<Name, Vec<Message>> {
+    fn told_since(self, from: Wall) -> BTreeMap<Name, Vec<Notification>> {
         let told = self.receivers.into_iter().map(|(receiver, mut told)| {
             told.retain(|message| message.at >= from);
             (receiver.rule.name, told)

@@ -46,7 +46,7 @@ const SYNCS_MAX: usize = 1000;
 const STACK_BYTES: usize = 256 * 1024;
 
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct ManagerOptions {
     pub data: PathBuf,
     pub name: Name,
     /// Replace configurations that belong to other managers.
@@ -64,7 +64,7 @@ pub struct Options {
 pub type HistorySlot = Arc<Mutex<Option<History>>>;
 
 pub struct Shared {
-    pub options: Options,
+    pub options: ManagerOptions,
     pub identity: Identity,
     /// Different for every process.
     instance: Id,
@@ -102,7 +102,7 @@ pub struct Shared {
 
 impl Shared {
     /// Goes on from what is in the data directory.
-    pub fn load(options: Options) -> Result<Shared> {
+    pub fn load(options: ManagerOptions) -> Result<Shared> {
         let data = &options.data;
         let announced = files::load_surely(&state::events_path(data), "a list of events")?;
         let board = announced.map_or_else(Board::default, Board::after);
@@ -337,7 +337,7 @@ mod tests {
     #[test]
     fn a_silence_that_cannot_be_saved_does_not_begin() {
         let dir = tempfile::tempdir().unwrap();
-        let core = Shared::load(Options::of_test(dir.path())).unwrap();
+        let core = Shared::load(ManagerOptions::of_test(dir.path())).unwrap();
         let file = dir.path().join("silences.json");
         std::fs::create_dir(&file).unwrap();
         let targets = vec!["db".parse().unwrap()];

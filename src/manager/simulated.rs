@@ -8,7 +8,7 @@ use std::time::Duration;
 
 pub use crate::manager::collect::link::simulated::SimLink;
 
-use crate::alert::Message;
+use crate::alert::Notification;
 use crate::clock;
 use crate::config::KeyRule;
 use crate::error::{Error, Result};
@@ -21,7 +21,7 @@ use crate::manager::muted::Ask;
 use crate::manager::past::trends::Trends;
 use crate::manager::past::window::Outage;
 use crate::manager::report::{self, Report};
-use crate::manager::shared::Options;
+use crate::manager::shared::ManagerOptions;
 use crate::manager::show::json;
 use crate::manager::show::view::tables;
 use crate::manager::store::clocks::Clocks;
@@ -31,14 +31,14 @@ use crate::model::{Epoch, Id, Mono, Name, Wall};
 use crate::muted::Span;
 use crate::proto::Hello;
 use crate::record::{Body, Record};
-use crate::threads::Job;
+use crate::threads::Task;
 
 const KEEP_EVERY: Duration = Duration::from_secs(2);
 
-impl Options {
+impl ManagerOptions {
     /// Without limits.
-    pub fn of_test(data: &Path) -> Options {
-        Options {
+    pub fn of_test(data: &Path) -> ManagerOptions {
+        ManagerOptions {
             data: data.to_path_buf(),
             name: "main".parse().expect("a name"),
             take_over: false,
@@ -63,7 +63,7 @@ pub struct SimManager {
     /// Until when receivers wait for a slow disk.
     saved_at: Mono,
     /// Syncs of histories, and when the disk has done them.
-    syncs: Vec<(Mono, Job)>,
+    syncs: Vec<(Mono, Task)>,
 }
 
 /// What the board says of one target as one agent sees it.
@@ -79,7 +79,8 @@ impl SimManager {
         history_limit: u64,
     ) -> Result<SimManager> {
         let name = name.clone();
-        let options = Options { name, take_over, history_limit, ..Options::of_test(data) };
+        let options =
+            ManagerOptions { name, take_over, history_limit, ..ManagerOptions::of_test(data) };
         let core = Core::assemble(options, None)?;
         core.load(fleet)?;
         let now = clock::mono();
@@ -191,7 +192,7 @@ impl SimManager {
     }
 
     /// Does what is due; `deliver` is where messages go.
-    pub fn turn(&mut self, mut deliver: impl FnMut(&Message) -> Result<(), String>) {
+    pub fn turn(&mut self, mut deliver: impl FnMut(&Notification) -> Result<(), String>) {
         let now = clock::mono();
         self.end_syncs(now);
         let heard = self.core.bell.heard();

@@ -19,7 +19,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use self::names::{Names, Place};
+use self::names::{Ranked, ShownNames};
 use self::page::Page;
 use self::status::Query;
 use crate::clock;
@@ -30,7 +30,7 @@ use crate::http::access::{self, Access, Grant};
 use crate::http::reply::Reply;
 use crate::http::request::Request;
 use crate::http::server::{self, Answer};
-use crate::manager::board::{AgentStatus, Event, Overall, Row, Snapshot};
+use crate::manager::board::{AgentStatus, Event, Overall, RowStatus, Snapshot};
 use crate::manager::core::Core;
 use crate::manager::past::trends::Trends;
 use crate::model::{Mono, Name, Wall};
@@ -38,7 +38,7 @@ use crate::model::{Mono, Name, Wall};
 const FRESH: Duration = Duration::from_millis(500);
 const PAGES_MAX: usize = 16;
 
-struct Site {
+struct Web {
     core: Arc<Core>,
     trends: Arc<Trends>,
     access: Arc<Access>,
@@ -57,7 +57,7 @@ struct View {
     made: Mono,
     now: Wall,
     grant: Grant,
-    names: Arc<Names>,
+    names: Arc<ShownNames>,
     /// Those that may be seen, by the names that are shown.
     targets: Vec<Listed>,
     agents: Vec<AgentStatus>,
@@ -69,8 +69,8 @@ struct View {
 }
 
 /// A target in short.
-type Listed = (Place, Overall);
-type NamesByGroup = HashMap<Option<Name>, Arc<Names>>;
+type Listed = (Ranked, Overall);
+type NamesByGroup = HashMap<Option<Name>, Arc<ShownNames>>;
 
 /// An answer, or the reply to what can't be answered.
 type Result<T = Reply> = std::result::Result<T, Reply>;
@@ -80,26 +80,26 @@ pub(in crate::manager) fn start(
     core: &Arc<Core>,
     access: Arc<Access>,
 ) -> error::Result<SocketAddr> {
-    let site = Arc::new(Site::new(core, Trends::start(core)?, Arc::clone(&access)));
-    server::start(&access, 0, move |request| answer(&site, request).unwrap_or_else(Answer::from))
+    let web = Arc::new(Web::new(core, Trends::start(core)?, Arc::clone(&access)));
+    server::start(&access, 0, move |request| answer(&web, request).unwrap_or_else(Answer::from))
 }
 
-impl Site {
-    fn new(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> Site {
+impl Web {
+    fn new(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> Web {
         let (core, started) = (Arc::clone(core), core.now());
         let (views, reading, copying, names) = Default::default();
-        Site { core, trends, access, started, views, reading, copying, names }
+        Web { core, trends, access, started, views, reading, copying, names }
     }
 
     /// What the targets of the fleet in force are called, or those of a group.
-    fn names(&self, group: Option<&Name>) -> Arc<Names> {
+    fn names(&self, group: Option<&Name>) -> Arc<ShownNames> {
         let (mut names, fleet) = (self.names.lock().expect("names"), self.core.fleet());
         if !Arc::ptr_eq(&names.0, &fleet) {
             *names = (Arc::clone(&fleet), HashMap::new());
         }
         let make = || match group {
-            Some(group) => Names::of_group(&fleet, group),
-            None => Names::new(fleet, self.access.is_public.then_some(&self.core.identity)),
+            Some(group) => ShownNames::of_group(&fleet, group),
+            None => ShownNames::new(fleet, self.access.is_public.then_some(&self.core.identity)),
         };
         Arc::clone(names.1.entry(group.cloned()).or_insert_with(|| Arc::new(make())))
     }
@@ -147,18 +147,18 @@ impl Site {
     }
 
     /// The rows of some targets. Their states and names are those of the view.
-    fn rows(&self, view: &View, targets: &[&Listed]) -> Vec<Vec<Row>> {
+    fn rows(&self, view: &View, targets: &[&Listed]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let rows = |listed: &&Listed| {
             let rows = board.rows_of(&view.of(listed).name, listed.1, view.now).into_iter();
-            rows.map(|row| Row { target: view.name(listed).clone(), ..row }).collect()
+            rows.map(|row| RowStatus { target: view.name(listed).clone(), ..row }).collect()
         };
         targets.iter().map(rows).collect()
     }
 
     /// The rows of the target with this name, and what the fleet says of it. Who sees everything may use
     /// the public name, too.
-    fn target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<Row>, &'v FleetTarget)> {
+    fn target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
         let own = view.names.own.get(name).filter(|_| !view.is_public());
         let listed = view.target(own.map_or(name, Name::as_str)).ok_or_else(not_found)?;
         Ok((self.rows(view, &[listed]).swap_remove(0), view.of(listed)))
@@ -219,30 +219,30 @@ impl View {
 }
 
 /// Every address that there is, but for those of the API.
-fn answer(site: &Arc<Site>, request: &Request) -> Result<Answer> {
+fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let path = &request.path[1..];
     // Health checks need no token.
     match path {
-        _ if !request.only_reads() => return api::change(site, request).map(Answer::from),
+        _ if !request.only_reads() => return api::change(web, request).map(Answer::from),
         "healthz" => return Ok(Reply::text(200, "ok").into()),
-        "readyz" => return Ok(api::ready(site).into()),
-        "login" if site.access.has_login() => {
-            return Ok(access::login(&site.grant(request)?).into());
+        "readyz" => return Ok(api::ready(web).into()),
+        "login" if web.access.has_login() => {
+            return Ok(access::login(&web.grant(request)?).into());
         }
         _ => {}
     }
-    let grant = site.grant(request)?;
-    let view = site.view(&grant);
+    let grant = web.grant(request)?;
+    let view = web.view(&grant);
     let reply = match path.split_once('/').unwrap_or((path, "")) {
         ("", "") | ("target", _) if request.query("live").is_some() => {
-            return Ok(page::live(site, grant, Query::read(request)));
+            return Ok(page::live(web, grant, Query::read(request)));
         }
-        ("", "") | ("target", _) => page::whole(site, &view, &Query::read(request)),
-        ("badge", picture) => api::badge(site, &view, picture),
-        ("feed.atom", "") => outages::feed(site, &view),
+        ("", "") | ("target", _) => page::whole(web, &view, &Query::read(request)),
+        ("badge", picture) => api::badge(web, &view, picture),
+        ("feed.atom", "") => outages::feed(web, &view),
         _ if view.is_public() => Err(not_found()),
-        ("metrics", part @ ("" | "short")) => Ok(metrics::metrics(site, &view, part.is_empty())),
-        ("api", path) => api::answer(site, &view, request, path),
+        ("metrics", part @ ("" | "short")) => Ok(metrics::metrics(web, &view, part.is_empty())),
+        ("api", path) => api::answer(web, &view, request, path),
         _ => Err(not_found()),
     };
     let explained = |reply: Reply| if view.is_public() { reply } else { reply.explained() };

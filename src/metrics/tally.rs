@@ -99,9 +99,9 @@ impl Tally {
 }
 
 /// A row: its labels, and its counts.
-pub type Counted<'a> = ([(&'static str, &'a str); 2], &'a Tally);
+pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
 
-pub fn write_rows(out: &mut Exposition, rows: &[Counted<'_>]) {
+pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
     out.family("tcpmon_probe_duration_seconds histogram How long successful probes took.");
     for (labels, tally) in rows {
         let bounds = BOUNDS_US.into_iter().map(seconds).chain([f64::INFINITY]);

@@ -19,13 +19,13 @@ const DAY_S: i64 = 86_400;
 pub struct Zone {
     usual: i64,
     summer: i64,
-    begins: Change,
-    ends: Change,
+    begins: Transition,
+    ends: Transition,
 }
 
 /// A day of each year, and the seconds from its beginning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Change {
+struct Transition {
     month: i64,
     /// Of the month, where 5 is the last; 0 if `day` is no day of the week, but counts from the month's first.
     week: i64,
@@ -105,7 +105,7 @@ impl Zone {
     }
 }
 
-impl Change {
+impl Transition {
     /// In a year: the time that clocks show before it.
     fn local(&self, year: i64) -> i64 {
         let first = match self.week {
@@ -137,7 +137,7 @@ fn seconds(text: &str, hours_max: i64) -> Option<i64> {
     Some(if text.starts_with('-') { -seconds } else { seconds })
 }
 
-fn change(text: &str) -> Option<Change> {
+fn change(text: &str) -> Option<Transition> {
     let (day, time) = text.split_once('/').unwrap_or((text, "2"));
     let (month, week, day) = if let Some(day) = day.strip_prefix('M') {
         let (month, day) = day.split_once('.')?;
@@ -150,7 +150,7 @@ fn change(text: &str) -> Option<Change> {
     } else {
         (1, 0, number(day, 0..=365)? + 1)
     };
-    Some(Change { month, week, day, time: seconds(time, 167)? })
+    Some(Transition { month, week, day, time: seconds(time, 167)? })
 }
 
 pub fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {

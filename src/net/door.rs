@@ -8,7 +8,7 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, Weak};
 use std::time::Duration;
 
-use super::places::Places;
+use super::places::Slots;
 use crate::clock;
 use crate::log::LogLimit;
 use crate::model::Mono;
@@ -28,14 +28,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(25);
 const LINES_MAX: usize = 32;
 
 pub struct Door {
-    state: Mutex<State>,
+    state: Mutex<Visitors>,
     /// A place may be free.
     freed: Condvar,
     say: Box<dyn Fn(String) + Send + Sync>,
 }
 
-struct State {
-    places: Places,
+struct Visitors {
+    places: Slots,
     /// Who has which place.
     peers: HashMap<u64, (SocketAddr, Weak<TcpStream>)>,
     log: LogLimit,
@@ -55,8 +55,8 @@ impl Door {
         reserved_max: usize,
         say: impl Fn(String) + Send + Sync + 'static,
     ) -> Arc<Door> {
-        let places = Places::new(open_max, reserved_max);
-        let state = State { places, peers: HashMap::new(), log: LogLimit::default() };
+        let places = Slots::new(open_max, reserved_max);
+        let state = Visitors { places, peers: HashMap::new(), log: LogLimit::default() };
         Arc::new(Door { state: Mutex::new(state), freed: Condvar::new(), say: Box::new(say) })
     }
 

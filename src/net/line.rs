@@ -19,7 +19,7 @@ pub struct LineReader<R> {
 
 /// Where a step to the next line came to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum LineEnd {
     /// A whole line: [`LineReader::line`] is it.
     Whole,
     /// The input ended after a whole line (for a file: for now).
@@ -80,13 +80,13 @@ impl<R: Read> LineReader<R> {
         self.source.buffer().contains(&b'\n')
     }
 
-    /// The line the last [`Step::Whole`] stands for, without its newline.
+    /// The line the last [`LineEnd::Whole`] stands for, without its newline.
     pub fn line(&self) -> &[u8] {
         self.line.strip_suffix(b"\n").unwrap_or(&self.line)
     }
 
     /// Goes to the next line. Blocks as long as the source does. What is too long is dropped.
-    pub fn step(&mut self) -> Result<Step, LineError> {
+    pub fn step(&mut self) -> Result<LineEnd, LineError> {
         if self.line.ends_with(b"\n") || self.line.len() >= self.max {
             self.line.clear();
         }
@@ -94,10 +94,10 @@ impl<R: Read> LineReader<R> {
         let mut source = self.source.by_ref().take(room as u64);
         source.read_until(b'\n', &mut self.line).map_err(LineError::Io)?;
         match self.line.len() {
-            _ if self.line.ends_with(b"\n") => Ok(Step::Whole),
-            0 => Ok(Step::End),
+            _ if self.line.ends_with(b"\n") => Ok(LineEnd::Whole),
+            0 => Ok(LineEnd::End),
             len if len == self.max => Err(LineError::TooLong),
-            _ => Ok(Step::Torn),
+            _ => Ok(LineEnd::Torn),
         }
     }
 }

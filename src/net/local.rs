@@ -15,7 +15,7 @@ use crate::crypto::same;
 use crate::error::{Context, Error, Result};
 use crate::files::{self, CONTROL, Deed};
 use crate::json::{self, Field};
-use crate::net::line::{LineReader, Step};
+use crate::net::line::{LineEnd, LineReader};
 use crate::threads::{self, STACK_BYTES};
 
 #[cfg(not(unix))]
@@ -88,7 +88,7 @@ fn converse(
     answer: &impl Fn(&str) -> Result<String>,
 ) -> io::Result<()> {
     let mut reader = LineReader::new(&mut stream, LINE_BYTES_MAX);
-    let Ok(Step::Whole) = reader.step() else {
+    let Ok(LineEnd::Whole) = reader.step() else {
         return Ok(());
     };
     let line = String::from_utf8_lossy(reader.line()).into_owned();
@@ -115,7 +115,7 @@ fn ask_on(
     stream.write_all(format!("{token}{request}\n").as_bytes()).context(doing)?;
     let mut reader = LineReader::new(stream, ANSWER_BYTES_MAX);
     match reader.step() {
-        Ok(Step::Whole) => {
+        Ok(LineEnd::Whole) => {
             let text = String::from_utf8_lossy(reader.line());
             match text.strip_prefix(ERROR) {
                 Some(error) => Err(Error::new(error)),

@@ -18,18 +18,18 @@ const TRUSTED_MAX: usize = 1000;
 const GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub struct Places {
+pub struct Slots {
     /// Most places for everybody, and most more for trusted addresses.
     open_max: usize,
     reserved_max: usize,
-    taken: Vec<Place>,
+    taken: Vec<Slot>,
     /// Addresses from which a key was proved, the latest last.
     trusted: VecDeque<IpAddr>,
     last: u64,
 }
 
 #[derive(Debug)]
-struct Place {
+struct Slot {
     number: u64,
     source: IpAddr,
     is_reserved: bool,
@@ -38,20 +38,20 @@ struct Place {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Given {
+pub struct GivenSlot {
     pub number: u64,
     /// The place that was taken away for it.
     pub lost: Option<u64>,
 }
 
-impl Places {
-    pub fn new(open_max: usize, reserved_max: usize) -> Places {
+impl Slots {
+    pub fn new(open_max: usize, reserved_max: usize) -> Slots {
         let (taken, trusted) = (Vec::new(), VecDeque::new());
-        Places { open_max, reserved_max, taken, trusted, last: 0 }
+        Slots { open_max, reserved_max, taken, trusted, last: 0 }
     }
 
     /// Gives a newcomer a place, which is idle at first. `None`: there is none for it now.
-    pub fn enter(&mut self, peer: IpAddr, now: Mono) -> Option<Given> {
+    pub fn enter(&mut self, peer: IpAddr, now: Mono) -> Option<GivenSlot> {
         let source = source(peer);
         let is_trusted = self.trusted.contains(&source);
         let kinds = [true, false].into_iter().filter(|is_reserved| is_trusted || !is_reserved);
@@ -60,8 +60,8 @@ impl Places {
         lost.into_iter().for_each(|lost| self.leave(lost));
         self.last += 1;
         let (number, idle_since) = (self.last, Some(now));
-        self.taken.push(Place { number, source, is_reserved, idle_since });
-        Some(Given { number, lost })
+        self.taken.push(Slot { number, source, is_reserved, idle_since });
+        Some(GivenSlot { number, lost })
     }
 
     /// Gives a place back. One that is gone is ignored, here and below.
@@ -101,11 +101,11 @@ impl Places {
         let mut counts = HashMap::from([(newcomer, 0)]);
         idle.clone().for_each(|(place, _)| *counts.entry(place.source).or_default() += 1);
         let own = counts[&newcomer];
-        let may_go = |(place, since): &(&Place, Mono)| {
+        let may_go = |(place, since): &(&Slot, Mono)| {
             let theirs = counts[&place.source];
             theirs > own + 1 || theirs >= own && now.since(*since) >= GRACE
         };
-        let order = |(place, since): &(&Place, Mono)| {
+        let order = |(place, since): &(&Slot, Mono)| {
             (counts[&place.source], Reverse((*since, place.number)))
         };
         idle.filter(may_go).max_by_key(order).map(|(place, _)| Some(place.number))
@@ -132,8 +132,8 @@ mod tests {
     }
 
     /// Six places, taken in this order: the letter of an address, in upper case if it is busy.
-    fn six(taken: &str) -> Places {
-        let mut places = Places::new(6, 0);
+    fn six(taken: &str) -> Slots {
+        let mut places = Slots::new(6, 0);
         for letter in taken.chars() {
             let given = places.enter(of(letter), Mono(0)).unwrap();
             if letter.is_uppercase() {
@@ -174,16 +174,16 @@ mod tests {
     #[test]
     fn a_place_that_was_taken_away_or_given_back_is_free_for_others() {
         let mut places = six("aaaaaa");
-        assert_eq!(places.enter(of('b'), Mono(0)), Some(Given { number: 7, lost: Some(1) }));
+        assert_eq!(places.enter(of('b'), Mono(0)), Some(GivenSlot { number: 7, lost: Some(1) }));
         assert!(!places.has(1) && places.has(2));
         places.leave(2);
-        assert_eq!(places.enter(of('a'), Mono(0)), Some(Given { number: 8, lost: None }));
+        assert_eq!(places.enter(of('a'), Mono(0)), Some(GivenSlot { number: 8, lost: None }));
         assert_eq!(places.enter(of('a'), Mono(0)), None);
     }
 
     #[test]
     fn strangers_cannot_take_the_places_of_trusted_addresses() {
-        let mut places = Places::new(2, 2);
+        let mut places = Slots::new(2, 2);
         places.trust(of('a'));
         let mut enter = |letter, now| places.enter(of(letter), now).map(|given| given.lost);
         assert_eq!([enter('x', Mono(0)), enter('y', Mono(0))], [Some(None); 2]);
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn the_latest_trusted_addresses_are_remembered() {
-        let mut places = Places::new(0, 1);
+        let mut places = Slots::new(0, 1);
         let address = |n: usize| IpAddr::from((n as u32).to_be_bytes());
         places.trust(address(0));
         (1..TRUSTED_MAX).for_each(|n| places.trust(address(n)));

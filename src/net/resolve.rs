@@ -15,7 +15,7 @@ use crate::clock;
 use crate::model::{Failure, Mono};
 use crate::threads::{Pool, STACK_BYTES, lock};
 use crate::units::{Host, HostPort};
-use names::Entry;
+use names::CachedName;
 
 /// Most lookups under way at once.
 pub const THREADS_MAX: usize = 16;
@@ -30,13 +30,13 @@ pub struct Resolver(Arc<ResolverState>);
 
 struct ResolverState {
     lookup: Box<Lookup>,
-    names: Mutex<Names>,
+    names: Mutex<NameCache>,
     /// A lookup ended.
     ended: Condvar,
     pool: Arc<Pool>,
 }
 
-type Names = HashMap<Box<str>, Entry>;
+type NameCache = HashMap<Box<str>, CachedName>;
 
 impl Default for Resolver {
     fn default() -> Self {
@@ -79,7 +79,7 @@ impl Resolver {
         addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
     }
 
-    /// Waits for a lookup that ends since then, but only until `until`. Then returns [`Entry::has_moved`].
+    /// Waits for a lookup that ends since then, but only until `until`. Then returns [`CachedName::has_moved`].
     pub fn wait_for_move(
         &self,
         address: &HostPort,
@@ -102,11 +102,11 @@ impl Resolver {
     /// Waits for a lookup that ends at `since` or later, but only until `until`.
     fn wait<'r>(
         &'r self,
-        mut names: MutexGuard<'r, Names>,
+        mut names: MutexGuard<'r, NameCache>,
         host: &str,
         since: Mono,
         until: Mono,
-    ) -> MutexGuard<'r, Names> {
+    ) -> MutexGuard<'r, NameCache> {
         loop {
             let left = until.since(clock::mono());
             let entry = names.entry(host.into()).or_default();

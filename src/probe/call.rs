@@ -5,7 +5,7 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use super::line::Line;
+use super::line::Connection;
 use super::visit::{self, Visit};
 use crate::error::plain;
 use crate::model::{Failure, Mono, Why};
@@ -16,7 +16,7 @@ use crate::units::{Family, HostPort, Reach};
 
 #[derive(Debug)]
 pub struct Call {
-    pub line: Line,
+    pub line: Connection,
     /// Whom it has reached, and how long that took; `None` for a Unix socket.
     pub peer: Option<(SocketAddr, Duration)>,
     /// An address that did not answer quickly, and how long it was waited for.
@@ -42,7 +42,7 @@ impl Call {
             Failure { why, ..failure }
         })?;
         let peer = dialled.addr.map(|addr| (addr, dialled.connect.unwrap_or_default()));
-        Ok(Call { line: Line::new(stream), peer, slow: dialled.slow, paused: dialled.paused })
+        Ok(Call { line: Connection::new(stream), peer, slow: dialled.slow, paused: dialled.paused })
     }
 
     /// The same for a Unix socket.
@@ -56,7 +56,7 @@ impl Call {
             let cause = plain(&error.to_string());
             Failure { why, text: format!("connect to {path}: {cause}") }
         })?;
-        let line = Line::new(TimedStream::new(stream, until));
+        let line = Connection::new(TimedStream::new(stream, until));
         Ok(Call { line, peer: None, slow: None, paused: Duration::ZERO })
     }
 

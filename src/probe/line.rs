@@ -13,23 +13,23 @@ use crate::model::{Failure, Tls};
 use crate::net::stream::TimedStream;
 use crate::script::CertRule;
 use crate::talk::leave::Leave;
-use crate::tls::{Chain, Client, Session};
+use crate::tls::{Chain, Client, TlsSession};
 
 /// Most bytes taken by one read in clear.
 const READ_BYTES: usize = 4096;
 
 #[derive(Debug)]
-pub struct Line {
+pub struct Connection {
     pub stream: TimedStream,
     pub leave: Leave,
     /// The server's own, if it has shown one.
     pub certificate: Vec<u8>,
-    tls: Option<Box<Session>>,
+    tls: Option<Box<TlsSession>>,
 }
 
-impl Line {
-    pub fn new(stream: TimedStream) -> Line {
-        Line { stream, leave: Leave::default(), certificate: Vec::new(), tls: None }
+impl Connection {
+    pub fn new(stream: TimedStream) -> Connection {
+        Connection { stream, leave: Leave::default(), certificate: Vec::new(), tls: None }
     }
 
     /// Begins TLS with this host; empty: any. Also returns what the server says about itself. `wants_proof`:

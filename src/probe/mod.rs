@@ -11,7 +11,7 @@ use std::io;
 use std::time::Duration;
 
 pub use call::Call;
-pub use line::Line;
+pub use line::Connection;
 pub use visit::Visit;
 
 use crate::clock;
@@ -22,7 +22,7 @@ use crate::net::dial::{dial, why_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::script::{CertRule, PATIENCE};
-use crate::talk::{Next, Talk};
+use crate::talk::{Talk, TalkStep};
 use crate::text::cut;
 use crate::units::Reach;
 
@@ -117,7 +117,7 @@ fn check(
     target: &Target,
     deadline: Mono,
     found: &mut Sample,
-) -> (Option<Line>, Option<Failure>) {
+) -> (Option<Connection>, Option<Failure>) {
     let is_expected = |why| match target.want {
         Want::Open => false,
         Want::Refused => why == Why::Refused,
@@ -126,7 +126,7 @@ fn check(
     let mut line = match outcome {
         Err(failure) if is_expected(failure.why) => return (None, None),
         Err(failure) => return (None, Some(failure)),
-        Ok(stream) => Line::new(stream),
+        Ok(stream) => Connection::new(stream),
     };
     let failure = match target.want {
         Want::Open if target.script.steps.is_empty() => None,
@@ -141,7 +141,7 @@ fn check(
 
 /// Plays the target's script on a new connection.
 fn talk(
-    line: &mut Line,
+    line: &mut Connection,
     target: &Target,
     deadline: Mono,
     found: &mut Sample,
@@ -156,9 +156,9 @@ fn talk(
     line.stream.deadline = deadline;
     loop {
         match script.next(clock::mono()).map_err(named)? {
-            Next::Done => break,
-            Next::Send(_) if line.leave.knows_better() && script.is_leaving() => break,
-            Next::Send(bytes) => {
+            TalkStep::Done => break,
+            TalkStep::Send(_) if line.leave.knows_better() && script.is_leaving() => break,
+            TalkStep::Send(bytes) => {
                 if let Some(text) = line.leave.objection(bytes) {
                     return Err(named(Failure { why: Why::Mismatch, text: text.to_string() }));
                 }
@@ -173,7 +173,7 @@ fn talk(
                     script.heard(&last);
                 }
             }
-            Next::Tls(wanted) => {
+            TalkStep::Tls(wanted) => {
                 let began = clock::mono();
                 let is_trusted = wanted.cert == CertRule::Trusted;
                 let by_address = target.address.literal().filter(|_| is_trusted);
@@ -185,11 +185,11 @@ fn talk(
                 connected = clock::mono();
                 found.phases.tls = Some(micros(connected.since(began)));
                 script.step_done(connected);
-                let is_last = script.next(connected) == Ok(Next::Done);
+                let is_last = script.next(connected) == Ok(TalkStep::Done);
                 found.tls = seen.map(Box::new);
                 judge_tls(found.tls.as_deref(), handshake, wanted.cert, is_last).map_err(named)?;
             }
-            Next::Read { until } => {
+            TalkStep::Read { until } => {
                 line.stream.deadline = until;
                 match line.hear() {
                     Ok(bytes) if bytes.is_empty() => script.closed(),

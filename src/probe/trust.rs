@@ -8,21 +8,21 @@ use std::time::SystemTime;
 use crate::crypto::sha256;
 use crate::files::authorities::{authorities, places};
 use crate::model::Trust;
-use crate::tls::{Chain, Path};
+use crate::tls::{CertPath, Chain};
 
 const CHAINS_MAX: usize = 10_000;
 
 #[derive(Default)]
-struct Known {
+struct Verified {
     /// Where the authorities come from, and when they were changed.
     places: Vec<(PathBuf, Option<SystemTime>)>,
     /// By the digest of the chain.
-    paths: HashMap<[u8; 32], Path>,
+    paths: HashMap<[u8; 32], CertPath>,
 }
 
 /// The best path from a server to an authority that this host trusts.
-pub fn path(chain: &Chain<'_>) -> Path {
-    static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
+pub fn path(chain: &Chain<'_>) -> CertPath {
+    static KNOWN: LazyLock<Mutex<Verified>> = LazyLock::new(Mutex::default);
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
     let places = places();
     let known = || KNOWN.lock().expect("known chains");
@@ -44,7 +44,7 @@ pub fn path(chain: &Chain<'_>) -> Path {
     }
     let mut known = known();
     if known.places != places || known.paths.len() == CHAINS_MAX {
-        *known = Known { places, paths: HashMap::new() };
+        *known = Verified { places, paths: HashMap::new() };
     }
     known.paths.insert(digest, path);
     path

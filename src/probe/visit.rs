@@ -7,11 +7,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::line::Line;
+use super::line::Connection;
 use crate::clock;
 use crate::model::Mono;
 use crate::net::stream::TimedStream;
-use crate::talk::leave::Next;
+use crate::talk::leave::LeaveStep;
 use crate::threads::{self, lock};
 
 /// What a probe waits for itself; also at most a quarter of the interval.
@@ -37,18 +37,18 @@ static LEAVING: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 
 #[derive(Debug)]
 pub struct Visit {
-    pub line: Line,
+    pub line: Connection,
     addr: SocketAddr,
     connect: Duration,
     /// Until when the server may begin to greet.
     listens_until: Mono,
-    stage: Stage,
+    stage: VisitStage,
     drained: usize,
 }
 
 /// How far it has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
+enum VisitStage {
     /// Something may be said.
     Talk,
     /// What still comes is ignored, until the other side closes.
@@ -58,13 +58,13 @@ enum Stage {
 
 /// Leaves a server that was reached at another address before.
 pub(super) fn lose(stream: TcpStream, addr: SocketAddr, connect: Duration) {
-    let line = Line::new(TimedStream::new(stream, clock::mono()));
+    let line = Connection::new(TimedStream::new(stream, clock::mono()));
     Visit::new(line, addr, connect).as_stranger().leave(4 * MOMENT);
 }
 
 impl Visit {
-    pub(super) fn new(line: Line, addr: SocketAddr, connect: Duration) -> Visit {
-        Visit { line, addr, connect, listens_until: Mono(0), stage: Stage::Talk, drained: 0 }
+    pub(super) fn new(line: Connection, addr: SocketAddr, connect: Duration) -> Visit {
+        Visit { line, addr, connect, listens_until: Mono(0), stage: VisitStage::Talk, drained: 0 }
     }
 
     /// It may be the first one to this server, which then gets time to greet.
@@ -81,7 +81,7 @@ impl Visit {
         if self.line.leave.is_silent() && lock(&GREETERS).binary_search(&self.addr).is_ok() {
             self.listens_until = began.after(LEAVE_WITHIN);
         }
-        if !self.go_on(began.after(MOMENT.min(interval / 4)), Stage::Drain) {
+        if !self.go_on(began.after(MOMENT.min(interval / 4)), VisitStage::Drain) {
             self.leave_later(began.after(LEAVE_WITHIN));
         }
         clock::mono().since(began)
@@ -90,8 +90,8 @@ impl Visit {
     /// The same for a program that ends afterwards: says what is to be said within this time, and then
     /// waits a moment.
     pub fn leave_within(mut self, most: Duration) {
-        if self.go_on(clock::mono().after(most), Stage::Talk) {
-            self.go_on(clock::mono().after(MOMENT), Stage::Drain);
+        if self.go_on(clock::mono().after(most), VisitStage::Talk) {
+            self.go_on(clock::mono().after(MOMENT), VisitStage::Drain);
         }
     }
 
@@ -100,13 +100,13 @@ impl Visit {
         let mut visits = lock(&LEAVING);
         let here = visits.iter().filter(|other| **other == addr).count();
         // Half of the threads are for those to whom something is to be said.
-        let may_speak = self.stage == Stage::Talk && self.line.leave.may_speak();
+        let may_speak = self.stage == VisitStage::Talk && self.line.leave.may_speak();
         let most = if may_speak { LEAVING_MAX } else { LEAVING_MAX / 2 };
         if here >= LEAVING_ONE_MAX || visits.len() >= most {
             return;
         }
         let work = move || {
-            self.go_on(until, Stage::Drain);
+            self.go_on(until, VisitStage::Drain);
             note_left(addr);
         };
         visits.push(addr);
@@ -117,13 +117,15 @@ impl Visit {
     }
 
     /// Goes on to the end of this stage, until then at the latest. Returns whether it has ended.
-    fn go_on(&mut self, until: Mono, last: Stage) -> bool {
+    fn go_on(&mut self, until: Mono, last: VisitStage) -> bool {
         let has_ended = loop {
             if self.stage > last {
                 break true;
             }
             match self.step(until) {
-                Err(error) if error.kind() != io::ErrorKind::TimedOut => self.stage = Stage::Over,
+                Err(error) if error.kind() != io::ErrorKind::TimedOut => {
+                    self.stage = VisitStage::Over
+                }
                 Err(_) if clock::mono() >= until => break false,
                 _ => {}
             }
@@ -133,9 +135,9 @@ impl Visit {
     }
 
     fn step(&mut self, until: Mono) -> io::Result<()> {
-        let Line { stream, leave, .. } = &mut self.line;
+        let Connection { stream, leave, .. } = &mut self.line;
         stream.deadline = until;
-        if self.stage == Stage::Drain {
+        if self.stage == VisitStage::Drain {
             return self.ignore_more();
         }
         let is_listening = leave.is_silent() && clock::mono() < self.listens_until;
@@ -143,16 +145,16 @@ impl Visit {
             stream.deadline = until.min(self.listens_until);
         }
         match leave.go_on() {
-            Next::Say(words) => {
+            LeaveStep::Say(words) => {
                 // The time may be up since the server spoke, but nobody says these words again.
                 stream.deadline = clock::mono().after(MOMENT);
                 self.line.send(&words)?;
             }
-            Next::Close if !is_listening => {
-                self.stage = Stage::Drain;
+            LeaveStep::Close if !is_listening => {
+                self.stage = VisitStage::Drain;
                 self.line.end()?;
             }
-            Next::Listen | Next::Close => self.ignore_more()?,
+            LeaveStep::Listen | LeaveStep::Close => self.ignore_more()?,
         }
         Ok(())
     }
@@ -162,7 +164,7 @@ impl Visit {
         let count = self.line.hear()?.len();
         self.drained += count;
         if count == 0 || self.drained >= DRAIN_BYTES_MAX {
-            self.stage = Stage::Over;
+            self.stage = VisitStage::Over;
         }
         Ok(())
     }
@@ -201,10 +203,10 @@ mod tests {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = server.local_addr().unwrap();
         let stream = TcpStream::connect(addr).unwrap();
-        let mut line = Line::new(TimedStream::new(stream, clock::mono()));
+        let mut line = Connection::new(TimedStream::new(stream, clock::mono()));
         line.leave.heard(b"SSH-2.0-OpenSSH_10.0\r\n");
         let mut visit = Visit::new(line, addr, Duration::ZERO);
-        visit.go_on(clock::mono(), Stage::Drain);
+        visit.go_on(clock::mono(), VisitStage::Drain);
         drop(visit);
         let mut heard = String::new();
         server.accept().unwrap().0.read_to_string(&mut heard).unwrap();

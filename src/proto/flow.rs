@@ -25,7 +25,7 @@ const TOGETHER: Duration = Duration::from_millis(50);
 
 /// Bulk that is under way.
 #[derive(Debug, Clone, Copy)]
-struct Mark {
+struct SentBulk {
     /// The last record of it.
     epoch: Epoch,
     seq: u64,
@@ -43,7 +43,7 @@ pub struct Flow {
     /// Bytes sent, and those of them that must have arrived.
     sent: u64,
     arrived: u64,
-    marks: VecDeque<Mark>,
+    marks: VecDeque<SentBulk>,
 }
 
 impl Default for Flow {
@@ -78,10 +78,10 @@ impl Flow {
         let under_way = self.sent - self.arrived;
         let last = self.marks.back_mut();
         if let Some(last) = last.filter(|last| now.since(last.at) < TOGETHER) {
-            *last = Mark { epoch, seq, at: last.at, sent: self.sent, under_way };
+            *last = SentBulk { epoch, seq, at: last.at, sent: self.sent, under_way };
             return;
         }
-        self.marks.push_back(Mark { epoch, seq, at: now, sent: self.sent, under_way });
+        self.marks.push_back(SentBulk { epoch, seq, at: now, sent: self.sent, under_way });
     }
 
     /// Everything up to this record has arrived. Returns whether there is room now that was not

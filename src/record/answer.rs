@@ -2,12 +2,12 @@
 //!
 //! Always: it reads what the way through JSON reads, or nothing.
 
-use super::{CHECKSUM_LEN, Names, Record, SEQ_MAX, US_MAX, leading_u64};
+use super::{CHECKSUM_LEN, Record, SEQ_MAX, ToName, US_MAX, leading_u64};
 use crate::model::{Phases, Sample, Wall};
 use crate::record::Body;
 
 /// Reads a line whose checksum is right. `None` if it is to be read as JSON.
-pub(super) fn read(line: &[u8], names: &mut Names<'_>) -> Option<Record> {
+pub(super) fn read(line: &[u8], names: &mut ToName<'_>) -> Option<Record> {
     let rest = &mut line.strip_prefix(b"{")?;
     let seq = number(rest, br#""seq":"#, SEQ_MAX)?;
     let at = Wall(number(rest, br#""at":"#, Wall::LAST.0)?);

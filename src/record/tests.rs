@@ -110,7 +110,7 @@ fn summaries_with_invalid_sums_are_rejected() {
         let mut line = String::new();
         let of = vec![sums("web")];
         let body = Body::Summary { first: 7, of };
-        write_line(&mut line, Span { first: 7, seq: 9 }, Wall(1), &body);
+        write_line(&mut line, SeqSpan { first: 7, seq: 9 }, Wall(1), &body);
         let end = line.len() - CHECKSUM_LEN - 2;
         let mut bad = line[..end].replace(was, is) + "}";
         add_checksum(&mut bad, 0);
@@ -134,7 +134,7 @@ fn every_record_reads_back_as_written() {
 fn a_result_has_the_documented_shape() {
     let mut line = String::new();
     let body = Body::Result(sample(None));
-    write_line(&mut line, Span { first: 7, seq: 7 }, Wall(1_763_820_000_123), &body);
+    write_line(&mut line, SeqSpan { first: 7, seq: 7 }, Wall(1_763_820_000_123), &body);
     let sum = crc32(br#"{"seq":7,"at":1763820000123,"target":"web","ok":true,"us":12345,"#);
     let expected = format!(
         "{{\"seq\":7,\"at\":1763820000123,\"target\":\"web\",\"ok\":true,\"us\":12345,\"c\":\"{sum:08x}\"}}\n"
@@ -253,7 +253,7 @@ fn the_rows_and_results_of_a_summary_are_limited() {
         let sums = Sums { count, ..sums("web") };
         let body = Body::Summary { first: 7, of: vec![sums; rows] };
         let mut line = String::new();
-        write_line(&mut line, Span { first: 7, seq: 9 }, Wall(1), &body);
+        write_line(&mut line, SeqSpan { first: 7, seq: 9 }, Wall(1), &body);
         Record::parse(line.as_bytes()).is_ok()
     };
     for (rows, count, expected) in [

@@ -2,7 +2,7 @@
 //! with a proper goodbye. Nothing is sent before a greeting has ended, as its rest would be taken
 //! for an answer.
 
-use super::{Expect, Step, Tls};
+use super::{Expect, StartTls, Step};
 use crate::units::HostPort;
 
 pub const NAMES: [&str; 10] =
@@ -45,13 +45,17 @@ impl Preset {
     }
 
     /// The same with an upgrade to TLS; `None` if the service has none.
-    pub fn starttls(&self, address: &HostPort, tls: Tls) -> Option<Vec<Step>> {
+    pub fn starttls(&self, address: &HostPort, tls: StartTls) -> Option<Vec<Step>> {
         let (greeting, upgrade, rest) = self.parts(address, true);
         Some([greeting, upgrade?, vec![Step::Tls(tls)], rest].concat())
     }
 
     /// What the server says first, how it is asked for TLS, if it can be, and the rest.
-    fn parts(&self, address: &HostPort, is_upgraded: bool) -> (Steps, Option<Steps>, Steps) {
+    fn parts(
+        &self,
+        address: &HostPort,
+        is_upgraded: bool,
+    ) -> (Dialogue, Option<Dialogue>, Dialogue) {
         match self.name {
             "smtp" => {
                 let hello = [send(b"EHLO tcpmon.invalid\r\n"), line("250 ", &["4", "5"])];
@@ -121,7 +125,7 @@ impl Preset {
     }
 }
 
-type Steps = Vec<Step>;
+type Dialogue = Vec<Step>;
 
 /// A GET (RFC 9112), and the answer that `http` expects.
 fn http(http: &Preset, target: &HostPort) -> Vec<Step> {
@@ -241,7 +245,7 @@ mod tests {
     fn nothing_is_sent_before_the_greeting_has_ended() {
         for preset in ["smtp", "imap", "pop3", "ftp"].map(Preset::new) {
             let to = address("h:25");
-            for steps in [preset.steps(&to), preset.starttls(&to, Tls::default()).unwrap()] {
+            for steps in [preset.steps(&to), preset.starttls(&to, StartTls::default()).unwrap()] {
                 let first = steps.iter().position(|s| matches!(s, Step::Send(_) | Step::Tls(_)));
                 let before = &steps[first.unwrap() - 1];
                 assert_eq!(*before, line("\n", &[]), "{}", preset.name);

@@ -30,11 +30,11 @@ use super::fleet::Fleet;
 use super::host::Host;
 use super::operator::{first_name, number};
 use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent};
-use crate::alert::{AlertEvent, Condition, Message as Alert, Subject};
+use crate::alert::{AlertEvent, Condition, Notification as Alert, Subject};
 use crate::clock;
 use crate::config::{self, KeyRule};
 use crate::files;
-use crate::journal::{Base, Damage};
+use crate::journal::{Base, DamagedLines};
 use crate::json;
 use crate::manager::command::audit::{self, EpochAudit};
 use crate::manager::fleet_file;
@@ -218,7 +218,7 @@ impl Truth {
                 format!("sent: {damage}: {line}")
             })?;
             if let Some(why) = record.body.gap_why() {
-                let record::Span { first, seq } = record.span();
+                let record::SeqSpan { first, seq } = record.span();
                 // During a run, an agent knows what it has sent, unless it was put back. So each
                 // manager gets all of a summary or nothing.
                 let is_cut = matches!(record.body, Body::Gap { .. }) && why == GapWhy::Summarised;

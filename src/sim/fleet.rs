@@ -13,7 +13,7 @@ use super::host::Host;
 use super::operator::{Operator, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
-use crate::alert::Message;
+use crate::alert::Notification;
 use crate::clock::{self, simulated as time, simulated::Dice};
 use crate::crypto::sha256;
 use crate::files;
@@ -56,7 +56,7 @@ pub struct Fleet {
     /// Of all connections, if they are not to differ.
     pub quality: Option<Quality>,
     /// What the receiver of each manager got.
-    pub delivered: Vec<Vec<Message>>,
+    pub delivered: Vec<Vec<Notification>>,
     /// The limit of all histories of a manager, in bytes.
     pub room: u64,
     trace: Vec<u8>,

@@ -15,7 +15,7 @@ use crate::http::request::{self, BODY_BYTES_MAX};
 use crate::journal::{Depth, Index, list_segments, walk};
 use crate::json;
 use crate::manager::command::add;
-use crate::net::line::{LineReader, Step};
+use crate::net::line::{LineEnd, LineReader};
 use crate::proto::Message;
 use crate::proto::handshake::read_opening;
 use crate::proto::seal::Direction;
@@ -128,7 +128,7 @@ fn line_readers_keep_their_limit_and_lose_no_line() {
     fuzz("lines", &golden, |input| {
         let mut reader = LineReader::new(Cursor::new(input), MAX);
         let mut read = Vec::new();
-        while let Ok(Step::Whole) = reader.step() {
+        while let Ok(LineEnd::Whole) = reader.step() {
             assert!(reader.line().len() < MAX);
             read.extend_from_slice(reader.line());
             read.push(b'\n');

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::fleet::{Fleet, fleet_path};
 use super::wire::Quality;
-use crate::alert::{Message, On, Subject};
+use crate::alert::{Notification, On, Subject};
 use crate::clock::{self, simulated as time};
 use crate::files::simulated as disk;
 use crate::manager::{fleet_file, rehearse};
@@ -16,7 +16,7 @@ use crate::muted::Span;
 const APART_MAX: u64 = 2_500;
 
 /// What a receiver got, and what a rehearsal says that it got.
-fn hear(seed: u64, lasts: Duration) -> [Vec<Message>; 2] {
+fn hear(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
     let _time = time::start(seed);
     let _disk = disk::start();
     let mut fleet = Fleet::new(seed);
@@ -46,8 +46,8 @@ fn hear(seed: u64, lasts: Duration) -> [Vec<Message>; 2] {
 
 /// The changes of each target, and when messages told of them. The agents that saw one are left out: the
 /// next may do so within a millisecond.
-fn changes(messages: &[Message]) -> Vec<(Subject, On, Wall)> {
-    let of = |message: &Message| {
+fn changes(messages: &[Notification]) -> Vec<(Subject, On, Wall)> {
+    let of = |message: &Notification| {
         let events = message.events.iter();
         events.map(|event| (event.subject.clone(), event.on, message.at)).collect::<Vec<_>>()
     };

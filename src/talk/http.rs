@@ -11,7 +11,7 @@ const LINE_BYTES_MAX: usize = 4096;
 
 /// What comes next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Part {
+enum HttpPart {
     /// Another protocol, or a body whose end is unknown.
     #[default]
     Other,
@@ -33,7 +33,7 @@ enum Part {
 pub struct Answers {
     /// Whether the answer has no body, for each request that was not answered yet.
     asked: VecDeque<bool>,
-    part: Part,
+    part: HttpPart,
     /// The current header. Or what is held back: a chunk's size, and the line end before it.
     line: Vec<u8>,
     /// How much of its head has come.
@@ -52,7 +52,7 @@ impl Answers {
             self.is_old |= self.is_interim();
             return;
         };
-        if self.part == Part::Other {
+        if self.part == HttpPart::Other {
             self.begin();
         }
         self.is_old |= self.head_len > 0;
@@ -63,7 +63,7 @@ impl Answers {
     /// bytes it has read.
     pub fn read(&mut self, bytes: &[u8], heard: &mut Vec<u8>) -> usize {
         for (at, byte) in bytes.iter().enumerate() {
-            if self.part == Part::AfterInterim {
+            if self.part == HttpPart::AfterInterim {
                 return at;
             }
             self.take(*byte, heard);
@@ -74,7 +74,7 @@ impl Answers {
     /// Removes an interim answer from the end of `heard`, unless the script has taken some of it.
     /// To be called when more has arrived: until then, it is all that a failure can show.
     pub fn skip_interim(&mut self, heard: &mut Vec<u8>) {
-        if self.part == Part::AfterInterim {
+        if self.part == HttpPart::AfterInterim {
             heard.truncate(heard.len().checked_sub(self.head_len).unwrap_or(heard.len()));
             self.begin();
         }
@@ -95,7 +95,7 @@ impl Answers {
     }
 
     fn is_between_chunks(&self) -> bool {
-        matches!(self.part, Part::Size | Part::ChunkEnd)
+        matches!(self.part, HttpPart::Size | HttpPart::ChunkEnd)
     }
 
     /// 1xx, but not 101: that is final (RFC 9110, 15.2).
@@ -106,7 +106,7 @@ impl Answers {
     /// The next answer is the current one.
     fn begin(&mut self) {
         let asked = std::mem::take(&mut self.asked);
-        *self = Answers { asked, part: Part::Head, ..Answers::default() };
+        *self = Answers { asked, part: HttpPart::Head, ..Answers::default() };
     }
 
     /// Everything passes as it comes, until another request is sent.
@@ -123,11 +123,11 @@ impl Answers {
         }
         self.pass(&[byte], heard);
         match self.part {
-            Part::Head | Part::Trailer => self.read_header(byte, heard),
-            Part::Body(1) => self.begin(),
-            Part::Body(left) => self.part = Part::Body(left - 1),
-            Part::Chunk(1) => self.part = Part::ChunkEnd,
-            Part::Chunk(left) => self.part = Part::Chunk(left - 1),
+            HttpPart::Head | HttpPart::Trailer => self.read_header(byte, heard),
+            HttpPart::Body(1) => self.begin(),
+            HttpPart::Body(left) => self.part = HttpPart::Body(left - 1),
+            HttpPart::Chunk(1) => self.part = HttpPart::ChunkEnd,
+            HttpPart::Chunk(left) => self.part = HttpPart::Chunk(left - 1),
             _ => {}
         }
     }
@@ -149,10 +149,10 @@ impl Answers {
         self.line.push(byte);
         match (self.part, byte) {
             _ if self.line.len() > LINE_BYTES_MAX => self.give_up(heard),
-            (Part::ChunkEnd, b'\r') if self.line.len() == 1 => {}
-            (Part::ChunkEnd, b'\n') => self.part = Part::Size,
-            (Part::Size, b'\n') if !is_first => self.begin_chunk(heard),
-            (Part::Size, _) if !is_first || byte.is_ascii_hexdigit() => {}
+            (HttpPart::ChunkEnd, b'\r') if self.line.len() == 1 => {}
+            (HttpPart::ChunkEnd, b'\n') => self.part = HttpPart::Size,
+            (HttpPart::Size, b'\n') if !is_first => self.begin_chunk(heard),
+            (HttpPart::Size, _) if !is_first || byte.is_ascii_hexdigit() => {}
             _ => self.give_up(heard),
         }
     }
@@ -164,11 +164,11 @@ impl Answers {
         match u64::from_str_radix(digits, 16) {
             Ok(0) => {
                 self.pass_line(heard);
-                self.part = Part::Trailer;
+                self.part = HttpPart::Trailer;
             }
             Ok(size) => {
                 self.line.clear();
-                self.part = Part::Chunk(size);
+                self.part = HttpPart::Chunk(size);
             }
             Err(_) => self.give_up(heard),
         }
@@ -215,11 +215,11 @@ impl Answers {
 
     fn end_head(&mut self, heard: &mut Vec<u8>) {
         self.line.clear();
-        if self.part == Part::Trailer {
+        if self.part == HttpPart::Trailer {
             return self.begin();
         }
         if self.is_interim() {
-            self.part = Part::AfterInterim;
+            self.part = HttpPart::AfterInterim;
             return;
         }
         let has_no_body = self.asked.pop_front().unwrap_or_default();
@@ -227,8 +227,8 @@ impl Answers {
             (Some(101), ..) => self.give_up(heard),
             (Some(204 | 304), ..) | (_, false, Some(0)) => self.begin(),
             _ if has_no_body => self.begin(),
-            (_, true, _) => self.part = Part::Size,
-            (_, false, Some(length)) => self.part = Part::Body(length),
+            (_, true, _) => self.part = HttpPart::Size,
+            (_, false, Some(length)) => self.part = HttpPart::Body(length),
             _ => self.give_up(heard),
         }
     }

@@ -19,7 +19,7 @@ const LAST_REQUEST: &[u8] = b"\nConnection: close\r\n";
 
 /// What the caller has to do.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum LeaveStep {
     Say(Vec<u8>),
     /// Read, and pass on what came.
     Listen,
@@ -138,22 +138,22 @@ impl Leave {
         lacks_tls.then_some("the server does not offer TLS")
     }
 
-    pub fn go_on(&mut self) -> Next {
+    pub fn go_on(&mut self) -> LeaveStep {
         let (words, is_last) = match &self.protocol {
             Protocol::MySql(server) => match server.answer() {
                 Some(answer) => answer,
-                None => return Next::Listen,
+                None => return LeaveStep::Listen,
             },
-            Protocol::Lines(_) if !is_whole(&self.heard) => return Next::Listen,
+            Protocol::Lines(_) if !is_whole(&self.heard) => return LeaveStep::Listen,
             Protocol::Lines(manner) => (manner.last_words.into(), true),
-            Protocol::Answering => return Next::Listen,
-            Protocol::Undecided if !self.heard.is_empty() => return Next::Listen,
-            Protocol::Undecided | Protocol::Other => return Next::Close,
+            Protocol::Answering => return LeaveStep::Listen,
+            Protocol::Undecided if !self.heard.is_empty() => return LeaveStep::Listen,
+            Protocol::Undecided | Protocol::Other => return LeaveStep::Close,
         };
         if is_last {
             self.protocol = Protocol::Other;
         }
-        if words.is_empty() { Next::Close } else { Next::Say(words) }
+        if words.is_empty() { LeaveStep::Close } else { LeaveStep::Say(words) }
     }
 }
 

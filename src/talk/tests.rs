@@ -29,15 +29,15 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
     let mut arrives = arrives.iter();
     loop {
         match talk.next(now) {
-            Ok(Next::Send(bytes)) => {
+            Ok(TalkStep::Send(bytes)) => {
                 sent.push_str(std::str::from_utf8(bytes).unwrap());
                 talk.step_done(now);
             }
-            Ok(Next::Tls(tls)) => {
+            Ok(TalkStep::Tls(tls)) => {
                 sent.push_str(&format!("<TLS {}>", tls.host));
                 talk.step_done(now);
             }
-            Ok(Next::Read { until }) => match arrives.as_slice().first() {
+            Ok(TalkStep::Read { until }) => match arrives.as_slice().first() {
                 Some((text, ms)) if at(*ms) <= until => {
                     arrives.next();
                     now = now.max(at(*ms));
@@ -48,7 +48,7 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
                 }
                 _ => now = until,
             },
-            Ok(Next::Done) => return (sent, "done".to_string()),
+            Ok(TalkStep::Done) => return (sent, "done".to_string()),
             Err(failure) => {
                 return (sent, format!("{}: {}", failure.why.as_str(), failure.text));
             }

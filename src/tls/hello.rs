@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::bytes::{Bytes, put_sized};
 use super::keys::Cipher;
-use super::path::{Chain, Path};
+use super::path::{CertPath, Chain};
 use super::signature::SCHEMES;
 use crate::crypto::{Hash, P256, P384, hkdf_expand, sha256, x25519_public, x25519_shared};
 use crate::model::Wall;
@@ -54,7 +54,7 @@ pub struct Client<'n> {
     /// For the certificate's dates.
     pub now: Wall,
     /// Finds out who vouches for a chain of certificates.
-    pub judge: &'n dyn Fn(&Chain<'_>) -> Path,
+    pub judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     /// Whether the server has to prove that its certificate is its own.
     pub wants_proof: bool,
     pub(super) random: [u8; 32],
@@ -69,7 +69,7 @@ impl Client<'_> {
         name: &'n str,
         seed: &[u8; 32],
         now: Wall,
-        judge: &'n dyn Fn(&Chain<'_>) -> Path,
+        judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     ) -> Client<'n> {
         let ([mut random, mut session], mut secret) = ([[0; 32]; 2], [0; 48]);
         hkdf_expand(Hash::Sha256, seed, b"random", &mut random);

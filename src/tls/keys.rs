@@ -76,7 +76,7 @@ impl Cipher {
 
 /// Encrypts or decrypts what one side sends.
 #[derive(Debug)]
-pub struct Keys {
+pub struct TrafficKeys {
     cipher: Cipher,
     /// What the next keys are made from; empty in TLS 1.2, which keeps its keys.
     secret: Secret,
@@ -87,9 +87,9 @@ pub struct Keys {
     count: u64,
 }
 
-impl Keys {
-    pub fn new(cipher: Cipher, secret: Secret) -> Keys {
-        let mut keys = Keys { cipher, secret, key: [0; 32], iv: [0; 12], count: 0 };
+impl TrafficKeys {
+    pub fn new(cipher: Cipher, secret: Secret) -> TrafficKeys {
+        let mut keys = TrafficKeys { cipher, secret, key: [0; 32], iv: [0; 12], count: 0 };
         let hash = cipher.hash();
         expand(hash, &keys.secret, "key", &[], &mut keys.key[..cipher.key_len()]);
         expand(hash, &keys.secret, "iv", &[], &mut keys.iv);
@@ -97,8 +97,9 @@ impl Keys {
     }
 
     /// Keys of TLS 1.2.
-    pub fn old(cipher: Cipher, key: &[u8], salt: &[u8]) -> Keys {
-        let mut keys = Keys { cipher, secret: Vec::new(), key: [0; 32], iv: [0; 12], count: 0 };
+    pub fn old(cipher: Cipher, key: &[u8], salt: &[u8]) -> TrafficKeys {
+        let mut keys =
+            TrafficKeys { cipher, secret: Vec::new(), key: [0; 32], iv: [0; 12], count: 0 };
         keys.key[..key.len()].copy_from_slice(key);
         keys.iv[..salt.len()].copy_from_slice(salt);
         keys
@@ -113,8 +114,8 @@ impl Keys {
     }
 
     /// The keys that follow these (section 7.2).
-    pub fn next(&self) -> Keys {
-        Keys::new(self.cipher, derive(self.cipher.hash(), &self.secret, "traffic upd", &[]))
+    pub fn next(&self) -> TrafficKeys {
+        TrafficKeys::new(self.cipher, derive(self.cipher.hash(), &self.secret, "traffic upd", &[]))
     }
 
     /// The proof that this side has seen the same handshake (section 4.4.4).

@@ -23,8 +23,8 @@ mod x509;
 
 pub use hello::Client;
 pub use names::labels;
-pub use path::{Chain, Path};
-pub use session::Session;
+pub use path::{CertPath, Chain};
+pub use session::TlsSession;
 
 use std::io;
 

@@ -20,7 +20,7 @@ pub struct Chain<'a>(Vec<X509<'a>>);
 
 /// A path as far as it leads. It is valid while all of the server's certificates in it are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Path {
+pub struct CertPath {
     pub from: Wall,
     pub until: Wall,
     pub trust: Trust,
@@ -68,19 +68,24 @@ impl<'a> Chain<'a> {
     }
 
     /// The best path to one of these authorities, or else to where it ends.
-    pub fn path(&self, authorities: &[Vec<u8>]) -> Path {
+    pub fn path(&self, authorities: &[Vec<u8>]) -> CertPath {
         let authorities = authorities.iter().filter_map(|authority| X509::read(authority));
         let authorities: Vec<X509<'_>> = authorities.collect();
-        let mut search =
-            Search { sent: &self.0, authorities: &authorities, left: SIGNATURES_MAX, best: None };
+        let mut search = PathSearch {
+            sent: &self.0,
+            authorities: &authorities,
+            left: SIGNATURES_MAX,
+            best: None,
+        };
         search.climb(&[*self.own()]);
         search.best.expect("each search ends somewhere")
     }
 
     /// What the server's certificate says. `host` is the name or address that it has to be for; empty if
     /// any will do.
-    pub fn summary(&self, host: &str, now: Wall, path: Path) -> Certificate {
-        let Path { from, until, mut trust, authority: [authority_from, authority_until] } = path;
+    pub fn summary(&self, host: &str, now: Wall, path: CertPath) -> Certificate {
+        let CertPath { from, until, mut trust, authority: [authority_from, authority_until] } =
+            path;
         if trust == Trust::Trusted && authority_until <= now {
             trust = Trust::OldAuthority;
         }
@@ -96,15 +101,15 @@ impl<'a> Chain<'a> {
     }
 }
 
-struct Search<'s, 'a> {
+struct PathSearch<'s, 'a> {
     sent: &'s [X509<'a>],
     authorities: &'s [X509<'s>],
     /// How many signatures may still be verified.
     left: usize,
-    best: Option<Path>,
+    best: Option<CertPath>,
 }
 
-impl<'s, 'a: 's> Search<'s, 'a> {
+impl<'s, 'a: 's> PathSearch<'s, 'a> {
     /// Continues a path, which begins with the server's certificate, in every way.
     fn climb(&mut self, path: &[X509<'s>]) {
         let last = path[path.len() - 1];
@@ -158,8 +163,8 @@ impl<'s, 'a: 's> Search<'s, 'a> {
     fn end(&mut self, path: &[X509<'_>], trust: Trust, authority: [Wall; 2]) {
         let from = path.iter().map(|certificate| certificate.from).max().unwrap_or_default();
         let until = path.iter().map(|certificate| certificate.until).min().unwrap_or_default();
-        let found = Path { from, until, trust, authority };
-        let worth = |path: &Path| (path.trust, Reverse(path.until.min(path.authority[1])));
+        let found = CertPath { from, until, trust, authority };
+        let worth = |path: &CertPath| (path.trust, Reverse(path.until.min(path.authority[1])));
         if self.best.is_none_or(|best| worth(&found) < worth(&best)) {
             self.best = Some(found);
         }

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use super::bytes::Bytes;
-use super::keys::{DATA, Keys};
+use super::keys::{DATA, TrafficKeys};
 use super::{bad, unsupported};
 
 const HEADER_LEN: usize = 5;
@@ -32,13 +32,13 @@ const UNRECOGNIZED_NAME: u8 = 112;
 
 /// What one side sends.
 #[derive(Debug, Default)]
-pub struct Records {
+pub struct RecordLayer {
     /// The beginning of the next record.
     raw: Vec<u8>,
     /// `None` while nothing is encrypted.
-    keys: Option<Keys>,
+    keys: Option<TrafficKeys>,
     /// What the next change of ciphers brings, in TLS 1.2.
-    pub awaited: Option<Keys>,
+    pub awaited: Option<TrafficKeys>,
     /// Handshake messages, the last of which may not be whole.
     messages: Vec<u8>,
     /// How much has come that was no data.
@@ -47,7 +47,7 @@ pub struct Records {
     pub is_refused: bool,
 }
 
-impl Records {
+impl RecordLayer {
     /// The next data or message, with its type; `None` at the end. An error in between, such as a
     /// timeout, loses nothing.
     pub fn next(&mut self, stream: &mut impl Read) -> io::Result<Option<(u8, Vec<u8>)>> {
@@ -97,13 +97,13 @@ impl Records {
     }
 
     /// Uses other keys from here on. A message must not reach across.
-    pub fn change_keys(&mut self, keys: Keys) -> io::Result<()> {
+    pub fn change_keys(&mut self, keys: TrafficKeys) -> io::Result<()> {
         self.keys = Some(keys);
         if self.messages.is_empty() { Ok(()) } else { Err(bad("TLS message across a key change")) }
     }
 
     pub fn update_keys(&mut self) -> io::Result<()> {
-        let next = self.keys.as_ref().map(Keys::next);
+        let next = self.keys.as_ref().map(TrafficKeys::next);
         next.map_or(Ok(()), |keys| self.change_keys(keys))
     }
 

@@ -7,9 +7,9 @@ use std::io::{self, Read, Write};
 
 use super::bytes::{Bytes, clear, message};
 use super::hello::{Client, ServerHello, VERSION_1_2, VERSION_1_3, X25519};
-use super::keys::{DATA, Keys, derive, secrets};
+use super::keys::{DATA, TrafficKeys, derive, secrets};
 use super::path::Chain;
-use super::records::{ALERT, CHANGE_CIPHER, CLOSE_NOTIFY, HANDSHAKE, Records};
+use super::records::{ALERT, CHANGE_CIPHER, CLOSE_NOTIFY, HANDSHAKE, RecordLayer};
 use super::signature::SCHEMES;
 use super::x509::X509;
 use super::{bad, unsupported};
@@ -31,14 +31,17 @@ const MESSAGE_HASH: u8 = 254;
 
 /// A connection inside TLS. Its methods take the stream, always the same.
 #[derive(Debug)]
-pub struct Session {
-    reading: Records,
-    writing: Keys,
+pub struct TlsSession {
+    reading: RecordLayer,
+    writing: TrafficKeys,
 }
 
 impl Client<'_> {
     /// Does the handshake. Also returns what the server has said about itself, as far as it got.
-    pub fn connect(self, stream: &mut (impl Read + Write)) -> (Option<Tls>, io::Result<Session>) {
+    pub fn connect(
+        self,
+        stream: &mut (impl Read + Write),
+    ) -> (Option<Tls>, io::Result<TlsSession>) {
         let share = self.share(X25519).unwrap_or_default();
         let hello = self.hello((X25519, &share), &[]);
         self.connect_with(hello, stream)
@@ -48,11 +51,11 @@ impl Client<'_> {
         self,
         hello: Vec<u8>,
         stream: &mut (impl Read + Write),
-    ) -> (Option<Tls>, io::Result<Session>) {
+    ) -> (Option<Tls>, io::Result<TlsSession>) {
         let mut handshake = Handshake {
             client: self,
             stream,
-            reading: Records::default(),
+            reading: RecordLayer::default(),
             transcript: Vec::new(),
             seen: None,
             certificate: Vec::new(),
@@ -73,7 +76,7 @@ impl Client<'_> {
 struct Handshake<'c, 's, S> {
     client: Client<'c>,
     stream: &'s mut S,
-    reading: Records,
+    reading: RecordLayer,
     transcript: Vec<u8>,
     seen: Option<Tls>,
     /// The server's own, until it has proved that.
@@ -81,7 +84,7 @@ struct Handshake<'c, 's, S> {
 }
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
-    fn run(&mut self, hello: Vec<u8>) -> io::Result<Session> {
+    fn run(&mut self, hello: Vec<u8>) -> io::Result<TlsSession> {
         let answer = self.greet(hello)?;
         let hello = server_hello(&answer)?;
         let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
@@ -112,7 +115,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         };
         let (handshake, master) = secrets(cipher.hash(), &shared);
         let keys = |secret: &[u8], label, hash: &[u8]| {
-            Keys::new(cipher, derive(cipher.hash(), secret, label, hash))
+            TrafficKeys::new(cipher, derive(cipher.hash(), secret, label, hash))
         };
         let hash = cipher.hash().digest(&self.transcript);
         self.reading.change_keys(keys(&handshake, "s hs traffic", &hash))?;
@@ -127,7 +130,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         records.extend(writing.seal(HANDSHAKE, &reply));
         self.stream.write_all(&records)?;
         let reading = std::mem::take(&mut self.reading);
-        Ok(Session { reading, writing: keys(&master, "c ap traffic", &hash) })
+        Ok(TlsSession { reading, writing: keys(&master, "c ap traffic", &hash) })
     }
 
     /// Sends the hello, and another one if the server asks for that. Returns the server's.
@@ -160,7 +163,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
 
     /// Reads what the server says until it has finished. Returns the answer to that: an empty
     /// certificate, if it asks for one.
-    fn listen(&mut self, keys: &Keys) -> io::Result<Vec<u8>> {
+    fn listen(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
         let mut answer = Vec::new();
         loop {
             let before = self.transcript.len();
@@ -235,7 +238,7 @@ fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {
     body.and_then(ServerHello::read).ok_or_else(|| bad("the server's hello is damaged"))
 }
 
-impl Session {
+impl TlsSession {
     /// The next data; empty at the end. An error in between, such as a timeout, loses nothing.
     pub fn read(&mut self, stream: &mut (impl Read + Write)) -> io::Result<Vec<u8>> {
         loop {

@@ -6,13 +6,13 @@ use std::io::{self, Cursor, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread::JoinHandle;
 
-use super::Session;
+use super::TlsSession;
 use super::bytes::{clear, message};
 use super::hello::Client;
-use super::keys::{Cipher, DATA, Keys};
+use super::keys::{Cipher, DATA, TrafficKeys};
 use super::names::labels;
-use super::path::{Chain, Path};
-use super::records::{HANDSHAKE, Records};
+use super::path::{CertPath, Chain};
+use super::records::{HANDSHAKE, RecordLayer};
 use super::x509::covers;
 use crate::model::{Flaw, Wall};
 use crate::script::unhex;
@@ -63,7 +63,7 @@ fn client(now: Wall) -> Client<'static> {
 }
 
 /// Judges a chain on a host that knows no authorities.
-fn alone(chain: &Chain<'_>) -> Path {
+fn alone(chain: &Chain<'_>) -> CertPath {
     chain.path(&[])
 }
 
@@ -183,7 +183,7 @@ fn connected(
 /// connection, and the server's thread.
 fn client_of(
     act: impl FnOnce(&mut Served<TcpStream>) -> io::Result<()> + Send + 'static,
-) -> (Session, TcpStream, JoinHandle<io::Result<()>>) {
+) -> (TlsSession, TcpStream, JoinHandle<io::Result<()>>) {
     let (mut stream, server) = connected(|stream| act(&mut serve(stream, &[])?));
     let (_, session) = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream);
     (session.unwrap(), stream, server)
@@ -322,7 +322,7 @@ fn changed_bytes_of_tls_1_2_are_detected() {
 #[test]
 fn a_server_of_tls_1_2_has_to_encrypt_before_it_finishes() {
     let (mut stream, server) = connected(|stream| {
-        let in_clear = |_: &mut Keys, finished: &[u8]| clear([HANDSHAKE, 3, 3], finished);
+        let in_clear = |_: &mut TrafficKeys, finished: &[u8]| clear([HANDSHAKE, 3, 3], finished);
         serve_old(stream, (0xc02f, Cipher::Aes128Gcm), true, in_clear).map(drop)
     });
     let (_, session) = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream);
@@ -392,14 +392,14 @@ fn damaged_records_of_tls_1_2_never_crash_the_client() {
         let client = Client::new("", &[1; 32], Wall(0), &alone);
         assert!(client.connect_with(hello.clone(), &mut Replay::new(input.to_vec())).1.is_err());
     });
-    let keys = || Keys::old(Cipher::ChaCha20Poly1305, &[1; 32], &[2; 12]);
+    let keys = || TrafficKeys::old(Cipher::ChaCha20Poly1305, &[1; 32], &[2; 12]);
     let mut writing = keys();
     let mut sent = vec![20, 3, 3, 0, 1, 1];
     sent.extend(writing.seal(HANDSHAKE, &message(20, &[3; 12])));
     sent.extend(writing.seal(DATA, b"welcome"));
     fuzz("encrypted TLS 1.2", &[sent], |input| {
         let mut stream = Replay::new(input.to_vec());
-        let mut reading = Records::default();
+        let mut reading = RecordLayer::default();
         reading.awaited = Some(keys());
         while let Ok(Some((kind, content))) = reading.next(&mut stream) {
             assert!(reading.awaited.is_some() || kind == HANDSHAKE || content == b"welcome");

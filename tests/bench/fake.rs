@@ -3,12 +3,12 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use tcpmon::channel::{self, Channel, Me, Writer};
+use tcpmon::channel::{self, Channel, ChannelWriter, Me};
 use tcpmon::clock;
 use tcpmon::key::Identity;
 use tcpmon::model::{Epoch, Failure, Mono, Name, Phases, Sample, Wall, Why};
 use tcpmon::proto::{EpochRange, Message, Role, Status};
-use tcpmon::record::{self, Body, Span};
+use tcpmon::record::{self, Body, SeqSpan};
 
 use crate::support::{PATIENCE, name};
 
@@ -17,7 +17,7 @@ pub struct Fake {
     epoch: Epoch,
     /// The last number sent.
     pub seq: u64,
-    writer: Writer,
+    writer: ChannelWriter,
     lines: String,
 }
 
@@ -121,7 +121,7 @@ pub fn write(out: &mut String, target: &Name, seq: u64) {
 
 fn write_at(out: &mut String, target: &Name, at: Wall, seq: u64) {
     let body = Body::Result(sample(target, at, seq));
-    record::write_line(out, Span { first: seq, seq }, at, &body);
+    record::write_line(out, SeqSpan { first: seq, seq }, at, &body);
 }
 
 /// A result of a target that answers.

@@ -5,7 +5,7 @@ use std::path::Path;
 use tcpmon::clock;
 use tcpmon::journal::{Appender, Base, Depth, Index};
 use tcpmon::model::{Epoch, Id, NamesSeen, Wall};
-use tcpmon::record::{self, Record, Span};
+use tcpmon::record::{self, Record, SeqSpan};
 
 use crate::fake;
 use crate::support::{AGENT, Dir, Running, arg, name};
@@ -68,7 +68,7 @@ fn parse(text: &str) {
 fn write(out: &mut String, count: u64) {
     let (body, at) = (fake::answer(&name("web-7.example")), Wall(1_763_820_000_000));
     for seq in 1..=count {
-        record::write_line(out, Span { first: seq, seq }, at, &body);
+        record::write_line(out, SeqSpan { first: seq, seq }, at, &body);
     }
 }
 
@@ -86,7 +86,7 @@ fn append(dir: &Path, count: u64) {
     for seq in 1..=count {
         out.clear();
         fake::write(&mut out, &target, seq);
-        appender.add(&out, Span { first: seq, seq }, None);
+        appender.add(&out, SeqSpan { first: seq, seq }, None);
         if seq % 1_000 == 0 || seq == count {
             appender.write().expect("write");
         }

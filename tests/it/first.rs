@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use tcpmon::config::KeyRule;
-use tcpmon::manager::shared::{Options, Shared};
+use tcpmon::manager::shared::{ManagerOptions, Shared};
 
 use super::support::{Finished, Running, Site, program, run, until};
 
@@ -284,8 +284,15 @@ fn an_agent_is_free_until_a_manager_configures_it() {
         fs::create_dir_all(&data).unwrap();
         let (name, flush) = (name.parse().unwrap(), Duration::ZERO);
         let (history_limit, key_rule) = (u64::MAX, KeyRule::Required);
-        let options =
-            Options { data, name, take_over: false, flush, history_limit, key_rule, listen: None };
+        let options = ManagerOptions {
+            data,
+            name,
+            take_over: false,
+            flush,
+            history_limit,
+            key_rule,
+            listen: None,
+        };
         Shared::load(options).unwrap().free_agent(address.to_string().parse().unwrap())
     };
     let status =

@@ -109,6 +109,9 @@ fn messages_say_who_misses_whom_and_for_how_long() {
     ] {
         let message = message(7, &hq, (is, since), &attic, now);
         assert_eq!(message.json(), expected);
-        assert_eq!(Message::read(&crate::json::parse(expected.as_bytes()).unwrap()), Ok(message));
+        assert_eq!(
+            Notification::read(&crate::json::parse(expected.as_bytes()).unwrap()),
+            Ok(message)
+        );
     }
 }

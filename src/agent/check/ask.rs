@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::options::{Check, State};
+use super::options::{Check, PluginState};
 use crate::clock;
 use crate::model::{Certificate, Failure, Flaw, Mono, Tls, Wall, Why};
 use crate::probe::{Call, broken};
@@ -26,7 +26,7 @@ const SHOWN_BYTES_MAX: usize = 80;
 
 /// What a probe has found.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct Probed {
     /// Without the delay that was asked for.
     pub took: Duration,
     pub tls: Option<Tls>,
@@ -39,12 +39,12 @@ pub struct Seen {
 }
 
 /// The steps, each with the time since the first one.
-struct Steps {
+struct Trace {
     began: Mono,
     text: Option<String>,
 }
 
-impl Steps {
+impl Trace {
     fn add(&mut self, step: fmt::Arguments) {
         let spent = clock::mono().since(self.began).as_secs_f64();
         if let Some(text) = &mut self.text {
@@ -55,11 +55,11 @@ impl Steps {
 }
 
 /// Makes the probe, and leaves the server.
-pub fn ask(check: &Check) -> Seen {
+pub fn ask(check: &Check) -> Probed {
     let began = clock::mono();
     let until = began.after(check.timeout);
-    let mut steps = Steps { began, text: check.is_verbose.then(String::new) };
-    let mut seen = Seen::default();
+    let mut steps = Trace { began, text: check.is_verbose.then(String::new) };
+    let mut seen = Probed::default();
     let to = place(check);
     steps.add(format_args!("connect to {to}"));
     match connect(check, until) {
@@ -110,8 +110,8 @@ fn talk(
     check: &Check,
     call: &mut Call,
     until: Mono,
-    seen: &mut Seen,
-    steps: &mut Steps,
+    seen: &mut Probed,
+    steps: &mut Trace,
 ) -> Result<(), Failure> {
     call.line.stream.deadline = until;
     if let Some(name) = &check.tls {
@@ -154,10 +154,10 @@ fn talk(
 
 /// Whether to talk inside TLS after this handshake: not if the certificate decides the result, or is
 /// all that can be had.
-fn may_talk(check: &Check, seen: &Seen, handshake: io::Result<()>) -> Result<bool, Failure> {
+fn may_talk(check: &Check, seen: &Probed, handshake: io::Result<()>) -> Result<bool, Failure> {
     let failure = handshake.map_err(|error| broken("TLS", &error)).err();
     let is_read = seen.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
-    let is_bad = is_read && validity(check, seen.tls.as_ref(), clock::wall()).0 != State::Ok;
+    let is_bad = is_read && validity(check, seen.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
     let is_enough = is_bad || is_read && check.send.is_none() && check.wanted.texts.is_empty();
     match failure {
         // It counts neither as refused nor as another answer.
@@ -170,14 +170,14 @@ fn may_talk(check: &Check, seen: &Seen, handshake: io::Result<()>) -> Result<boo
 }
 
 /// What is lost shows in what comes back.
-fn say(call: &mut Call, text: &[u8], steps: &mut Steps) {
+fn say(call: &mut Call, text: &[u8], steps: &mut Trace) {
     let outcome = call.line.send(text).err().map(|error| format!(": {error}"));
     let outcome = outcome.unwrap_or_default();
     steps.add(format_args!("sent {}{outcome}", quoted(text, KEPT_BYTES_MAX)));
 }
 
 /// Reads until the answer is there, or until none can come any more.
-fn hear(check: &Check, call: &mut Call, until: Mono, steps: &mut Steps) -> Result<(), Failure> {
+fn hear(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Result<(), Failure> {
     let mut heard = Vec::new();
     loop {
         let patience = if heard.is_empty() { until } else { clock::mono().after(PATIENCE) };
@@ -239,19 +239,19 @@ fn unexpected(check: &Check, heard: &[u8], why: Why, cause: &str) -> Failure {
 }
 
 /// What the certificate is worth, if that was asked for, with a text about it.
-pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (State, String) {
+pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
     let Some((warning, critical)) = check.days else {
-        return (State::Ok, String::new());
+        return (PluginState::Ok, String::new());
     };
     let Some(Certificate { until, flaw, .. }) = tls.and_then(|tls| tls.certificate.as_ref()) else {
-        return (State::Unknown, ", its certificate can't be read".to_string());
+        return (PluginState::Unknown, ", its certificate can't be read".to_string());
     };
     let left = until.since(now).as_secs() / 86_400;
     let state = match left {
-        0 => State::Critical,
-        _ if left > warning => State::Ok,
-        _ if left > critical => State::Warning,
-        _ => State::Critical,
+        0 => PluginState::Critical,
+        _ if left > warning => PluginState::Ok,
+        _ if left > critical => PluginState::Warning,
+        _ => PluginState::Critical,
     };
     let expired = flaw.filter(|flaw| *flaw == Flaw::Expired);
     let ends = expired.map_or(format!("ends in {left} days"), |flaw| flaw.about().to_string());

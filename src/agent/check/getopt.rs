@@ -10,7 +10,7 @@ pub type Word = &'static [u8];
 
 /// What a command line has.
 #[derive(Debug, Default)]
-pub struct Given {
+pub struct CommandLine {
     /// By the first of its names, in order. The value is empty for a flag.
     pub options: Vec<(&'static str, Word)>,
     /// A word that is no option, before or after them.
@@ -21,8 +21,8 @@ pub struct Given {
 ///
 /// # Errors
 /// There is no such option, or its value is missing.
-pub fn split(opts: &[Opt], words: Vec<Word>) -> Result<Given, String> {
-    let mut given = Given::default();
+pub fn split(opts: &[Opt], words: Vec<Word>) -> Result<CommandLine, String> {
+    let mut given = CommandLine::default();
     let mut rest = words.into_iter();
     if rest.as_slice().first().is_some_and(|first| !first.starts_with(b"-")) {
         given.word = named(&mut rest);

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use super::extra;
-use super::getopt::{self, Given, Word};
+use super::getopt::{self, CommandLine, Word};
 use crate::cli::{self, Fail, Opt, Program, wrong};
 use crate::units::{Family, dns_name, parse_seconds};
 use crate::words::words;
@@ -57,7 +57,7 @@ const IGNORED: [&str; 6] = [
 
 words! {
     /// How a check ends, in the order of its exit codes.
-    pub enum State {
+    pub enum PluginState {
         Ok = "OK",
         Warning = "WARNING",
         Critical = "CRITICAL",
@@ -93,8 +93,8 @@ pub struct Check {
     pub timeout: Duration,
     pub warning: Option<Duration>,
     pub critical: Option<Duration>,
-    pub refused: State,
-    pub mismatch: State,
+    pub refused: PluginState,
+    pub mismatch: PluginState,
     /// The server name, if TLS is to be used.
     pub tls: Option<&'static str>,
     /// With so many days left, or fewer, a certificate is a warning; and critical.
@@ -149,7 +149,7 @@ impl Wanted {
 
 /// What a command line asks for.
 #[derive(Debug)]
-pub enum Asked {
+pub enum Invocation {
     Check(Box<Check>),
     /// The help or the version.
     Print(String),
@@ -159,7 +159,7 @@ pub enum Asked {
 ///
 /// # Errors
 /// What is wrong with them.
-pub fn read(name: &str, words: Vec<OsString>) -> Result<Asked, String> {
+pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let plugin = format!("check_{name}");
     let name = name.to_ascii_uppercase();
     let is_it = |line: &&str| line.split('|').next().is_some_and(|begin| name.starts_with(begin));
@@ -184,12 +184,12 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Asked, String> {
     let mut names = given.options.iter().map(|(name, _)| *name);
     if let Some(print) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
         if let Err(Fail::Printed(text, _)) = cli::parse(&PROGRAM, vec![print.into()]) {
-            return Ok(Asked::Print(text));
+            return Ok(Invocation::Print(text));
         }
     }
     let mut check = usual(service, name);
     check.take(given)?;
-    Ok(Asked::Check(Box::new(check)))
+    Ok(Invocation::Check(Box::new(check)))
 }
 
 fn usual(service: &str, name: String) -> Check {
@@ -209,8 +209,8 @@ fn usual(service: &str, name: String) -> Check {
         timeout: Duration::from_secs(10),
         warning: None,
         critical: None,
-        refused: State::Critical,
-        mismatch: State::Warning,
+        refused: PluginState::Critical,
+        mismatch: PluginState::Warning,
         tls: (!tls.is_empty()).then_some(""),
         days: None,
         send: text(send),
@@ -223,7 +223,7 @@ fn usual(service: &str, name: String) -> Check {
 }
 
 impl Check {
-    fn take(&mut self, given: Given) -> Result<(), String> {
+    fn take(&mut self, given: CommandLine) -> Result<(), String> {
         let (mut host, mut sni, mut is_escaped) = (given.word, None, false);
         for (name, value) in given.options {
             let text = std::str::from_utf8(value).unwrap_or_default();
@@ -299,8 +299,9 @@ fn leading(text: &str) -> Duration {
     (1..=text.len()).rev().find_map(|end| parse_seconds(text.get(..end)?)).unwrap_or_default()
 }
 
-fn state(text: &str) -> Result<State, &'static str> {
-    let states = [("ok", State::Ok), ("warn", State::Warning), ("crit", State::Critical)];
+fn state(text: &str) -> Result<PluginState, &'static str> {
+    let states =
+        [("ok", PluginState::Ok), ("warn", PluginState::Warning), ("crit", PluginState::Critical)];
     let found = states.into_iter().find(|(begin, _)| text.starts_with(begin));
     found.map(|(_, state)| state).ok_or("expected ok, warn or crit")
 }

@@ -11,8 +11,8 @@ const DAY: Duration = Duration::from_secs(86_400);
 fn read(plugin: &str, line: &str) -> Result<Check, String> {
     let words = line.split(' ').map(|word| word.replace('_', " ").into()).collect();
     match options::read(plugin, words)? {
-        Asked::Check(check) => Ok(*check),
-        Asked::Print(text) => Err(text),
+        Invocation::Check(check) => Ok(*check),
+        Invocation::Print(text) => Err(text),
     }
 }
 
@@ -21,11 +21,11 @@ fn check(line: &str) -> Result<Check, String> {
 }
 
 /// The result of a probe that took 250 ms. The certificate is valid for so many more days.
-fn seen(failure: Option<Why>, days: u32) -> Seen {
+fn seen(failure: Option<Why>, days: u32) -> Probed {
     let until = NOW.after(DAY * days);
     let certificate =
         Some(Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None });
-    Seen {
+    Probed {
         took: Duration::from_millis(250),
         tls: Some(Tls { version: String::new(), cipher: String::new(), certificate }),
         slow: None,

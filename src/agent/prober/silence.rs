@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
-use super::{Pool, Prober, Recorder, lock};
+use super::{Prober, Probing, Recorder, lock};
 use crate::agent::recorder::up;
 use crate::clock;
 use crate::files;
@@ -21,15 +21,15 @@ use crate::units::Distance;
 const KEPT_BYTES_MAX: usize = 4 << 20;
 
 /// A copy of what waits, beside the spool, in case the agent is killed meanwhile.
-pub(super) struct Kept {
+pub(super) struct WaitingCopy {
     path: PathBuf,
     is_empty: bool,
 }
 
-impl Kept {
+impl WaitingCopy {
     /// Records what waited when the agent was killed. Nobody can say any more why nothing answered. If the host
     /// has lost power since, the file may be an old one, and times are those of another clock.
-    pub fn restore(recorder: &Recorder) -> Kept {
+    pub fn restore(recorder: &Recorder) -> WaitingCopy {
         let path = recorder.spool.beside("waiting");
         let lines = files::read_bounded(&path, KEPT_BYTES_MAX).unwrap_or_default();
         let mut records = lines.split_inclusive(|byte| *byte == b'\n').flat_map(Record::parse);
@@ -39,13 +39,13 @@ impl Kept {
             records.for_each(|record| _ = recorder.spool.push(record.at, &record.body));
         }
         let is_empty = files::remove(&path).is_ok();
-        Kept { path, is_empty }
+        WaitingCopy { path, is_empty }
     }
 }
 
 impl Prober {
     /// Copies what waits to disk, if that has changed. A worker that finds another one at it leaves it the work.
-    pub(super) fn keep_waiting<'p>(&'p self, mut pool: MutexGuard<'p, Pool>) {
+    pub(super) fn keep_waiting<'p>(&'p self, mut pool: MutexGuard<'p, Probing>) {
         while pool.network.changes != pool.kept_changes {
             let Ok(mut kept) = self.kept.try_lock() else { return };
             pool.kept_changes = pool.network.changes;
@@ -72,7 +72,7 @@ impl Prober {
     }
 
     /// Records a result, or has it wait if nothing answered, until it is known whether the network works.
-    pub(super) fn put(&self, pool: &mut Pool, job: &Job, sample: Sample, now: Mono) {
+    pub(super) fn put(&self, pool: &mut Probing, job: &Job, sample: Sample, now: Mono) {
         let (target, is_silent, is_heard) = (job.place, sample.is_silent(), sample.is_heard());
         let distance = || distance_of(&job.target, &sample);
         let says_something = is_silent || is_heard;
@@ -102,9 +102,9 @@ impl Prober {
     }
 
     /// Records what has waited, as far as it is known by now whether the network worked.
-    fn settle(&self, pool: &mut Pool, now: Mono) {
+    fn settle(&self, pool: &mut Probing, now: Mono) {
         let before = pool.network.state();
-        let Pool { schedule, network, managers, .. } = pool;
+        let Probing { schedule, network, managers, .. } = pool;
         let is_connected = |distance| managers[distance as usize..].iter().any(|count| *count > 0);
         network.settle(|at| schedule.may_answer(at) || is_connected(at), now);
         for ((job, mut sample), worked) in network.decided() {
@@ -155,7 +155,7 @@ impl Prober {
 }
 
 /// Notes whether a port accepted the connection. If it seems to have a limit, the failure says so.
-pub(super) fn note_port(pool: &mut Pool, job: &Job, sample: &mut Sample, now: Mono) {
+pub(super) fn note_port(pool: &mut Probing, job: &Job, sample: &mut Sample, now: Mono) {
     let accepted = sample.ok() || sample.phases.connect.is_some();
     let rests = pool.schedule.note_port(job, accepted, sample.tries, now);
     if let Some(failure) = sample.failure.as_mut().filter(|_| rests) {

@@ -93,7 +93,7 @@ fn a_result_that_waits_outlives_the_agent() {
 /// A recorder that writes to this directory, and the bell that it rings.
 fn recorder(dir: &Path) -> (Arc<Recorder>, Arc<Bell>) {
     let bell = Arc::new(Bell::default());
-    let options = spool::Options {
+    let options = spool::SpoolOptions {
         limit: spool::LIMIT_MIN,
         flush: Duration::ZERO,
         sync_plain_every: spool::SYNC_PLAIN_EVERY,

@@ -7,7 +7,7 @@ use super::RETRY_EVERY;
 use crate::clock;
 use crate::clock::planted_bug;
 use crate::model::{Mono, Wall};
-use crate::record::{self, Body, GapWhy, Span};
+use crate::record::{self, Body, GapWhy, SeqSpan};
 
 /// About so many bytes are written together, and at once. After the disk has failed, more may wait than fit on
 /// it.
@@ -42,7 +42,7 @@ pub struct Queue {
     /// Why the end of this run can't be saved.
     pub unsaved: Option<String>,
     /// Numbers at the end for which there was no room, and since when.
-    overflow: Option<(Span, Wall)>,
+    overflow: Option<(SeqSpan, Wall)>,
     /// How many those were since the start.
     pub dropped: u64,
 }
@@ -51,7 +51,7 @@ impl Queue {
     /// Adds a record. Returns its number, and whether the writer has to know of it.
     pub fn push(&mut self, at: Wall, body: &Body) -> (u64, bool) {
         self.last += 1;
-        let span = Span { first: self.last, seq: self.last };
+        let span = SeqSpan { first: self.last, seq: self.last };
         if self.count >= QUEUE_MAX {
             self.overflow.get_or_insert((span, at)).0.seq = self.last;
             self.dropped += 1;
@@ -63,7 +63,7 @@ impl Queue {
         (self.last, before == 0 || is_full)
     }
 
-    fn write(&mut self, span: Span, at: Wall, body: &Body) {
+    fn write(&mut self, span: SeqSpan, at: Wall, body: &Body) {
         if self.unwritten_bytes() == 0 {
             self.since = clock::mono();
         }
@@ -158,7 +158,7 @@ impl Queue {
 }
 
 /// The numbers of a line written here.
-pub fn span_of(line: &str) -> Span {
+pub fn span_of(line: &str) -> SeqSpan {
     record::span(line.as_bytes()).expect("a line written here")
 }
 
@@ -167,7 +167,7 @@ fn following(last: u64, lines: &str) -> String {
     let mut text = String::with_capacity(lines.len());
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {
-        let span = Span { first: last + 1, seq: first - 1 };
+        let span = SeqSpan { first: last + 1, seq: first - 1 };
         let gap = Body::Gap { first: span.first, why: GapWhy::Deleted };
         record::write_line(&mut text, span, clock::wall(), &gap);
     }

@@ -10,7 +10,7 @@ use crate::files::simulated::{self as disk, Failing, Simulated};
 use crate::journal::Follower;
 use crate::model::{Failure, Name, Phases, Sample, Why};
 use crate::record::Record;
-use crate::record::{self, Span};
+use crate::record::{self, SeqSpan};
 use crate::sim::setting;
 
 const DIR: &str = "/data";
@@ -138,7 +138,7 @@ fn records_in(text: &[u8]) -> Vec<Record> {
 }
 
 fn open(limit: u64, flush: Duration) -> Arc<Spool> {
-    let options = Options { limit, flush, sync_plain_every: SYNC_PLAIN_EVERY };
+    let options = SpoolOptions { limit, flush, sync_plain_every: SYNC_PLAIN_EVERY };
     Spool::open(Path::new(DIR), Id(1), options, Arc::default()).unwrap()
 }
 
@@ -171,7 +171,7 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
     let records = rig.read();
     let gaps: Vec<_> = records.iter().filter(|r| matches!(r.body, Body::Gap { .. })).collect();
     assert_eq!(gaps.len(), 1);
-    assert_eq!(gaps[0].span(), Span { first: total - 5 - overflow + 1, seq: total - 5 });
+    assert_eq!(gaps[0].span(), SeqSpan { first: total - 5 - overflow + 1, seq: total - 5 });
     assert_eq!(records.iter().map(|r| r.span().count()).sum::<u64>(), total);
 }
 
@@ -179,7 +179,7 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
 fn a_full_batch_is_written_before_the_flush_time() {
     let rig = Rig::flushing(64 << 20, Duration::from_secs(3600));
     let mut line = String::new();
-    let span = Span { first: 1, seq: 1 };
+    let span = SeqSpan { first: 1, seq: 1 };
     record::write_line(&mut line, span, Wall(1), &ended());
     // Later lines are never shorter.
     let enough = queue::PART_BYTES / line.len() + 1;
@@ -619,7 +619,7 @@ fn records_deleted_by_others_become_a_gap_and_the_rest_is_sent() {
     assert!(rig.spool.trouble().is_some());
     for after in [0, 5] {
         let got = rig.read_after(after);
-        let gap = Span { first: after + 1, seq: 10 };
+        let gap = SeqSpan { first: after + 1, seq: 10 };
         assert_eq!((got[0].span(), total(&got)), (gap, 30 - after));
         assert_eq!(got.len(), 21);
     }

@@ -7,12 +7,12 @@ use crate::json::parse;
 const DB: &str = r#"{"kind":"down","target":"db","address":"10.0.0.7:5432","state":"down","was":"up","since":1763820000123,"why":"refused","text":"db (10.0.0.7:5432) is down","agents":[{"name":"attic","state":"down","why":"refused"},{"name":"cellar","state":"unknown"}]}"#;
 
 /// A message with these events, each given as JSON.
-fn message(events: &[&str]) -> Message {
+fn message(events: &[&str]) -> Notification {
     let (count, events) = (events.len(), events.join(","));
     let line = format!(
         r#"{{"id":"00000000000000ff-7","at":1763820010000,"alert":"ops","manager":"hq","count":{count},"events":[{events}]}}"#
     );
-    Message::read(&parse(line.as_bytes()).unwrap()).expect(&line)
+    Notification::read(&parse(line.as_bytes()).unwrap()).expect(&line)
 }
 
 /// An event as JSON. `more` has further fields, which come after `text`.
@@ -52,7 +52,7 @@ fn a_subject_groups_names_by_their_new_state() {
     ] {
         assert_eq!(subject(&events), expected);
     }
-    let test = Message { test: true, ..message(&[DB]) };
+    let test = Notification { test: true, ..message(&[DB]) };
     assert_eq!(test.subject(), "test of alert ops by hq");
 }
 
@@ -63,13 +63,13 @@ fn a_message_is_read_back_from_json_unchanged() {
     let pi = agent("pi", "uplink down", "connected", "");
     for test in [false, true] {
         for events in [vec![DB], vec![&lasted], vec![&pi, DB, &lasted]] {
-            let mut message = Message { test, ..message(&events) };
+            let mut message = Notification { test, ..message(&events) };
             message.events[0].text = hostile.to_string();
             message.id = format!("{hostile}7");
             let line = message.json();
             assert_eq!(line, text::escape(&line), "some characters are not escaped");
             let value = parse(line.as_bytes()).unwrap();
-            assert_eq!(Message::read(&value), Ok(message.clone()));
+            assert_eq!(Notification::read(&value), Ok(message.clone()));
             let shown =
                 [value.get("subject"), value.get("text")].map(|v| v.unwrap().str().unwrap());
             assert_eq!(shown, [message.subject(), message.text()]);
@@ -86,7 +86,7 @@ fn a_message_is_read_back_from_json_unchanged() {
 #[test]
 fn invalid_messages_are_rejected() {
     let good = message(&[DB]).json();
-    let read = |line: &str| Message::read(&parse(line.as_bytes()).unwrap());
+    let read = |line: &str| Notification::read(&parse(line.as_bytes()).unwrap());
     assert!(read(&good).is_ok());
     for (part, instead) in [
         (r#""id":"00000000000000ff-7","#, ""),

@@ -13,7 +13,7 @@ fn reading(second: u64, wall: u64, slept_ms: u64) -> Reading {
 /// Looks at the host's clock every second. Each entry of `plan` says from which second on that
 /// clock is off, and by how many milliseconds. Returns each change with its second, and by how much
 /// the steady time is off at the end.
-fn play(past: u64, plan: &[(u64, i64)], lasts: u64) -> (Vec<(u64, Change)>, i64) {
+fn play(past: u64, plan: &[(u64, i64)], lasts: u64) -> (Vec<(u64, ClockChange)>, i64) {
     let wall = |second: u64| {
         let off = plan.iter().rev().find(|(from, _)| *from <= second);
         (T0 + second * 1000).saturating_add_signed(off.map_or(0, |(_, off)| *off))
@@ -28,7 +28,7 @@ fn play(past: u64, plan: &[(u64, i64)], lasts: u64) -> (Vec<(u64, Change)>, i64)
 
 #[test]
 fn a_clock_jump_is_adopted_after_five_minutes() {
-    use Change::{Back, Jumped, Set};
+    use ClockChange::{Back, Jumped, Set};
     let since_1970 = T0 as i64;
     let hour = 3_600_000;
     for (what, past, plan, lasts, changes, off) in [
@@ -122,9 +122,9 @@ fn time_never_goes_back_unless_it_says_so() {
 #[test]
 fn clock_changes_are_described_in_words() {
     for (change, text) in [
-        (Change::Jumped(40 * DAY), "this host's clock is 40d ahead, and is ignored for now"),
-        (Change::Back, "this host's clock is right again"),
-        (Change::Set(-10_000), "this host's clock is used again: time moves 10s back"),
+        (ClockChange::Jumped(40 * DAY), "this host's clock is 40d ahead, and is ignored for now"),
+        (ClockChange::Back, "this host's clock is right again"),
+        (ClockChange::Set(-10_000), "this host's clock is used again: time moves 10s back"),
     ] {
         assert_eq!(change.to_string(), text);
     }

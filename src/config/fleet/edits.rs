@@ -30,7 +30,7 @@ pub struct Edits {
     pub text: String,
     /// When the last edit came.
     pub latest: Wall,
-    pub names: Names,
+    pub names: NameHistory,
     /// Which targets have other names since the fleet before.
     pub renamed: Vec<Renamed>,
     /// By their names of now: the targets that were otherwise, each time with its end, the oldest first.
@@ -185,12 +185,12 @@ fn expected(of: &FleetTarget) -> impl PartialEq {
 
 /// What names of targets meant before.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Names {
+pub struct NameHistory {
     /// Until when a name meant which target, by its name of now: the earliest first.
     meanings: ByName<Vec<(Wall, Name)>>,
 }
 
-impl Names {
+impl NameHistory {
     /// What a target is called now that was called so `then`.
     pub fn now<'n>(&'n self, name: &'n Name, then: Wall) -> &'n Name {
         let mut meanings = self.meanings.get(name).into_iter().flatten();

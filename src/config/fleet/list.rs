@@ -27,7 +27,7 @@ const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "45
 
 /// What a list says of a service.
 #[derive(Debug)]
-pub struct Row {
+pub struct Service {
     /// As it was written.
     pub text: String,
     /// What it may be called, the best first. Any text.
@@ -48,18 +48,18 @@ pub enum Lack {
 }
 
 /// A port as written, and what its protocol says of it: nothing if it is TCP.
-type Port<'a> = (&'a str, Option<&'static str>);
+type WrittenPort<'a> = (&'a str, Option<&'static str>);
 
 /// What a row has in a column, and the title of that: in lower case, with a space around each word.
-struct Cell<'a> {
+struct TitledCell<'a> {
     title: String,
     text: &'a str,
 }
 
-impl<'a> Cell<'a> {
-    fn new(title: &str, text: &'a str) -> Cell<'a> {
+impl<'a> TitledCell<'a> {
+    fn new(title: &str, text: &'a str) -> TitledCell<'a> {
         let title = title.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
-        Cell { title: format!(" {title} "), text: bare(text) }
+        TitledCell { title: format!(" {title} "), text: bare(text) }
     }
 
     fn is_about(&self, words: &str) -> bool {
@@ -72,7 +72,7 @@ impl FromStr for FleetTarget {
 
     /// Reads a line of a list with one target. Its name has to be valid; without one, the address names it.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let Ok([Row { names, found, .. }]) = <[Row; 1]>::try_from(row(text, "")) else {
+        let Ok([Service { names, found, .. }]) = <[Service; 1]>::try_from(row(text, "")) else {
             return Err("expected one target, not several".to_string());
         };
         let (address, exchange) = found.map_err(|lack| match lack {
@@ -85,7 +85,7 @@ impl FromStr for FleetTarget {
 }
 
 /// The services of a list.
-pub fn rows(list: &str) -> Vec<Row> {
+pub fn rows(list: &str) -> Vec<Service> {
     // Links in Markdown, and breaks in its cells.
     let list = list.replace("](", " (").replace("<br>", " ");
     let text = lines(&list).join("\n");
@@ -144,11 +144,12 @@ fn prometheus_targets(text: &str) -> Vec<&str> {
 }
 
 /// The services of JSON or YAML whose objects have a name and a host: the keys are titles.
-fn objects(text: &str) -> Vec<Row> {
+fn objects(text: &str) -> Vec<Service> {
     let start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
     let object = |text: &str| {
         let members = text.split([',', '\n', '}']).filter_map(|member| member.split_once(':'));
-        let cells: Vec<Cell> = members.map(|(key, value)| Cell::new(key, value)).collect();
+        let cells: Vec<TitledCell> =
+            members.map(|(key, value)| TitledCell::new(key, value)).collect();
         let has = |words| cells.iter().any(|cell| cell.is_about(words));
         if has(NAMES) && has(HOSTS) { services(&cells, text) } else { Vec::new() }
     };
@@ -162,7 +163,7 @@ fn is_heading(line: &str) -> bool {
         return false;
     }
     let titles = [HOSTS, PORTS, NAMES, OTHERS].join(",");
-    let known = cells.iter().filter(|cell| Cell::new(cell, "").is_about(&titles)).count();
+    let known = cells.iter().filter(|cell| TitledCell::new(cell, "").is_about(&titles)).count();
     let is_table = separator(line) != ' ' || line.contains("  ") || known == cells.len();
     is_table && known > 1
 }
@@ -199,7 +200,7 @@ fn cells(line: &str, cut: char, most: usize) -> Vec<&str> {
 }
 
 /// What a line says, by the titles in `heading`, if that has some.
-fn row(line: &str, heading: &str) -> Vec<Row> {
+fn row(line: &str, heading: &str) -> Vec<Service> {
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
         return words.into_iter().flat_map(|word| row(word, "")).collect();
@@ -213,7 +214,7 @@ fn row(line: &str, heading: &str) -> Vec<Row> {
         _ if titles.len() < texts.len() => (guessed(&texts), texts),
         _ => (titles, texts),
     };
-    let cells = titles.iter().zip(texts).map(|(title, text)| Cell::new(title, text));
+    let cells = titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text));
     services(&cells.collect::<Vec<_>>(), line)
 }
 
@@ -300,16 +301,17 @@ fn lack(text: &str) -> Option<&'static str> {
 }
 
 /// The services in a row, one for each port.
-fn services(cells: &[Cell], line: &str) -> Vec<Row> {
-    let has_ports =
-        |cell: &&Cell| cell.is_about(PORTS) && has_digit(cell.text) && place(cell.text).is_none();
-    let (port, others): (Vec<&Cell>, Vec<&Cell>) = cells.iter().partition(has_ports);
+fn services(cells: &[TitledCell], line: &str) -> Vec<Service> {
+    let has_ports = |cell: &&TitledCell| {
+        cell.is_about(PORTS) && has_digit(cell.text) && place(cell.text).is_none()
+    };
+    let (port, others): (Vec<&TitledCell>, Vec<&TitledCell>) = cells.iter().partition(has_ports);
     let host = host(&others, !port.is_empty());
     let (text, names, is_named) = (line.to_string(), names(&others, host), false);
     // Longer texts are remarks.
     let short = others.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3);
     let usual = lack(&short.collect::<Vec<_>>().join(" "));
-    let found = |(port, lack): Port| match (host, lack) {
+    let found = |(port, lack): WrittenPort| match (host, lack) {
         (None, _) if cells.is_empty() => Err(Lack::Unclear(expected(line))),
         (None, _) => Err(Lack::Other("has no host")),
         (_, Some(lack)) if !lack.is_empty() => Err(Lack::Other(lack)),
@@ -319,7 +321,7 @@ fn services(cells: &[Cell], line: &str) -> Vec<Row> {
         (Some(host), _) if host.contains(':') => address(host).map_err(Lack::Unclear),
         _ => Err(Lack::Other("has no port")),
     };
-    let row = |port| Row {
+    let row = |port| Service {
         text: text.clone(),
         names: names.clone(),
         is_named,
@@ -336,7 +338,7 @@ fn expected(line: &str) -> String {
 }
 
 /// Where the service is. If there is a port, an address without one is meant, else one that has it.
-fn host<'a>(cells: &[&Cell<'a>], has_port: bool) -> Option<&'a str> {
+fn host<'a>(cells: &[&TitledCell<'a>], has_port: bool) -> Option<&'a str> {
     let places = cells.iter().filter(|cell| !cell.is_about(SOURCES));
     let places = places.filter_map(|cell| place(cell.text));
     let (ips, whole): (Vec<&str>, Vec<&str>) =
@@ -353,8 +355,8 @@ fn host<'a>(cells: &[&Cell<'a>], has_port: bool) -> Option<&'a str> {
 }
 
 /// What the service may be called: first what a title calls a name. That of its host is one if it stands before others.
-fn names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
-    let label = |cell: &&Cell| {
+fn names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
+    let label = |cell: &&TitledCell| {
         let words = cell.text.split_whitespace().filter(|word| place(word).is_none());
         let label = words.collect::<Vec<_>>().join(" ").trim_end_matches(['=', ':']).to_string();
         // A number or an address may be a name, too.
@@ -372,8 +374,8 @@ fn names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
 }
 
 /// The ports in a cell, each with what its protocol says: `80, 443`, `53/udp`, `TCP 22 (ssh)`, `8080:80`.
-fn ports<'a>(cell: &'a str, mut usual: Option<&'static str>) -> Vec<Port<'a>> {
-    let mut ports = Vec::<Port>::new();
+fn ports<'a>(cell: &'a str, mut usual: Option<&'static str>) -> Vec<WrittenPort<'a>> {
+    let mut ports = Vec::<WrittenPort>::new();
     for word in cell.split([' ', ',', '/', '&', '+', '\n']) {
         // Behind a colon or an arrow stands the port inside.
         let outside = word.split("->").next().unwrap_or_default();

@@ -1,12 +1,13 @@
 //! Signatures of Ed25519 (RFC 8032, section 5.1), for verification alone.
 
-use super::super::field::{Field, Number, number, small};
+use super::super::field::{Number, PrimeField, number, small};
 use super::super::multiple::{Point, digits, multiples};
 use super::super::sha2::Hash;
 
-const FIELD: Field<4> = Field::new([!18, !0, !0, !0 >> 1]);
+const FIELD: PrimeField<4> = PrimeField::new([!18, !0, !0, !0 >> 1]);
 /// So many points are multiples of the base.
-const ORDER: Field<4> = Field::new([0x5812_631a_5cf5_d3ed, 0x14de_f9de_a2f7_9cd6, 0, 1 << 60]);
+const ORDER: PrimeField<4> =
+    PrimeField::new([0x5812_631a_5cf5_d3ed, 0x14de_f9de_a2f7_9cd6, 0, 1 << 60]);
 /// The curve is y² - x² = 1 + d * x² * y².
 const D: Number<4> =
     FIELD.inward([0x75eb4dca135978a3, 0x00700a4d4141d8ab, 0x8cc740797779e898, 0x52036cee2b6ffe73]);

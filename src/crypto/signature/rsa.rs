@@ -1,6 +1,6 @@
 //! Signatures of RSA (RFC 8017), for verification alone.
 
-use super::super::field::{Field, bytes, number, reversed};
+use super::super::field::{PrimeField, bytes, number, reversed};
 use super::super::sha2::Hash;
 use super::Scheme;
 use std::ops::RangeInclusive;
@@ -36,7 +36,7 @@ fn trimmed(number: &[u8]) -> &[u8] {
 
 /// As long as the modulus.
 fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> Vec<u8> {
-    let field = Field::<N>::new(number(&reversed(modulus)));
+    let field = PrimeField::<N>::new(number(&reversed(modulus)));
     let signature = field.inward(number(&reversed(signature)));
     let power = field.power(signature, &number::<1>(&reversed(exponent)));
     reversed(&bytes(&field.outward(power))[..modulus.len()])

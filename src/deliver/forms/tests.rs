@@ -9,13 +9,13 @@ use crate::alert::PLACEHOLDERS;
 use crate::deliver::examples::{ALIVE, AWAY, DOWN, HOSTILE, MISSED, UP, example, message};
 use crate::json::{Value, parse, quote};
 
-fn posted(message: &Message, form: &Form) -> Post {
+fn posted(message: &Notification, form: &Form) -> Post {
     let url = "http://10.0.0.2:8080/ops?chat_id=-1001&parse_mode=HTML&routing_key=01234567890123456789012345678901";
     posts(message, &url.parse().unwrap(), form).remove(0)
 }
 
 /// A message of one event with this text.
-fn saying(text: &str) -> Message {
+fn saying(text: &str) -> Notification {
     message(&[&format!(
         r#"{{"kind":"down","target":"web","state":"down","was":"up","since":1764037800000,"text":{},"agents":[]}}"#,
         quote(text)
@@ -171,7 +171,7 @@ fn an_incident_is_closed_by_the_end_of_its_problem() {
     assert_eq!(pages(&[DOWN, &past]), [page("trigger", "hq/target/db")]);
     assert_eq!(pages(&[&past]), []);
 
-    let alert = |message: &Message| posted(message, &Form::Alertmanager).body;
+    let alert = |message: &Notification| posted(message, &Form::Alertmanager).body;
     let labels = r#""labels":{"alertname":"tcpmon","manager":"hq","target":"db"}"#;
     // It was sent at 02:30:10.
     for (event, times) in [
@@ -183,7 +183,7 @@ fn an_incident_is_closed_by_the_end_of_its_problem() {
     }
     assert_eq!(alert(&message(&[&past])), "[]");
     // A test is seen, too.
-    let test = Message { test: true, ..message(&[&up]) };
+    let test = Notification { test: true, ..message(&[&up]) };
     assert!(alert(&test).contains(r#""endsAt":"2025-11-25T02:40:10.000Z""#));
     assert!(posted(&test, &Form::PagerDuty).body.contains("trigger"));
 }

@@ -8,7 +8,7 @@ const LONG: Duration = Duration::from_secs(20);
 const SHORT: Duration = Duration::from_millis(200);
 
 /// Runs a shell script. Its arguments are `$1`, `$2` and so on.
-fn shell(message: &Message, script: &str, args: &[&str], timeout: Duration) -> Result<()> {
+fn shell(message: &Notification, script: &str, args: &[&str], timeout: Duration) -> Result<()> {
     let argv = [&["/bin/sh", "-c", script, "sh"], args].concat();
     let argv: Vec<String> = argv.into_iter().map(str::to_string).collect();
     run(&argv, message, timeout, Path::new("/"))
@@ -22,7 +22,7 @@ fn outcome_text(outcome: Result<()>) -> String {
 }
 
 /// What a script prints when it gets a message.
-fn written(message: &Message, script: &str) -> String {
+fn written(message: &Notification, script: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("out");
     let script = format!("{{ {script}\n}} > \"$1\"");

@@ -204,11 +204,11 @@ fn an_error_names_the_server_that_cannot_be_reached() {
 fn what_follows_depends_on_the_status_and_the_service() {
     let service = Refusals { content: &[400], everything: &[404] };
     let pause = Duration::from_secs(7);
-    let again = Next::Again(pause);
+    let again = Retry::Again(pause);
     for (status, of_service, of_others) in [
-        (400, Next::SomethingElse, again),
-        (404, Next::Nothing, again),
-        (413, Next::Less, Next::Less),
+        (400, Retry::SomethingElse, again),
+        (404, Retry::Nothing, again),
+        (413, Retry::Less, Retry::Less),
         (429, again, again),
         (502, again, again),
     ] {

@@ -37,7 +37,7 @@ fn result(target: &str, at: u64, ok: bool) -> Body {
 fn written(dir: &Path, records: &[(u64, Body)]) -> Index {
     let mut appender = Appender::new(dir, BASE, u64::MAX);
     for (seq, (at, body)) in (1..).zip(records) {
-        let (span, mut line) = (Span { first: seq, seq }, String::new());
+        let (span, mut line) = (SeqSpan { first: seq, seq }, String::new());
         record::write_line(&mut line, span, Wall(*at), body);
         appender.add(&line, span, None);
     }
@@ -91,7 +91,7 @@ fn read(index: &Index, next: u64) -> Vec<Record> {
 /// `g3-9:damaged` a gap, `f7` a failure, `k8` any other record.
 fn shown(records: &[Record]) -> String {
     let one = |record: &Record| {
-        let Span { first, seq } = record.span();
+        let SeqSpan { first, seq } = record.span();
         match &record.body {
             Body::Summary { of, .. } if of.is_empty() => format!("s{first}-{seq}"),
             Body::Summary { of, .. } => format!("S{first}-{seq}:{}", of.len()),

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::row::LiveRow;
-use super::{Agent, AnnouncedTarget, Board, Event};
+use super::{AnnouncedTarget, Board, Event, LiveAgent};
 use crate::config::{Fleet, FleetAgent};
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo, TargetNo};
 use crate::manager::judge::verdicts::Verdicts;
@@ -34,10 +34,11 @@ impl Board {
         let by_names = |row: LiveRow| ((row.agent.clone(), called(&row.target.name)), row);
         let mut known: HashMap<(Name, Name), LiveRow> = self.rows.drain(..).map(by_names).collect();
         let agents = std::mem::take(&mut self.agents).into_iter();
-        let mut agents: HashMap<Name, Agent> = agents.map(|a| (a.name.clone(), a)).collect();
+        let mut agents: HashMap<Name, LiveAgent> = agents.map(|a| (a.name.clone(), a)).collect();
         for FleetAgent { name, .. } in &fleet.agents {
             let before = agents.remove(name).unwrap_or_default();
-            let mut agent = Agent { name: name.clone(), groups: fleet.groups_of(name), ..before };
+            let mut agent =
+                LiveAgent { name: name.clone(), groups: fleet.groups_of(name), ..before };
             agent.records.follow(fleet, name);
             for watched in fleet.watched_by(name) {
                 let old = known.remove(&(name.clone(), watched.target.name.clone()));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::announce::{NAMED_MAX, after};
 use super::row::LiveRow;
-use super::{Agent, Board, Condition, Fact};
+use super::{Board, Condition, Fact, LiveAgent};
 use crate::manager::judge::plan::AgentNo;
 use crate::model::{Id, Wall};
 use crate::text::listed;
@@ -80,7 +80,7 @@ pub(super) fn with_cause(what: &str, cause: &str) -> String {
     if cause.is_empty() { what.to_string() } else { format!("{what}: {cause}") }
 }
 
-impl Agent {
+impl LiveAgent {
     /// Its condition, and since when it is so; `None` until the first try to reach it has ended.
     pub(super) fn condition(&self, now: Wall) -> Option<Fact> {
         let link = self.link.as_ref()?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link::with_cause;
-use super::{Agent, Board, Ended, Event, LinkState, State};
+use super::{Board, Ended, Event, LinkState, LiveAgent, State};
 use crate::manager::judge::certificate::worst;
 use crate::manager::judge::plan::{RowNo, TargetNo};
 use crate::manager::muted::Cause;
@@ -20,7 +20,7 @@ pub const AWAY_MIN: Duration = Duration::from_secs(10);
 
 /// A target as one agent sees it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Row {
+pub struct RowStatus {
     pub target: Name,
     /// The target's address as the fleet has it.
     pub address: HostPort,
@@ -84,7 +84,7 @@ pub struct Snapshot {
     pub now: Wall,
     /// By target: down first, then unreachable, slow and flapping, stale, unknown, up, and up from everywhere;
     /// by name within.
-    pub rows: Vec<Row>,
+    pub rows: Vec<RowStatus>,
     /// In the fleet's order.
     pub agents: Vec<AgentStatus>,
     /// Agents that have not joined yet, and whether they still can. The board does not know them.
@@ -113,7 +113,7 @@ pub struct TargetStatus<'a> {
     /// That of all its agents.
     pub latest: Latest,
     pub loss: Share,
-    pub rows: Vec<&'a Row>,
+    pub rows: Vec<&'a RowStatus>,
 }
 
 impl Deref for TargetStatus<'_> {
@@ -133,9 +133,9 @@ impl Overall {
 
 impl<'a> TargetStatus<'a> {
     /// What the rows of a target say together; `None` without any.
-    pub fn of(rows: impl Iterator<Item = &'a Row>) -> Option<TargetStatus<'a>> {
-        let rows: Vec<&Row> = rows.collect();
-        let Row { target, address, overall, .. } = rows.first()?;
+    pub fn of(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
+        let rows: Vec<&RowStatus> = rows.collect();
+        let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
         // One failure is no reason for an answering target's state.
         let cause = last.filter(|_| !matches!(overall.state, State::Up | State::Slow));
@@ -180,7 +180,7 @@ impl Board {
     /// The agents, in the fleet's order, and the latest events, oldest first.
     pub fn around(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
         let is_away = |link: &LinkState| !link.connected && now.since(link.since) >= AWAY_MIN;
-        let agent_row = |agent: &Agent| AgentStatus {
+        let agent_row = |agent: &LiveAgent| AgentStatus {
             name: agent.name.clone(),
             link: agent.link.clone(),
             uplink_down: agent.uplink_down,
@@ -206,16 +206,16 @@ impl Board {
     }
 
     /// The rows of a target that is in this state; none where the board has no such target.
-    pub fn rows_of(&self, target: &Name, overall: Overall, now: Wall) -> Vec<Row> {
+    pub fn rows_of(&self, target: &Name, overall: Overall, now: Wall) -> Vec<RowStatus> {
         let rows = self.plan.target_no(target).map(|target| self.plan.rows_of(target));
         rows.into_iter().flatten().map(|row| self.row_at(row, overall, now)).collect()
     }
 
-    fn row_at(&self, no: RowNo, overall: Overall, now: Wall) -> Row {
+    fn row_at(&self, no: RowNo, overall: Overall, now: Wall) -> RowStatus {
         let (row, timeline) = (&self.rows[no], self.verdicts.row(no));
         let state = timeline.state();
         let last = row.last.as_ref();
-        Row {
+        RowStatus {
             target: row.target.name.clone(),
             address: row.target.address.clone(),
             agent: row.agent.clone(),

@@ -150,7 +150,7 @@ impl Play {
         events.map(|e| e.text.clone()).collect()
     }
 
-    pub fn row(&mut self, second: u64, agent: &str, target: &str) -> Row {
+    pub fn row(&mut self, second: u64, agent: &str, target: &str) -> RowStatus {
         self.settle(second);
         let rows = self.board.snapshot(at(second)).rows;
         let found = rows.into_iter().find(|r| r.agent == name(agent) && r.target == name(target));

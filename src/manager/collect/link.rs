@@ -23,7 +23,7 @@ use crate::manager::store::state::AgentState;
 use intake::Intake;
 
 use crate::bell::Bell;
-use crate::channel::{self, Channel, Writer};
+use crate::channel::{self, Channel, ChannelWriter};
 use crate::clock;
 use crate::config::Contact;
 use crate::error::{Context, Error, Result};
@@ -344,7 +344,7 @@ impl Link {
     }
 
     /// Sends beats, acknowledgements and configurations until the session is over.
-    fn send(&self, mut writer: Writer) {
+    fn send(&self, mut writer: ChannelWriter) {
         let mut beat_at = next_beat();
         loop {
             let heard = self.bell.heard();

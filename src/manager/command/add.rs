@@ -9,7 +9,7 @@ use std::slice::from_ref;
 
 use crate::cli::{Args, Fail, Program};
 use crate::config::{
-    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Lack, Row, TARGETS_MAX, name_of,
+    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Lack, Service, TARGETS_MAX, name_of,
     quoted, rows,
 };
 use crate::error::{Context, Error, Result};
@@ -96,7 +96,7 @@ pub fn add(args: &Args) -> Result<String, Fail> {
 }
 
 /// Targets that somebody types, each with its name. Without quotes, the shell makes several words of one.
-pub fn typed(words: &[String]) -> Vec<Row> {
+pub fn typed(words: &[String]) -> Vec<Service> {
     let is_one = words.first().is_some_and(|first| !first.contains(':'));
     let mut rows = rows(&words.join(if is_one { " " } else { "\n" }));
     // A row of a table is known by its address.
@@ -148,7 +148,7 @@ fn read_list(input: impl Read) -> Result<String> {
 
 /// What became of a list.
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct Added {
     /// The names of new targets.
     added: Vec<String>,
     known: usize,
@@ -158,14 +158,14 @@ pub struct Outcome {
     unclear: usize,
 }
 
-impl Outcome {
+impl Added {
     /// The same if everything could be added. Else the problems.
-    pub fn whole(self) -> Result<Outcome> {
+    pub fn whole(self) -> Result<Added> {
         first_problems(self.left.clone()).map(|()| self)
     }
 }
 
-impl fmt::Display for Outcome {
+impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} added, {} there already", self.added.len(), self.known)?;
         if !self.left.is_empty() {
@@ -179,11 +179,11 @@ impl fmt::Display for Outcome {
 }
 
 /// The places of targets in the fleet by name and by address. Only addresses have a colon.
-type Known = HashMap<String, Vec<usize>>;
+type TargetIndex = HashMap<String, Vec<usize>>;
 
 /// Adds the rows that are new.
-pub fn add_rows(fleet: &mut Fleet, rows: &[Row]) -> Outcome {
-    let (mut outcome, mut known) = (Outcome::default(), Known::new());
+pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
+    let (mut outcome, mut known) = (Added::default(), TargetIndex::new());
     (0..fleet.targets.len()).for_each(|at| note(&mut known, fleet, at));
     for row in rows {
         match new_target(row, fleet, &known) {
@@ -205,7 +205,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Row]) -> Outcome {
     outcome
 }
 
-fn note(known: &mut Known, fleet: &Fleet, at: usize) {
+fn note(known: &mut TargetIndex, fleet: &Fleet, at: usize) {
     let FleetTarget { name, address, group, .. } = &fleet.targets[at];
     let place = address.to_string().to_lowercase();
     // Many sites have the same private addresses.
@@ -217,7 +217,11 @@ fn note(known: &mut Known, fleet: &Fleet, at: usize) {
 
 /// The target that a row stands for; `None` if it is there. What is typed is known by its name, a row of a list by its
 /// address, and by what a URL asks there.
-fn new_target(row: &Row, fleet: &Fleet, known: &Known) -> Result<Option<FleetTarget>, Lack> {
+fn new_target(
+    row: &Service,
+    fleet: &Fleet,
+    known: &TargetIndex,
+) -> Result<Option<FleetTarget>, Lack> {
     let (address, exchange) = row.found.clone()?;
     let names = names_for(row, &address);
     let key = match &row.group {
@@ -244,7 +248,7 @@ fn new_target(row: &Row, fleet: &Fleet, known: &Known) -> Result<Option<FleetTar
 }
 
 /// Names for a row, the best first: its own, also with the service or the port. Without one, the address.
-fn names_for(row: &Row, address: &HostPort) -> Vec<String> {
+fn names_for(row: &Service, address: &HostPort) -> Vec<String> {
     let name = row.names.first().map(|name| valid(name)).filter(|name| !name.is_empty());
     let Some(name) = name else { return vec![name_of(address)] };
     // Several words say more than the service.

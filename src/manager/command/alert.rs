@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use crate::alert::{AlertEvent, AlertRule, Change, Condition, Form, Message, Subject};
+use crate::alert::{AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject};
 use crate::cli::{Args, Fail, Program};
 use crate::clock;
 use crate::config::{Fleet, unknown};
@@ -69,12 +69,12 @@ fn test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result
     Ok(format!("alert {name}: delivered in {took}{rest}\n"))
 }
 
-fn message(rule: &AlertRule, manager: Name) -> Message {
+fn message(rule: &AlertRule, manager: Name) -> Notification {
     let at = clock::wall();
     let target = Subject::Target("test".parse().expect("a name"));
     let change = Change::new(target, Condition::Down.since(at), Condition::Fine.since(at));
     let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
     let events = vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }];
     let (id, alert) = (format!("{:016x}", clock::random()), rule.name.clone());
-    Message { id, at, alert, manager, test: true, events }
+    Notification { id, at, alert, manager, test: true, events }
 }

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use crate::cli::{Args, Fail, Program};
 use crate::config::PATTERNS_MAX;
 use crate::error::Result;
-use crate::journal::{Damage, Item, SegmentName, Totals, Walked, base_of, gap_of, walk};
+use crate::journal::{DamagedLines, Item, SegmentName, Totals, Walked, base_of, gap_of, walk};
 use crate::json::{Object, document};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::show::columns::table;
@@ -44,7 +44,7 @@ With a PATTERN, as for silence, it tells of the agents that probe such targets."
 pub struct Audit {
     /// By name; of several machines that had one name, the latest comes last.
     pub agents: Vec<AgentAudit>,
-    pub damage: Vec<Damage>,
+    pub damage: Vec<DamagedLines>,
     /// Lists of runs that are gone or damaged: earlier losses are not known.
     pub unlisted: Vec<PathBuf>,
 }
@@ -254,7 +254,7 @@ impl Audit {
             |a: &AgentAudit| line(a.name.to_string(), a.id.to_string(), a.counts().map(count_text));
         let rows: Vec<_> = self.agents.iter().map(row).collect();
         let mut out = table(titles.each_ref().map(String::as_str), &rows) + "\n";
-        for Damage { path, lines } in &self.damage {
+        for DamagedLines { path, lines } in &self.damage {
             out += &format!("{}: damaged lines: {lines}\n", path.display());
         }
         for path in &self.unlisted {

@@ -158,13 +158,13 @@ mod tests {
     use super::*;
     use crate::clock::simulated as time;
     use crate::files;
-    use crate::manager::shared::Options;
+    use crate::manager::shared::ManagerOptions;
 
     #[test]
     fn an_agent_of_the_fleet_stays_in_force_while_another_machine_is_invited() {
         let _time = time::start(1);
         let dir = tempfile::tempdir().unwrap();
-        let core = Core::assemble(Options::of_test(dir.path()), None).unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
         let path = dir.path().join("fleet.json");
         let text = r#"{"agents":[{"name":"attic","dials_in":true},{"name":"roof","address":"127.0.0.1:1"}]}"#;
         files::replace(&path, text.as_bytes()).unwrap();

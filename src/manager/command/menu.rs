@@ -45,7 +45,7 @@ pub struct Menu<'a> {
 
 impl Menu<'_> {
     /// Runs the menu until the user exits or the input ends. Errors: the output can't be written, or nobody reads it.
-    pub fn run(&self, talk: &mut Talk<'_>) -> io::Result<()> {
+    pub fn run(&self, talk: &mut Console<'_>) -> io::Result<()> {
         loop {
             self.say_state(talk)?;
             let choice = talk.ask("> ", &MAIN, |text| match text {
@@ -63,7 +63,7 @@ impl Menu<'_> {
     }
 
     /// Shows new notices, the summary that `status` has, and the choices.
-    fn say_state(&self, talk: &mut Talk<'_>) -> io::Result<()> {
+    fn say_state(&self, talk: &mut Console<'_>) -> io::Result<()> {
         talk.say("")?;
         let notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
         notices.iter().try_for_each(|notice| talk.say(notice))?;
@@ -72,7 +72,7 @@ impl Menu<'_> {
     }
 
     /// Monitoring ends with the menu, unless another process does it.
-    fn say_end(&self, talk: &mut Talk<'_>) -> io::Result<()> {
+    fn say_end(&self, talk: &mut Console<'_>) -> io::Result<()> {
         let Some(path) = self.core.and_then(|core| core.path()) else { return Ok(()) };
         talk.say(&format!("Monitoring ends. To go on: {}", control::start(&path)))
     }
@@ -83,7 +83,7 @@ impl Menu<'_> {
     }
 
     /// Has a file in force that was saved.
-    fn saved(&self, talk: &mut Talk<'_>, path: &Path) -> io::Result<()> {
+    fn saved(&self, talk: &mut Console<'_>, path: &Path) -> io::Result<()> {
         talk.say(&format!("Saved {}.", path.display()))?;
         let load = || (self.ask)(&[control::LOAD]).map(drop);
         let loaded = self.core.map_or_else(load, |core| core.load(path));
@@ -91,7 +91,7 @@ impl Menu<'_> {
     }
 
     /// Loads the file that is named. One that is not there yet is made first.
-    fn configure(&self, talk: &mut Talk<'_>) -> io::Result<()> {
+    fn configure(&self, talk: &mut Console<'_>) -> io::Result<()> {
         let Some(core) = self.core else {
             return talk.say("A manager runs already. Type 2 to change its configuration.");
         };
@@ -117,7 +117,7 @@ impl Menu<'_> {
     }
 
     /// Makes a fleet file of the targets that are typed, and shows them live.
-    fn create(&self, talk: &mut Talk<'_>, path: &Path, typed: &str) -> io::Result<()> {
+    fn create(&self, talk: &mut Console<'_>, path: &Path, typed: &str) -> io::Result<()> {
         talk.say(&format!("{} is a new file.", path.display()))?;
         talk.say(TARGETS_HELP)?;
         let add = |text: &str| {
@@ -153,16 +153,16 @@ fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
     add::add_rows(fleet, &add::typed(&[text.to_string()])).whole().map(drop)
 }
 
-pub struct Talk<'a> {
+pub struct Console<'a> {
     pub lines: &'a Lines,
     out: &'a mut dyn Write,
     /// Whether answers are shown here. A terminal does that itself.
     echoes: bool,
 }
 
-impl<'a> Talk<'a> {
-    pub fn new(lines: &'a Lines, out: &'a mut dyn Write) -> Talk<'a> {
-        Talk { lines, out, echoes: !io::stdin().is_terminal() }
+impl<'a> Console<'a> {
+    pub fn new(lines: &'a Lines, out: &'a mut dyn Write) -> Console<'a> {
+        Console { lines, out, echoes: !io::stdin().is_terminal() }
     }
 
     pub fn say(&mut self, line: &str) -> io::Result<()> {

@@ -14,11 +14,11 @@ use crate::http::access::Access;
 use crate::log;
 use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, own_fleet_path};
 use crate::manager::command::control::FLEET_FILE;
-use crate::manager::command::menu::{Menu, Talk};
+use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{answers, control, status};
 use crate::manager::core::Core;
 use crate::manager::core::join;
-use crate::manager::shared::{HISTORY_LIMIT_MIN, Options};
+use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::web;
 use crate::model::Name;
 use crate::net::listen;
@@ -94,7 +94,7 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
         asks: io::stdin().is_terminal(),
     };
     // A reader who is gone ends the menu as the end of input does.
-    let _ = menu.run(&mut Talk::new(&lines(io::stdin())?, &mut io::stdout()));
+    let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
 
@@ -129,9 +129,9 @@ fn print_events(core: &Core, mut printed: u64) -> ! {
     }
 }
 
-fn options(args: &Args) -> Result<Options, Fail> {
+fn options(args: &Args) -> Result<ManagerOptions, Fail> {
     let name = args.parsed("--name", str::parse::<Name>)?;
-    Ok(Options {
+    Ok(ManagerOptions {
         data: args::data(args)?,
         name: name.unwrap_or_else(|| files::host_name("manager")),
         take_over: args.flag("--take-over"),

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::json;
 use crate::manager::command::args::{DATA, JSON};
 use crate::manager::core::Core;
-use crate::manager::muted::{Ask, Entry, LASTING_MAX, lasting, names, patterns};
+use crate::manager::muted::{Ask, LASTING_MAX, Muting, lasting, names, patterns};
 use crate::manager::show::columns;
 use crate::model::Wall;
 use crate::units::{parse_moment, parse_utc, utc_text};
@@ -83,11 +83,11 @@ fn note(text: &str) -> Result<String, String> {
     fits.then(|| text.to_string()).ok_or_else(expected)
 }
 
-fn table(entries: &[Entry]) -> String {
+fn table(entries: &[Muting]) -> String {
     if entries.is_empty() {
         return "Nothing is muted, and no maintenance is planned.\n".to_string();
     }
-    let row = |entry: &Entry| {
+    let row = |entry: &Muting| {
         let (targets, cause) = (names(&entry.targets), entry.cause.as_str().to_string());
         [targets, cause, utc_text(entry.from), entry.until_text(), entry.note.clone()]
     };

@@ -16,7 +16,7 @@ use crate::manager::command::args::{self, DATA};
 use crate::manager::command::control::FLEET_FILE;
 use crate::manager::command::{add, answers, control, live, owner};
 use crate::manager::core::Core;
-use crate::manager::shared::{HISTORY_LIMIT_MIN, Options};
+use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::store::tail::{Tail, places};
 use crate::model::{Epoch, Name, Wall};
 use crate::term::lines;
@@ -70,7 +70,7 @@ fn trial(args: &Args) -> Result<TempDir, Fail> {
     let dir = TempDir::new("tcpmon-watch-")?;
     let path = dir.path.join(FLEET_FILE);
     files::replace(&path, fleet.to_json().as_bytes())?;
-    let core = Core::start(Options {
+    let core = Core::start(ManagerOptions {
         data: dir.path.clone(),
         name: files::host_name("manager"),
         take_over: false,

@@ -122,14 +122,14 @@ mod tests {
     use super::*;
     use crate::clock::simulated as time;
     use crate::files;
-    use crate::manager::shared::Options;
+    use crate::manager::shared::ManagerOptions;
     use crate::proto::VERSION;
 
     #[test]
     fn an_invited_agent_is_on_the_board_once_it_has_joined() {
         let _time = time::start(1);
         let dir = tempfile::tempdir().unwrap();
-        let core = Core::assemble(Options::of_test(dir.path()), None).unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
         let (path, attic) = (dir.path().join("fleet.json"), "attic".parse::<Name>().unwrap());
         invitations::invite(dir.path(), &attic, false).unwrap();
         let own = invitations::key_file(dir.path(), &attic);
@@ -167,7 +167,7 @@ mod tests {
         let open =
             Open { version: VERSION, agent: Some(attic.clone()), key: None, public: [7; 32] };
         for (key_rule, elsewhere) in [(KeyRule::Required, false), (KeyRule::Waived, true)] {
-            let options = Options { key_rule, ..Options::of_test(dir.path()) };
+            let options = ManagerOptions { key_rule, ..ManagerOptions::of_test(dir.path()) };
             let core = Core::assemble(options, None).unwrap();
             core.load(&fleet).unwrap();
             for (from, expected) in [

@@ -25,7 +25,7 @@ struct Played {
 impl Played {
     fn start(second: u64) -> Played {
         time::set_mono(Mono(second * 1_000_000));
-        let options = Options::of_test(Path::new("/manager"));
+        let options = ManagerOptions::of_test(Path::new("/manager"));
         let core = Core::assemble(options, None).unwrap();
         let fleet = r#"{"agents":[{"name":"a","address":"127.0.0.1:1"}],
             "targets":[{"name":"db","address":"127.0.0.1:2"},
@@ -176,7 +176,7 @@ fn a_manager_started_in_1970_uses_its_last_saved_time() {
 fn a_repeated_failure_is_reported_once() {
     let _time = time::start(1);
     let data = tempfile::tempdir().unwrap();
-    let core = Core::assemble(Options::of_test(data.path()), None).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
     // A directory in place of the file makes every write fail.
     std::fs::create_dir(data.path().join("events.json")).unwrap();
     core.board().note("something".to_string(), Wall(1));
@@ -192,7 +192,7 @@ fn a_fleet_is_copied_once_and_in_force_before() {
     let dir = tempfile::tempdir().unwrap();
     let (file, data) = (dir.path().join("fleet.json"), dir.path().join("data"));
     std::fs::write(&file, r#"{"targets":["db 127.0.0.1:2"],"agents":[]}"#).unwrap();
-    let core = Core::assemble(Options::of_test(&data), None).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
     let copy = fleet_file::copy_place(&data);
     // A directory in its place makes every write fail, as a full disk does.
     std::fs::create_dir(&copy).unwrap();

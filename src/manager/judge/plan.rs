@@ -11,7 +11,7 @@ use crate::model::{ByName, Name, Rules, Timed};
 use crate::muted::Span;
 
 /// Numbers that follow each other.
-pub type Numbers<N> = Map<Range<usize>, fn(usize) -> N>;
+pub type Numbering<N> = Map<Range<usize>, fn(usize) -> N>;
 
 macro_rules! numbers {
     ($($(#[$about:meta])* $name:ident,)*) => {$(
@@ -21,7 +21,7 @@ macro_rules! numbers {
 
         impl $name {
             /// The numbers of all these.
-            pub fn all<T>(of: &[T]) -> Numbers<$name> {
+            pub fn all<T>(of: &[T]) -> Numbering<$name> {
                 (0..of.len()).map($name)
             }
         }
@@ -172,7 +172,7 @@ impl Plan {
         self.target_nos.get(target).copied()
     }
 
-    pub fn rows_of(&self, target: TargetNo) -> Numbers<RowNo> {
+    pub fn rows_of(&self, target: TargetNo) -> Numbering<RowNo> {
         self.targets[target].rows.clone().map(RowNo)
     }
 

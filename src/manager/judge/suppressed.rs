@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::health::State;
-use super::timeline::{Change, Timeline};
+use super::timeline::{StateChange, Timeline};
 use crate::model::{Rules, Timed, Wall};
 use crate::muted::Span;
 
@@ -64,8 +64,8 @@ pub fn suppressed(
     causes: &[Suppression],
     now: Wall,
     state: State,
-) -> (Vec<Change>, Option<Wall>) {
-    let (mut out, mut again_at): (Vec<Change>, _) = (Vec::new(), None);
+) -> (Vec<StateChange>, Option<Wall>) {
+    let (mut out, mut again_at): (Vec<StateChange>, _) = (Vec::new(), None);
     for (outage, measured) in timeline.stretches() {
         out.push((outage.from, measured));
         if measured != State::Down {

@@ -67,7 +67,7 @@ fn targets_are_muted_exactly_during_maintenance_and_silences() {
         }
     }
     let texts = |now| -> Vec<String> {
-        let text = |e: &Entry| format!("{} of {}", e.cause, names(&e.targets));
+        let text = |e: &Muting| format!("{} of {}", e.cause, names(&e.targets));
         silences.entries(&fleet, now).iter().map(text).collect()
     };
     let lifted = at("2026-11-28T01:00Z");

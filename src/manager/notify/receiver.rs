@@ -10,10 +10,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::alert::{AlertEvent, AlertRule, Change, Condition, Fact, Message, On, Subject, Way};
+use crate::alert::{
+    AlertEvent, AlertRule, Change, Condition, Fact, Notification, On, Subject, Way,
+};
 use crate::clock::planted_bug;
 use crate::config::{Edits, Part};
-use crate::http::{Failed, Next};
+use crate::http::{Failed, Retry};
 use crate::json::object_fields;
 use crate::manager::board::Facts;
 use crate::model::{Name, Wall};
@@ -39,10 +41,10 @@ pub struct Notified {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Kept {
+pub struct ReceiverState {
     /// The problems that it was notified of.
     pub notified: BTreeMap<Subject, Notified>,
-    pub in_flight: Option<Message>,
+    pub in_flight: Option<Notification>,
     /// Up to which number it was notified of outages that are over, and up to which it will be when
     /// the message in flight has arrived.
     pub ended_notified: Option<u64>,
@@ -73,14 +75,14 @@ impl Notified {
     }
 }
 
-object_fields!(Kept: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
     pub rule: AlertRule,
     /// What its `targets` mean in the fleet.
     part: Part,
-    pub kept: Kept,
+    pub kept: ReceiverState,
     /// Since when changes wait for others, to share a message.
     waiting_since: Option<Wall>,
     /// Until when they wait.
@@ -95,7 +97,7 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    pub fn new(rule: AlertRule, part: Part, kept: Kept) -> Receiver {
+    pub fn new(rule: AlertRule, part: Part, kept: ReceiverState) -> Receiver {
         let try_at = kept.not_before.unwrap_or_default();
         Receiver { rule, part, kept, try_at, ..Receiver::default() }
     }
@@ -147,7 +149,7 @@ impl Receiver {
         if !events.is_empty() {
             self.kept.ended_in_flight = last_ended;
             let (id, alert, manager) = (fresh_id(), self.rule.name.clone(), manager.clone());
-            self.begin(Message { id, at: now, alert, manager, test: false, events });
+            self.begin(Notification { id, at: now, alert, manager, test: false, events });
         } else if self.kept.ended_notified != last_ended {
             // No outage up to this number has to be listed.
             (self.kept.ended_notified, self.save_at) = (last_ended, Some(now));
@@ -155,7 +157,7 @@ impl Receiver {
     }
 
     /// Puts a message in flight, to be saved and then sent.
-    fn begin(&mut self, message: Message) {
+    fn begin(&mut self, message: Notification) {
         let now = message.at;
         if message.events.len() >= BURST_MIN {
             self.burst_at = now;
@@ -290,7 +292,7 @@ impl Receiver {
     }
 
     /// What has to be written to disk now, before the message is delivered.
-    pub fn to_save(&mut self, now: Wall) -> Option<Kept> {
+    pub fn to_save(&mut self, now: Wall) -> Option<ReceiverState> {
         self.save_at.take_if(|at| *at <= now).map(|_| self.kept.clone())
     }
 
@@ -307,7 +309,7 @@ impl Receiver {
         try_at.filter(|_| !self.is_outdated(now)).into_iter().chain(self.save_at).min()
     }
 
-    pub fn due(&mut self, now: Wall) -> Option<Message> {
+    pub fn due(&mut self, now: Wall) -> Option<Notification> {
         let is_due = self.try_at <= now && !self.is_outdated(now);
         let message = self.kept.in_flight.clone().filter(|_| is_due)?;
         self.try_at = Wall(u64::MAX);
@@ -327,23 +329,23 @@ impl Receiver {
         };
         let since = failing.as_ref().map_or(now, |(since, _)| *since);
         let text = match next {
-            Next::Again(pause) => {
+            Retry::Again(pause) => {
                 self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
                 self.kept.not_before = Some(self.try_at).filter(|_| !pause.is_zero());
                 error.to_string()
             }
             // Nobody was notified, but the same message would not change that.
-            Next::Less | Next::SomethingElse => {
+            Retry::Less | Retry::SomethingElse => {
                 self.arrived();
                 format!("{error}: it refuses this message for good")
             }
             // The message stays in flight, but `due` has set its next try to never.
-            Next::Nothing => {
+            Retry::Nothing => {
                 self.is_gone = true;
                 format!("{error}: it refuses everything for good, and needs another URL")
             }
         };
-        let is_news = failing.is_none() || !matches!(next, Next::Again(_));
+        let is_news = failing.is_none() || !matches!(next, Retry::Again(_));
         let told = is_news.then(|| format!("alert {name}: {text}"));
         self.kept.failing = Some((since, text));
         told
@@ -380,7 +382,7 @@ impl Receiver {
 
     /// What a message says of each subject's condition. It may only list outages that are over: if a
     /// subject was known to be down, that is over, too.
-    fn said(&self, message: &Message) -> Vec<(Subject, Notified)> {
+    fn said(&self, message: &Notification) -> Vec<(Subject, Notified)> {
         let mut said = BTreeMap::new();
         let (past, present): (Vec<&AlertEvent>, Vec<&AlertEvent>) =
             message.events.iter().partition(|event| event.is_past());

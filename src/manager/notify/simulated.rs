@@ -4,9 +4,9 @@ use super::*;
 use crate::alert::{AlertEvent, Change, Form, On, Way};
 use crate::error::Error;
 use crate::files::simulated as disk;
-use crate::http::Next;
+use crate::http::Retry;
 use crate::manager::board::Board;
-use crate::manager::shared::Options;
+use crate::manager::shared::ManagerOptions;
 
 impl Receivers {
     /// Does what the receivers' threads would do now, until one waits for a slow disk. Returns when
@@ -14,7 +14,7 @@ impl Receivers {
     pub fn turn_all(
         &self,
         manager: &Shared,
-        send: &mut dyn FnMut(&Message) -> std::result::Result<(), String>,
+        send: &mut dyn FnMut(&Notification) -> std::result::Result<(), String>,
     ) -> Mono {
         let turns = self.running().into_values().map(|running| {
             loop {
@@ -45,7 +45,7 @@ fn rule(name: &str, url: &str) -> AlertRule {
 fn manager() -> Arc<Shared> {
     let data = PathBuf::from("/m");
     files::ensure_dir(&data.join("alerts")).unwrap();
-    Arc::new(Shared::load(Options::of_test(&data)).unwrap())
+    Arc::new(Shared::load(ManagerOptions::of_test(&data)).unwrap())
 }
 
 /// A restart that has forgotten an outage would give its number to another.
@@ -74,8 +74,9 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
         AlertEvent { change, address: None, why: None, text: String::new(), agents: Vec::new() };
     let (id, at, name) = ("1".to_string(), manager.now(), manager.options.name.clone());
     let alert = "chat".parse().unwrap();
-    let waits = Message { id, at, alert, manager: name.clone(), test: false, events: vec![event] };
-    let kept = Kept { in_flight: Some(waits), ..Kept::default() };
+    let waits =
+        Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event] };
+    let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     files::keep_surely(&manager.data().join("alerts/chat.json"), &kept).unwrap();
     let refused =
         ["alert chat reaches nobody: gone: it refuses everything for good, and needs another URL"];
@@ -92,10 +93,10 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
             board.receivers = receivers.facts();
             receivers.observe(&name, &Look { board: &board, now: manager.now() });
             for running in receivers.running().into_values() {
-                let mut send = |rule: &AlertRule, message: &Message| {
+                let mut send = |rule: &AlertRule, message: &Notification| {
                     let Way::Webhook { url, .. } = &rule.way else { unreachable!() };
                     if url.target.ends_with("gone") {
-                        return Err(Failed { error: Error::new("gone"), next: Next::Nothing });
+                        return Err(Failed { error: Error::new("gone"), next: Retry::Nothing });
                     }
                     let is_other = rule.name.as_str() == "ops";
                     told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
-use crate::config::Names;
+use crate::config::NameHistory;
 use crate::error::Result;
 use crate::files;
 use crate::json::object_fields;
 use crate::manager::judge::health::State;
-use crate::manager::judge::timeline::Change;
+use crate::manager::judge::timeline::StateChange;
 use crate::model::{Name, Wall};
 use crate::stats::charts::{Probes, Series};
 
@@ -47,13 +47,13 @@ object_fields!(SavedTarget: name, days, changes);
 
 impl Saved {
     /// Reads the file in a data directory, with targets as they are called now. A damaged one counts as none.
-    pub fn load(data: &Path, names: &Names) -> Saved {
+    pub fn load(data: &Path, names: &NameHistory) -> Saved {
         let saved: Saved = files::load(&data.join(FILE)).ok().flatten().unwrap_or_default();
         saved.called(names)
     }
 
     /// The same without what is forgotten, with targets as they are called now.
-    pub fn called(mut self, names: &Names) -> Saved {
+    pub fn called(mut self, names: &NameHistory) -> Saved {
         let until = self.until.unwrap_or_default();
         self.targets.retain(|target| !names.has_forgotten(&target.name, until));
         for target in &mut self.targets {
@@ -76,9 +76,9 @@ impl Saved {
     pub fn next<'n>(
         &self,
         until: Wall,
-        targets: impl Iterator<Item = (&'n Name, Days, Vec<Change>)>,
+        targets: impl Iterator<Item = (&'n Name, Days, Vec<StateChange>)>,
     ) -> Saved {
-        let target = |(name, days, changes): (&Name, Days, Vec<Change>)| {
+        let target = |(name, days, changes): (&Name, Days, Vec<StateChange>)| {
             let latest = &changes[changes.len().saturating_sub(CHANGES_MAX)..];
             let changes = Some(changes_text(latest));
             SavedTarget { name: name.clone(), days: days_text(&days), changes }
@@ -100,7 +100,7 @@ impl Saved {
     }
 
     /// The timeline of a target, of which `known` is certain only from `from` on.
-    pub fn timeline(&self, target: &Name, known: &[Change], from: Wall) -> Vec<Change> {
+    pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
         let (from, mut all) = (from.min(until), read_changes(saved));
@@ -130,9 +130,9 @@ impl Saved {
 }
 
 /// A letter for each state, and in hexadecimal how many milliseconds after the last one it began.
-fn changes_text(changes: &[Change]) -> String {
+fn changes_text(changes: &[StateChange]) -> String {
     let mut last = 0;
-    let word = |(at, state): &Change| {
+    let word = |(at, state): &StateChange| {
         let letter =
             LETTERS.iter().find(|(_, known)| known == state).map_or('x', |(letter, _)| *letter);
         format!("{letter}{:x}", at.0 - std::mem::replace(&mut last, at.0))
@@ -140,7 +140,7 @@ fn changes_text(changes: &[Change]) -> String {
     changes.iter().map(word).collect::<Vec<String>>().join(" ")
 }
 
-fn read_changes(text: &str) -> Vec<Change> {
+fn read_changes(text: &str) -> Vec<StateChange> {
     let mut last = 0u64;
     let change = |word: &str| {
         let (_, state) = LETTERS.iter().find(|(letter, _)| word.starts_with(*letter))?;
@@ -197,7 +197,7 @@ mod tests {
     fn days_are_kept_longer_than_records_and_never_count_twice() {
         let dir = tempfile::tempdir().unwrap();
         let web: Name = "web".parse().unwrap();
-        let names = Names::default();
+        let names = NameHistory::default();
         assert_eq!(Saved::load(dir.path(), &names), Saved::default());
         let [first, second, today] = [TODAY - 2, TODAY - 1, TODAY];
         let days = [(first, probes(24, 1)), (second, probes(24, 0)), (today, probes(10, 3))];
@@ -221,7 +221,7 @@ mod tests {
     #[test]
     fn saved_changes_count_until_the_first_certain_record() {
         let web: Name = "web".parse().unwrap();
-        let changes = |text: &str| -> Vec<Change> {
+        let changes = |text: &str| -> Vec<StateChange> {
             let state =
                 |c| LETTERS.iter().find(|(letter, _)| *letter == c).map(|(_, state)| *state);
             let all =

@@ -20,7 +20,7 @@ use crate::files;
 use crate::json::object_fields;
 use crate::manager::core::Core;
 use crate::manager::store::clocks::AllClocks;
-use crate::manager::store::tail::{Places, Tail, places};
+use crate::manager::store::tail::{Positions, Tail, places};
 use crate::metrics::Tally;
 use crate::model::{Epoch, Id, Mono, Name, NamesSeen, Wall};
 use crate::muted::Span;
@@ -58,11 +58,11 @@ impl Bar {
 }
 
 #[derive(Default)]
-pub struct Sums {
+pub struct Summed {
     pub past: Past<Charts>,
     /// The histories have been read once.
     pub is_complete: bool,
-    settling: Kept<()>,
+    settling: Cached<()>,
     pub counters: Counters,
     /// Numbers without a record.
     pub missing: u64,
@@ -72,7 +72,7 @@ pub struct Sums {
 #[derive(Clone, Default)]
 pub struct Counters {
     /// The last record of each run that was counted.
-    counted: Places,
+    counted: Positions,
     /// By agent and target.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
 }
@@ -82,12 +82,12 @@ object_fields!(Counters: counted, rows);
 /// What is worked out anew only after fifty times as long as that took: for many targets seldom, for a few
 /// whenever it is asked for.
 #[derive(Default)]
-pub struct Kept<T>(Arc<T>, Mono);
+pub struct Cached<T>(Arc<T>, Mono);
 
 /// Work takes at most 2 % of a core.
 const REST: u32 = 50;
 
-impl<T> Kept<T> {
+impl<T> Cached<T> {
     pub fn get(&mut self, work_out: impl FnOnce() -> T) -> Arc<T> {
         let began = clock::mono();
         if began >= self.1 {
@@ -100,13 +100,13 @@ impl<T> Kept<T> {
 
 #[derive(Default)]
 pub struct Trends {
-    sums: Mutex<Sums>,
-    reader: Mutex<Reader>,
+    sums: Mutex<Summed>,
+    reader: Mutex<Following>,
 }
 
 impl Trends {
     /// The figures now. Lock them for a moment only.
-    pub fn sums(&self) -> MutexGuard<'_, Sums> {
+    pub fn sums(&self) -> MutexGuard<'_, Summed> {
         self.sums.lock().expect("trends")
     }
 
@@ -117,7 +117,7 @@ impl Trends {
             let read = reader.read_on(core, self, now);
             read.err().into_iter().for_each(|error| core.failed(error.to_string()));
         }
-        let Sums { past, settling, .. } = &mut *self.sums();
+        let Summed { past, settling, .. } = &mut *self.sums();
         settling.get(|| past.settle(now));
     }
 
@@ -164,7 +164,7 @@ impl Trends {
 }
 
 #[derive(Default)]
-struct Reader {
+struct Following {
     /// `None` until the histories have been read once.
     tail: Option<Tail>,
     retold: usize,
@@ -172,7 +172,7 @@ struct Reader {
     clocks: AllClocks,
 }
 
-impl Reader {
+impl Following {
     /// Reads all, or reads on, a lot of each history. Returns whether there is more.
     fn read(&mut self, core: &Core, trends: &Trends) -> Result<bool> {
         let (fleet, now, retold) = (core.fleet(), core.now(), core.retold.load(Ordering::Relaxed));
@@ -238,7 +238,7 @@ impl Reader {
             };
             let clocks = clocks.of(core.data(), heard.agent, heard.id);
             sums.past.take((heard.agent, heard.id), clocks, heard.epoch, &record, now);
-            let Sums { past, counters, .. } = &mut *sums;
+            let Summed { past, counters, .. } = &mut *sums;
             counters.take(heard.agent, (heard.id, heard.epoch), &record, &past.scope);
             count += 1;
             if count < LOTS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -334,10 +334,10 @@ mod tests {
     use crate::clock::simulated as time;
     use crate::config::{KeyRule, parse_fleet};
     use crate::files;
-    use crate::manager::shared::Options;
+    use crate::manager::shared::ManagerOptions;
     use crate::manager::store::history::History;
     use crate::manager::store::replay::tests::made::{NOW, ONE_SEGMENT, called, epoch, result};
-    use crate::record::{self, Span as Numbers};
+    use crate::record::{self, SeqSpan as Numbers};
     use std::path::Path;
 
     impl Trends {
@@ -353,7 +353,7 @@ mod tests {
     #[test]
     fn what_takes_long_is_done_seldom() {
         let _time = time::start(1);
-        let (mut kept, mut done) = (Kept::default(), Vec::new());
+        let (mut kept, mut done) = (Cached::default(), Vec::new());
         for (at_ms, took_ms) in [(0, 0), (0, 0), (1, 10), (510, 9), (511, 0), (511, 0)] {
             time::set_mono(Mono(at_ms * 1_000));
             kept.get(|| {
@@ -403,7 +403,7 @@ mod tests {
         let _time = time::start(1);
         time::set_wall_at_zero(NOW.0 as i64);
         let dir = tempfile::tempdir().unwrap();
-        let core = Core::assemble(Options::of_test(dir.path()), None).unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
         let fleet = dir.path().join("fleet.json");
         let text = r#"{"agents":[{"name":"a","address":"127.0.0.1:1"}],
             "targets":[{"name":"web","address":"127.0.0.1:3"}]}"#;

@@ -5,7 +5,7 @@
 //! nor lengthen it. One that began before the window counts from the window's start.
 
 use crate::manager::judge::health::State;
-use crate::manager::judge::timeline::Change;
+use crate::manager::judge::timeline::StateChange;
 use crate::model::Wall;
 use crate::muted::Span;
 use crate::stats::{Share, Spans};
@@ -35,7 +35,7 @@ pub struct Uptime {
 
 impl Uptime {
     /// That of a target or a row within the window, out of its timeline.
-    pub fn new(window: Span, excluded: &Spans, changes: &[Change]) -> Uptime {
+    pub fn new(window: Span, excluded: &Spans, changes: &[StateChange]) -> Uptime {
         let mut all = Uptime::default();
         let first = changes.partition_point(|(at, _)| *at <= window.from).saturating_sub(1);
         let changes = changes[first..].iter().take_while(|(at, _)| *at < window.until);
@@ -94,7 +94,7 @@ pub mod tests {
     use crate::model::DownWhen;
 
     /// A letter for each second: `u` up, `s` slow, `d` down, `?` unknown, `.` not measured.
-    fn changes(text: &str) -> Vec<Change> {
+    fn changes(text: &str) -> Vec<StateChange> {
         let state = |c| match c {
             'u' => State::Up,
             's' => State::Slow,

@@ -3,7 +3,7 @@
 use super::scope::{Scope, ScopeTarget};
 use crate::config::Fleet;
 use crate::manager::judge::health::State;
-use crate::manager::judge::records::Records;
+use crate::manager::judge::records::RowSorter;
 use crate::manager::judge::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::judge::timeline::Timeline;
 use crate::manager::store::clocks::Clocks;
@@ -15,7 +15,7 @@ use crate::stats::Counts;
 const CHANGES_PER_CAUSE: usize = 20;
 
 #[derive(Default)]
-pub struct Row<C> {
+pub struct PastRow<C> {
     timeline: RowTimeline,
     is_stale: bool,
     /// When each outage began and the failure that decided it; then the first failure of each other kind.
@@ -26,13 +26,13 @@ pub struct Row<C> {
 }
 
 pub struct Walk<C> {
-    records: Records,
-    pub rows: ByName<Box<Row<C>>>,
+    records: RowSorter,
+    pub rows: ByName<Box<PastRow<C>>>,
 }
 
 impl<C: Counts> Walk<C> {
     pub fn new(fleet: &Fleet, agent: &Name) -> Walk<C> {
-        let mut records = Records::default();
+        let mut records = RowSorter::default();
         records.follow(fleet, agent);
         Walk { records, rows: ByName::default() }
     }
@@ -70,7 +70,7 @@ impl<C: Counts> Walk<C> {
 }
 
 fn put<'w, C: Counts>(
-    rows: &'w mut ByName<Box<Row<C>>>,
+    rows: &'w mut ByName<Box<PastRow<C>>>,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,
@@ -81,7 +81,7 @@ fn put<'w, C: Counts>(
             _ => scope.read.from,
         };
         // The fleet's name takes no memory of its own.
-        let new = || Row::new(scope, target, from).into();
+        let new = || PastRow::new(scope, target, from).into();
         let row = rows.entry(target.clone()).or_insert_with(new);
         row.timeline.take_record(at, said);
         row.timeline.keep_latest(scope.changes_max);
@@ -104,12 +104,12 @@ fn put<'w, C: Counts>(
     }
 }
 
-impl<C: Counts> Row<C> {
+impl<C: Counts> PastRow<C> {
     /// Without results. It is supposed to be probed from `from` on.
-    pub fn new(scope: &Scope, target: &Name, from: Wall) -> Row<C> {
+    pub fn new(scope: &Scope, target: &Name, from: Wall) -> PastRow<C> {
         let rules = scope.targets[target].rules.clone();
         let timeline = RowTimeline::new(scope.read, rules, Some(from));
-        Row { timeline, is_stale: true, ..Row::default() }
+        PastRow { timeline, is_stale: true, ..PastRow::default() }
     }
 
     /// Keeps the latest result's failure if it is another cause of an outage. Keeps at most so many.

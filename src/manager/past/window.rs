@@ -12,12 +12,12 @@ use std::sync::Arc;
 use super::saved::Saved;
 use super::scope::{Scope, ScopeTarget};
 use super::uptime::{DownSpan, Uptime};
-use super::walk::{Row, Walk};
+use super::walk::{PastRow, Walk};
 use crate::config::Fleet;
 use crate::error::Result;
 use crate::manager::judge::health::State;
 use crate::manager::judge::plan::{Plan, RowNo};
-use crate::manager::judge::timeline::{Change, Timeline};
+use crate::manager::judge::timeline::{StateChange, Timeline};
 use crate::manager::judge::verdicts::{Verdicts, of_target};
 use crate::manager::store::clocks::Clocks;
 use crate::manager::store::replay;
@@ -149,13 +149,13 @@ impl<C: Counts> Past<C> {
         let place = self.scope.targets[target].place;
         let is_due = self.fleet.targets.get(place).is_some_and(|target| target.probed_by(agent));
         let silent =
-            || Row::<C>::new(&self.scope, target, self.scope.read.from).timeline(true, now);
+            || PastRow::<C>::new(&self.scope, target, self.scope.read.from).timeline(true, now);
         let rows = self.rows_of(target, agent).map(|row| row.timeline(is_due, now));
         rows.reduce(join).unwrap_or_else(silent)
     }
 
     /// What each history of an agent says of a target.
-    pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &Row<C>> {
+    pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &PastRow<C>> {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
     }
@@ -173,7 +173,12 @@ impl<C: Counts> Past<C> {
 
     /// When a target was up and down from `since` on, or as one agent saw it. Without the records of an
     /// agent, the others might make it another outage: then what was saved counts.
-    pub fn changes(&self, target: &Name, agent: Option<&Name>, since: Wall) -> Cow<'_, [Change]> {
+    pub fn changes(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        since: Wall,
+    ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
             Some(agent) => self.row_no(target, agent).map(|row| self.verdicts.row(row)),
             None => self.plan.target_no(target).map(|no| self.verdicts.target(no)),

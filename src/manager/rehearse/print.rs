@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::{Heard, Outage, Rehearsal};
+use super::{Compared, Rehearsal, ToldOutage};
 use crate::json::document;
 use crate::manager::show::columns::table;
 use crate::model::{Wall, millis};
@@ -45,7 +45,7 @@ impl Rehearsal {
         };
         let [from, until] = [self.window.from.max(first), self.window.until].map(minute);
         let (whose, [one, two]) = other.unwrap_or(("the rules in force", ["MESSAGES", ""]));
-        let row = |heard: &Heard| {
+        let row = |heard: &Compared| {
             let count = |count: Option<u64>| count.map_or("-".to_string(), |all| all.to_string());
             let [now, with_file] = heard.counts().map(count);
             [heard.receiver.to_string(), now, other.map_or(String::new(), |_| with_file)]
@@ -60,7 +60,7 @@ impl Rehearsal {
 
     fn write_messages(&self, out: &mut String) {
         let mut all = Vec::new();
-        for Heard { receiver, with_file, .. } in &self.receivers {
+        for Compared { receiver, with_file, .. } in &self.receivers {
             all.extend(with_file.iter().flatten().map(|message| (receiver, message)));
         }
         all.sort_by_key(|(_, message)| message.at);
@@ -76,7 +76,7 @@ impl Rehearsal {
         }
     }
 
-    fn write_missed(&self, out: &mut String, heard: &Heard) {
+    fn write_missed(&self, out: &mut String, heard: &Compared) {
         let mut missed = heard.missed();
         if missed.is_empty() {
             return;
@@ -93,12 +93,12 @@ impl Rehearsal {
         }
     }
 
-    fn lasted(&self, outage: &Outage) -> Duration {
+    fn lasted(&self, outage: &ToldOutage) -> Duration {
         outage.span.until.min(self.window.until).since(outage.span.from)
     }
 }
 
-impl Heard {
+impl Compared {
     /// How many messages there were by the rules in force, and by those of the file.
     fn counts(&self) -> [Option<u64>; 2] {
         [&self.now, &self.with_file].map(|all| all.as_ref().map(|all| all.len() as u64))

@@ -27,7 +27,7 @@ pub struct Came {
     pub record: Record,
 }
 
-struct History {
+struct AgentRecords {
     agent: Name,
     dir: PathBuf,
     clocks: Clocks,
@@ -35,25 +35,26 @@ struct History {
     away: Vec<Away>,
 }
 
-pub struct Stream {
+pub struct Arrivals {
     /// When connections came and went, in order.
     pub links: Vec<(Wall, Name, LinkState)>,
-    histories: Vec<History>,
+    histories: Vec<AgentRecords>,
     read: Span,
 }
 
-impl Stream {
+impl Arrivals {
     /// The records of `read`, of the agents of a fleet.
-    pub fn new(data: &Path, fleet: &Fleet, read: Span) -> Result<Stream> {
+    pub fn new(data: &Path, fleet: &Fleet, read: Span) -> Result<Arrivals> {
         let mut histories = replay::histories(data)?;
         histories.retain(|(name, ..)| fleet.agents.iter().any(|agent| agent.name == *name));
         let history = |(agent, id, dir)| {
             let state = AgentState::load(data, &agent)?;
             let (clocks, away) = (Clocks::new(&state, id), state.away.unwrap_or_default());
-            Ok(History { agent, dir, clocks, away })
+            Ok(AgentRecords { agent, dir, clocks, away })
         };
-        let histories = histories.into_iter().map(history).collect::<Result<Vec<History>>>()?;
-        let mut links: Vec<_> = histories.iter().flat_map(History::links).collect();
+        let histories =
+            histories.into_iter().map(history).collect::<Result<Vec<AgentRecords>>>()?;
+        let mut links: Vec<_> = histories.iter().flat_map(AgentRecords::links).collect();
         links.retain(|(at, ..)| *at < read.until);
         links.sort_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
         let later = links.split_off(links.partition_point(|(at, ..)| *at < read.from));
@@ -64,7 +65,7 @@ impl Stream {
         let mut links: Vec<_> = earlier.chain(later).collect();
         // Two machines may have had one name.
         links.dedup();
-        Ok(Stream { links, histories, read })
+        Ok(Arrivals { links, histories, read })
     }
 
     /// Passes on all records, each with its agent.
@@ -89,7 +90,7 @@ impl Stream {
     }
 }
 
-impl History {
+impl AgentRecords {
     fn links(&self) -> impl Iterator<Item = (Wall, Name, LinkState)> {
         self.away.iter().flat_map(|Away { from, until, text, .. }| {
             let (since, text) = (*from, text.clone());

@@ -12,10 +12,10 @@ fn name(text: &str) -> Name {
 }
 
 /// A message of one event, minutes after two.
-fn message(at: u64, change: Change, text: &str) -> Message {
+fn message(at: u64, change: Change, text: &str) -> Notification {
     let event =
         AlertEvent { change, address: None, why: None, text: text.into(), agents: Vec::new() };
-    Message {
+    Notification {
         id: String::new(),
         at: after(at),
         alert: name("phone"),
@@ -29,18 +29,18 @@ fn after(minutes: u64) -> Wall {
     Wall(TWO.0 + minutes * MINUTE)
 }
 
-fn down(target: &str, from: u64) -> Message {
+fn down(target: &str, from: u64) -> Notification {
     let (was, is) = (Condition::Fine.since(TWO), Condition::Down.since(after(from)));
     message(from + 1, Change::new(Subject::Target(name(target)), was, is), "down: refused")
 }
 
-fn up(target: &str, from: u64, until: u64) -> Message {
+fn up(target: &str, from: u64, until: u64) -> Notification {
     let (was, is) = (Condition::Down.since(after(from)), Condition::Fine.since(after(until)));
     message(until + 1, Change::new(Subject::Target(name(target)), was, is), "up again")
 }
 
-fn heard(now: Vec<Message>, with_file: Vec<Message>) -> Heard {
-    Heard { receiver: name("phone"), now: Some(now), with_file: Some(with_file) }
+fn heard(now: Vec<Notification>, with_file: Vec<Notification>) -> Compared {
+    Compared { receiver: name("phone"), now: Some(now), with_file: Some(with_file) }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The current state as JSON, the same for `status`, the API and reports.
 
 use crate::json::{Object, document};
-use crate::manager::board::{AgentStatus, Row, Snapshot, TargetStatus};
+use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::export::ExportRow;
 use crate::manager::notify::receiver::Receiver;
 use crate::model::Wall;
@@ -36,7 +36,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .objects("agents", &target.rows, |o, row| write_row(o, row));
 }
 
-fn write_row(o: &mut Object<'_>, row: &Row) {
+fn write_row(o: &mut Object<'_>, row: &RowStatus) {
     let latest = Latest::of(&row.recent);
     o.field("name", &row.agent)
         .field("state", &row.state)

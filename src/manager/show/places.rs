@@ -3,7 +3,7 @@
 //! Pure. A line of failures is the service, a column of them a place. A place that sees nothing itself says so in
 //! each of its cells.
 
-use crate::manager::board::{AgentStatus, Overall, Row, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Overall, RowStatus, State, TargetStatus};
 use crate::manager::judge::certificate::about;
 use crate::model::{Name, Trust, Wall, Why};
 use crate::text::listed;
@@ -54,7 +54,7 @@ pub struct Place {
 }
 
 #[derive(Debug)]
-pub struct Line<'s> {
+pub struct ServiceLine<'s> {
     pub target: &'s Name,
     pub class: Class,
     pub since: Option<Wall>,
@@ -67,7 +67,7 @@ pub struct Line<'s> {
 #[derive(Debug)]
 pub struct Places<'s> {
     pub places: Vec<Place>,
-    pub lines: Vec<Line<'s>>,
+    pub lines: Vec<ServiceLine<'s>>,
 }
 
 impl<'s> Places<'s> {
@@ -76,7 +76,7 @@ impl<'s> Places<'s> {
         let looks = |of: &&AgentStatus| targets.iter().any(|target| cell(target, of).is_some());
         let looking: Vec<&AgentStatus> = agents.iter().filter(looks).collect();
         let place = |of: &&AgentStatus| Place { name: of.name.to_string(), is_lost: of.is_lost };
-        let line = |target: &TargetStatus<'s>| Line {
+        let line = |target: &TargetStatus<'s>| ServiceLine {
             target: target.name,
             class: class(target),
             since: since(target),
@@ -94,9 +94,10 @@ impl<'s> Places<'s> {
             return self;
         }
         // Where each target has a place of its own, one column is enough.
-        let has_one = |line: &Line<'_>| line.cells.iter().flatten().count() <= 1;
+        let has_one = |line: &ServiceLine<'_>| line.cells.iter().flatten().count() <= 1;
         let own = if self.lines.iter().all(has_one) { 0 } else { most.saturating_sub(1) };
-        let class = |line: &Line<'_>, place: usize| line.cells[place].as_ref().map(|is| is.class);
+        let class =
+            |line: &ServiceLine<'_>, place: usize| line.cells[place].as_ref().map(|is| is.class);
         let looks = |place| self.lines.iter().map(|line| class(line, place)).collect::<Vec<_>>();
         let looks: Vec<_> = (0..count).map(looks).collect();
         let mut order: Vec<usize> = (0..count).collect();
@@ -210,8 +211,8 @@ pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String>
 /// Whose fault it looks, by who sees the same.
 fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
     let is_slow = target.state == State::Slow;
-    let fails = |row: &Row| row.state == if is_slow { State::Slow } else { State::Down };
-    let names = |is: &dyn Fn(&Row) -> bool| -> Vec<&str> {
+    let fails = |row: &RowStatus| row.state == if is_slow { State::Slow } else { State::Down };
+    let names = |is: &dyn Fn(&RowStatus) -> bool| -> Vec<&str> {
         target.rows.iter().filter(|row| is(row)).map(|row| row.agent.as_str()).collect()
     };
     let (ill, well) =

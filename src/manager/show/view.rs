@@ -39,7 +39,7 @@ enum Colour {
 }
 
 /// The pieces of a line, not escaped. What is normal has no colour.
-type Line = Vec<(String, Style)>;
+type StyledLine = Vec<(String, Style)>;
 
 /// The frame that a live view asks for: its page, columns and rows, and whether in colour.
 pub fn requested(board: &Board, now: Wall, terms: &[&str]) -> Option<String> {
@@ -62,17 +62,17 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
     let snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
     let targets = snapshot.listed();
     let (shown, next) = targets.split_at(targets.len().min(rows));
-    let mut lines = vec![header(&snapshot), Line::default()];
+    let mut lines = vec![header(&snapshot), StyledLine::default()];
     if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
     } else {
         lines.extend(table::lines(&snapshot, shown, size.columns));
     }
-    lines.resize(3 + rows, Line::default());
+    lines.resize(3 + rows, StyledLine::default());
     lines.extend(others(next, size.columns));
     let footer_at = size.rows.saturating_sub(2);
     lines.extend(bottom(&snapshot, footer_at.saturating_sub(lines.len())));
-    lines.resize(footer_at, Line::default());
+    lines.resize(footer_at, StyledLine::default());
     let mut out = String::from("\x1b[H");
     for line in &lines {
         // After a full line the cursor is on its last column, which clearing would delete.
@@ -85,7 +85,7 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
 }
 
 /// Draws a line, escaped, and cut with an ellipsis after `columns`. Returns how many columns are left.
-fn draw_line(line: &Line, columns: usize, colour: Colour, out: &mut String) -> usize {
+fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String) -> usize {
     let pieces: Vec<_> = line.iter().map(|(text, style)| (text::escape(text), *style)).collect();
     let width: usize = pieces.iter().map(|(text, _)| text::width(text)).sum();
     let is_cut = width > columns;
@@ -101,7 +101,7 @@ fn draw_line(line: &Line, columns: usize, colour: Colour, out: &mut String) -> u
 }
 
 /// The time and the counts, the most important first, as the line may be cut.
-fn header(s: &Snapshot) -> Line {
+fn header(s: &Snapshot) -> StyledLine {
     let (connected, agents) = (s.connected().count(), s.agents.len());
     let [down, slow, up, total] = [s.down, s.slow, s.up, s.total].map(|n| count_text(n as u64));
     let text = format!(
@@ -117,7 +117,7 @@ fn header(s: &Snapshot) -> Line {
 }
 
 /// The names of targets that have no line here, in two; a blank one if there are none.
-fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<Line> {
+fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     let name = |of: &TargetStatus<'_>| match of.state {
         state if of.is_wrong() => format!("{} {state}", of.name),
         _ => of.name.to_string(),
@@ -132,7 +132,7 @@ fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<Line> {
 }
 
 /// At most `room` lines: problems of agents in up to half of them, then the newest events.
-fn bottom(s: &Snapshot, room: usize) -> Vec<Line> {
+fn bottom(s: &Snapshot, room: usize) -> Vec<StyledLine> {
     let mut agents: Vec<_> = s.agents.iter().collect();
     agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
     let notes = agents.into_iter().map(|agent| (&agent.name, agent.notes(s.now).join(", ")));
@@ -149,7 +149,7 @@ fn bottom(s: &Snapshot, room: usize) -> Vec<Line> {
     notes.chain(s.events[skipped..].iter().map(|e| event(e))).collect()
 }
 
-fn event(event: &Event) -> Line {
+fn event(event: &Event) -> StyledLine {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, On::Up | On::Agent | On::Partly)) => PLAIN,
@@ -158,7 +158,7 @@ fn event(event: &Event) -> Line {
     vec![(format!("{} {}", clock_text(event.at), cause(&event.text)), style)]
 }
 
-fn footer(page: usize, pages: usize) -> Line {
+fn footer(page: usize, pages: usize) -> StyledLine {
     let pages = match pages {
         1 => String::new(),
         _ => format!("  page {}/{pages}  n Enter: next page  p Enter: previous", page + 1),

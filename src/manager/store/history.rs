@@ -10,14 +10,14 @@ use crate::clock::planted_bug;
 use crate::error::{Error, Result};
 use crate::files;
 use crate::journal::{
-    Appender, Base, Depth, EpochIndex, Index, Segment, SyncJob, Trust, UnderWay, shrink,
+    Appender, Base, Depth, EpochIndex, Index, Segment, SyncJob, SyncTrust, UnderWay, shrink,
 };
 use crate::log;
 use crate::manager::store::runs::{self, Mark, Runs};
 use crate::manager::store::state;
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::proto::EpochRange;
-use crate::record::{self, Body, GapWhy, Record, Span};
+use crate::record::{self, Body, GapWhy, Record, SeqSpan};
 
 /// No segment is larger.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -119,7 +119,7 @@ impl History {
     }
 
     /// As [`History::cursor`], but durable: the agent takes this number for acknowledged.
-    pub fn durable_cursor(&mut self, epoch: Epoch, trust: Trust) -> Result<u64> {
+    pub fn durable_cursor(&mut self, epoch: Epoch, trust: SyncTrust) -> Result<u64> {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => self.store()?,
             _ => {
@@ -179,15 +179,15 @@ impl History {
             return Ok(());
         }
         // The gap must not be durable before the records that it follows.
-        let cursor = self.durable_cursor(epoch, Trust::Lost)?;
-        let span = Span { first: cursor + 1, seq: through };
+        let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
+        let span = SeqSpan { first: cursor + 1, seq: through };
         let body = Body::Gap { first: span.first, why };
         let mut line = String::new();
         record::write_line(&mut line, span, now, &body);
         self.append(epoch, span, &body, &line)
     }
 
-    fn append(&mut self, epoch: Epoch, span: Span, body: &Body, line: &str) -> Result<()> {
+    fn append(&mut self, epoch: Epoch, span: SeqSpan, body: &Body, line: &str) -> Result<()> {
         if self.writer.as_ref().is_none_or(|writer| writer.durable.epoch != epoch) {
             self.end_writer()?;
             let (dir, base) = (&self.index.dir, self.tail(epoch));

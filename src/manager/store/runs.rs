@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::Result;
 use crate::files;
-use crate::journal::{Base, Index, Totals, Trust, shrink};
+use crate::journal::{Base, Index, SyncTrust, Totals, shrink};
 use crate::json::{self, Field, object_fields};
 use crate::model::{Epoch, Id};
 use crate::record;
@@ -171,7 +171,7 @@ impl Runs {
             }
             let tail = epoch.tail(agent);
             if tail.last > self.get(epoch.epoch).end.last {
-                index.secure(epoch.epoch, Trust::Whole)?;
+                index.secure(epoch.epoch, SyncTrust::Whole)?;
                 self.note(&tail);
             }
         }

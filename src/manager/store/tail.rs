@@ -17,20 +17,20 @@ use crate::manager::store::replay::{epochs, first_since, histories, last_number}
 use crate::manager::store::runs::{self, Runs};
 use crate::manager::store::state::AgentState;
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::record::Span;
+use crate::record::SeqSpan;
 
 /// The last number of each epoch that was passed on.
-pub type Places = BTreeMap<(Id, Epoch), u64>;
+pub type Positions = BTreeMap<(Id, Epoch), u64>;
 
 /// What the file of an export has of these.
 struct Exported {
-    places: Option<Places>,
+    places: Option<Positions>,
 }
 
 object_fields!(Exported: places);
 
 /// Where exports in this data directory go on after a restart.
-pub fn exported(data: &Path) -> Result<Vec<Places>> {
+pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
     let names = files::names_in(&dir)?;
     let exports = names.iter().filter_map(|name| files::load::<Exported>(&dir.join(name)).ok()?);
@@ -38,8 +38,8 @@ pub fn exported(data: &Path) -> Result<Vec<Places>> {
 }
 
 /// Where to begin to read all from `since` on; with [`Wall::LAST`], where the histories end.
-pub fn places(data: &Path, since: Wall) -> Result<Places> {
-    let mut places = Places::new();
+pub fn places(data: &Path, since: Wall) -> Result<Positions> {
+    let mut places = Positions::new();
     for (agent, id, dir) in histories(data)? {
         let epochs = epochs(&dir)?;
         let firsts = match since {
@@ -64,11 +64,11 @@ pub fn places(data: &Path, since: Wall) -> Result<Places> {
 
 /// Something new in a history.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Heard<'a> {
+pub struct Appended<'a> {
     pub agent: &'a Name,
     pub id: Id,
     pub epoch: Epoch,
-    pub span: Span,
+    pub span: SeqSpan,
     /// The record; `None` if these numbers are gone.
     pub line: Option<&'a [u8]>,
 }
@@ -77,15 +77,15 @@ pub struct Heard<'a> {
 #[derive(Debug)]
 pub struct Tail {
     data: PathBuf,
-    places: Places,
+    places: Positions,
     /// The segment that each epoch was read from last.
-    open: HashMap<(Id, Epoch), Open>,
+    open: HashMap<(Id, Epoch), SegmentRead>,
     /// The history to begin with next time.
     turn: usize,
 }
 
 #[derive(Debug)]
-struct Open {
+struct SegmentRead {
     path: PathBuf,
     /// Files of runs that are over are closed, as there may be too many.
     scanner: Option<Scanner>,
@@ -95,11 +95,11 @@ struct Open {
 
 impl Tail {
     /// Follows the histories in `data` from these places on, and other epochs from their beginning.
-    pub fn new(data: &Path, places: Places) -> Tail {
+    pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), places, open: HashMap::new(), turn: 0 }
     }
 
-    pub fn places(&self) -> &Places {
+    pub fn places(&self) -> &Positions {
         &self.places
     }
 
@@ -109,7 +109,7 @@ impl Tail {
     pub fn poll(
         &mut self,
         most: usize,
-        mut each: impl FnMut(Heard<'_>) -> ControlFlow<()>,
+        mut each: impl FnMut(Appended<'_>) -> ControlFlow<()>,
     ) -> Result<bool> {
         let mut histories = histories(&self.data)?;
         let first = self.turn % histories.len().max(1);
@@ -123,7 +123,7 @@ impl Tail {
                 let (mut left, mut flow) = (most, ControlFlow::Continue(()));
                 let is_cut_short = self.read_on(key, &dir, segments, |span, line| {
                     left -= usize::from(line.is_some());
-                    flow = each(Heard { agent: &agent, id, epoch: key.1, span, line });
+                    flow = each(Appended { agent: &agent, id, epoch: key.1, span, line });
                     left > 0 && flow.is_continue()
                 });
                 if flow.is_break() {
@@ -140,7 +140,7 @@ impl Tail {
             }
             for (epoch, span) in self.deleted(id, &seen)? {
                 // There is always room for these few.
-                let _ = each(Heard { agent: &agent, id, epoch, span, line: None });
+                let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
         self.places.retain(|key, _| seen.contains(key));
@@ -150,7 +150,7 @@ impl Tail {
 
     /// Numbers that retention has deleted before they were passed on, of epochs that are gone.
     /// Their places are forgotten.
-    fn deleted(&mut self, id: Id, seen: &HashSet<(Id, Epoch)>) -> Result<Vec<(Epoch, Span)>> {
+    fn deleted(&mut self, id: Id, seen: &HashSet<(Id, Epoch)>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.places.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
         if gone.is_empty() {
@@ -159,7 +159,7 @@ impl Tail {
         let (runs, _) = Runs::read(&runs::path(&self.data, id))?;
         self.places.retain(|key, _| !gone.contains_key(key));
         let rest = gone.into_iter().map(|((_, epoch), last)| {
-            (epoch, Span { first: last + 1, seq: runs.get(epoch).deleted.last })
+            (epoch, SeqSpan { first: last + 1, seq: runs.get(epoch).deleted.last })
         });
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
@@ -171,7 +171,7 @@ impl Tail {
         key: (Id, Epoch),
         dir: &Path,
         segments: &[SegmentName],
-        mut each: impl FnMut(Span, Option<&[u8]>) -> bool,
+        mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> bool,
     ) -> bool {
         let mut next = self.places.get(&key).map_or(segments[0].first, |last| last + 1);
         let holds = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
@@ -201,7 +201,7 @@ impl Tail {
             self.places.insert(key, next - 1);
             let seen_bytes = if is_whole { bytes } else { 0 };
             let scanner = (is_whole || !has_room).then_some(scanner);
-            self.open.insert(key, Open { path, scanner, seen_bytes });
+            self.open.insert(key, SegmentRead { path, scanner, seen_bytes });
             if !is_whole {
                 return !has_room;
             }
@@ -235,7 +235,7 @@ mod tests {
             let mut line = String::new();
             let body =
                 Body::Ended { target: "web".parse().unwrap(), address: "h:1".parse().unwrap() };
-            record::write_line(&mut line, Span { first: seq, seq }, Wall(1), &body);
+            record::write_line(&mut line, SeqSpan { first: seq, seq }, Wall(1), &body);
             history.take_line(epoch, line.trim_end().as_bytes()).unwrap();
         }
         history.write().unwrap();
@@ -247,7 +247,7 @@ mod tests {
         let mut all = Vec::new();
         let more = tail.poll(most, |heard| {
             let what = if heard.line.is_some() { "" } else { "hole " };
-            let Span { first, seq } = heard.span;
+            let SeqSpan { first, seq } = heard.span;
             let range = if first == seq { seq.to_string() } else { format!("{first}-{seq}") };
             all.push(format!("{what}{:x}:{range}", heard.epoch.0));
             ControlFlow::Continue(())
@@ -262,7 +262,7 @@ mod tests {
         store(data, E, 1, 3);
         let mut tail = Tail::new(data, places(data, Wall::LAST).unwrap());
         assert_eq!(heard(&mut tail, 9), (vec![], false));
-        assert_eq!(*tail.places(), Places::from([((ID, E), 3)]));
+        assert_eq!(*tail.places(), Positions::from([((ID, E), 3)]));
         store(data, E, 4, 5);
         store(data, E, 6, 6);
         store(data, F, 1, 1);
@@ -278,7 +278,7 @@ mod tests {
     fn files_of_runs_that_are_over_are_closed() {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path();
-        let mut tail = Tail::new(data, Places::new());
+        let mut tail = Tail::new(data, Positions::new());
         for run in 1..=9 {
             store(data, Epoch(run), 1, 2);
             assert_eq!(heard(&mut tail, 9).0.len(), 2, "run {run}");
@@ -299,7 +299,7 @@ mod tests {
             let mut history = History::open(data, Id(id), &format!("a{id}").parse().unwrap());
             fill(history.as_mut().unwrap(), Epoch(id), 1, 5);
         }
-        let mut tail = Tail::new(data, Places::new());
+        let mut tail = Tail::new(data, Positions::new());
         let mut turns = Vec::new();
         loop {
             let mut turn = String::new();
@@ -324,7 +324,7 @@ mod tests {
         }
         store(data, F, 1, 2);
         let all = |places| heard(&mut Tail::new(data, places), 99).0.join(" ");
-        let after = |seq| Places::from([((ID, E), seq)]);
+        let after = |seq| Positions::from([((ID, E), seq)]);
         assert_eq!(all(after(4)), "e:5 e:6 e:7 e:8 f:1 f:2");
         assert_eq!(all(after(8)), "f:1 f:2");
         assert_eq!(all(places(data, Wall(0)).unwrap()), "e:1 e:2 e:3 e:4 e:5 e:6 e:7 e:8 f:1 f:2");
@@ -347,11 +347,11 @@ mod tests {
         store(data, E, 9, 12);
         let mut history = history(data);
         assert_eq!((history.delete_oldest(), history.delete_oldest()), (Ok(8), Ok(4)));
-        let mut kept = Tail::new(data, Places::from([((ID, E), 5)]));
+        let mut kept = Tail::new(data, Positions::from([((ID, E), 5)]));
         for (tail, expected) in [(&mut now, "hole e:9-12"), (&mut kept, "f:1 f:2 hole e:6-12")] {
             assert_eq!(heard(tail, 9).0.join(" "), expected);
             assert_eq!(heard(tail, 9), (vec![], false));
-            assert_eq!(*tail.places(), Places::from([((ID, F), 2)]));
+            assert_eq!(*tail.places(), Positions::from([((ID, F), 2)]));
         }
     }
 
@@ -367,13 +367,13 @@ mod tests {
         // The directory lists the segment, but it cannot be opened.
         std::fs::rename(&path, &aside).unwrap();
         std::os::unix::fs::symlink(data.join("nowhere"), &path).unwrap();
-        let kept = Places::from([((ID, E), 2)]);
+        let kept = Positions::from([((ID, E), 2)]);
         let mut tail = Tail::new(data, kept.clone());
         assert_eq!(heard(&mut tail, 9), (vec![], false));
         assert_eq!(*tail.places(), kept);
         std::fs::remove_file(&path).unwrap();
         std::fs::rename(&aside, &path).unwrap();
         assert_eq!(heard(&mut tail, 9), (vec!["e:3".to_string()], false));
-        assert_eq!(*tail.places(), Places::from([((ID, E), 3)]));
+        assert_eq!(*tail.places(), Positions::from([((ID, E), 3)]));
     }
 }

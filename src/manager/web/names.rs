@@ -12,64 +12,64 @@ use crate::alert::Subject;
 use crate::config::{Fleet, FleetTarget, PageSettings};
 use crate::key::Identity;
 use crate::manager::board::Event;
-use crate::manager::past::trends::Kept;
+use crate::manager::past::trends::Cached;
 use crate::model::Name;
 use crate::muted::means;
 
 /// A target's number in the fleet, and that of its group by name. Those without one come last.
-pub type Place = (usize, usize);
+pub type Ranked = (usize, usize);
 
 #[derive(Default)]
-pub struct Names {
+pub struct ShownNames {
     pub fleet: Arc<Fleet>,
     /// All targets, by name, and those that everyone may see, by their public names.
-    pub everything: Vec<Place>,
-    pub public: Vec<Place>,
+    pub everything: Vec<Ranked>,
+    pub public: Vec<Ranked>,
     /// What everyone calls the targets that they may see, by their names in the fleet file.
     pub shown: HashMap<Name, Name>,
     /// The other way round, where the names differ.
     pub own: HashMap<Name, Name>,
     /// The figures of all targets together, and of those that everyone may see.
-    pub all: [Mutex<Kept<Figures>>; 2],
+    pub all: [Mutex<Cached<Figures>>; 2],
 }
 
-impl Names {
+impl ShownNames {
     /// The names of a fleet, with numbers from this manager. `None`: there is no public page.
-    pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> Names {
+    pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> ShownNames {
         let public = |target: &FleetTarget| {
             let (name, manager) = (&target.name, manager?);
             let is_own = !target.is_named_by_address();
             Some(if is_own { name.clone() } else { numbered(name, manager) })
         };
-        Names::called(fleet, public)
+        ShownNames::called(fleet, public)
     }
 
     /// Those of a group, for who may see only that. Nothing else of the fleet is left.
-    pub fn of_group(fleet: &Fleet, group: &Name) -> Names {
+    pub fn of_group(fleet: &Fleet, group: &Name) -> ShownNames {
         let own = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
         let page = PageSettings { title: Some(group.to_string()), ..PageSettings::default() };
         let (targets, edits) = (own.cloned().collect(), Arc::clone(&fleet.edits));
         let fleet = Fleet { targets, page, edits, ..Fleet::default() };
-        Names::called(fleet.into(), |target| Some(target.name.clone()))
+        ShownNames::called(fleet.into(), |target| Some(target.name.clone()))
     }
 
-    fn called(fleet: Arc<Fleet>, public: impl Fn(&FleetTarget) -> Option<Name>) -> Names {
+    fn called(fleet: Arc<Fleet>, public: impl Fn(&FleetTarget) -> Option<Name>) -> ShownNames {
         let targets = &fleet.targets;
         let groups: BTreeSet<&Name> = targets.iter().filter_map(|of| of.group.as_ref()).collect();
         let groups: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
         let group = |of: &FleetTarget| of.group.as_ref().map_or(groups.len(), |name| groups[name]);
-        let mut everything: Vec<Place> = targets.iter().map(group).enumerate().collect();
+        let mut everything: Vec<Ranked> = targets.iter().map(group).enumerate().collect();
         everything.sort_by_key(|(number, _)| &targets[*number].name);
         let seen = targets.iter().filter(|target| !means(&fleet.page.hide, target.called()));
         let shown: HashMap<Name, Name> =
             seen.filter_map(|of| Some((of.name.clone(), public(of)?))).collect();
         let others = shown.iter().filter(|(own, public)| own != public);
         let own = others.map(|(own, public)| (public.clone(), own.clone())).collect();
-        let name = |(number, _): &Place| shown.get(&targets[*number].name);
+        let name = |(number, _): &Ranked| shown.get(&targets[*number].name);
         let mut public = everything.clone();
         public.retain(|place| name(place).is_some());
         public.sort_by_key(name);
-        Names { everything, public, shown, own, fleet, all: Default::default() }
+        ShownNames { everything, public, shown, own, fleet, all: Default::default() }
     }
 
     /// An event as everyone may see it, if it is of a target that they see.
@@ -99,7 +99,7 @@ mod tests {
             "page": {"hide": ["10.0.0.8*"]}}"#;
         let fleet = Arc::new(parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
         let [first, second] = [1, 2].map(|secret| {
-            let names = Names::new(Arc::clone(&fleet), Some(&Identity::new([secret; 32])));
+            let names = ShownNames::new(Arc::clone(&fleet), Some(&Identity::new([secret; 32])));
             let shown = |target: &FleetTarget| {
                 let shown = names.shown.get(&target.name)?.to_string();
                 assert_eq!(names.own.get(&*shown).unwrap_or(&target.name), &target.name);

@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use super::names::Names;
+use super::names::ShownNames;
 use super::parts::{lasting, seen_by};
-use super::{Result, Site, View};
+use super::{Result, View, Web};
 use crate::crypto::sha256;
 use crate::http::reply::{ATOM, Reply};
 use crate::manager::past::window::Outage;
@@ -46,16 +46,16 @@ pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     Ok(all)
 }
 
-pub fn feed(site: &Site, view: &View) -> Result {
+pub fn feed(web: &Web, view: &View) -> Result {
     let mut outages = recent(view, None)?;
     outages.truncate(ENTRIES_MAX);
     let title = view.names.fleet.page.title.as_deref().unwrap_or("tcpmon");
-    Ok(Reply::new(ATOM, text(site.core.identity.id, title, &outages, &view.names, site.started)))
+    Ok(Reply::new(ATOM, text(web.core.identity.id, title, &outages, &view.names, web.started)))
 }
 
 /// The document. `since` is its date while there is no outage. An outage has the same id for everyone,
 /// which follows from the target's public name.
-fn text(manager: Id, title: &str, outages: &[Outage], names: &Names, since: Wall) -> String {
+fn text(manager: Id, title: &str, outages: &[Outage], names: &ShownNames, since: Wall) -> String {
     let changed = |outage: &Outage| outage.until.unwrap_or(outage.from);
     let entry = |outage: &Outage| {
         let Outage { target, from, cause, agents, .. } = outage;
@@ -144,8 +144,13 @@ mod tests {
     #[test]
     fn a_feed_is_valid_xml_whatever_its_texts_contain() {
         let title = "A <b> & 'c'\u{fffe}";
-        let one =
-            text(Id(7), title, &[outage(Some(240_000)), outage(None)], &Names::default(), Wall(1));
+        let one = text(
+            Id(7),
+            title,
+            &[outage(Some(240_000)), outage(None)],
+            &ShownNames::default(),
+            Wall(1),
+        );
         assert_eq!(left_open(&one), [""; 0], "{one}");
         assert!(one.contains("<title>A &lt;b&gt; &amp; &#39;c&#39;\u{fffd}: outages</title>"));
         assert!(one.contains(
@@ -154,7 +159,7 @@ mod tests {
         assert!(one.contains("<title>web was down for 4 min</title>"), "{one}");
         assert!(one.contains("<title>web is down</title>"), "{one}");
         assert!(one.contains("<updated>2026-12-01T22:04:00.000Z</updated>\n<author>"), "{one}");
-        let none = text(Id(7), "x", &[], &Names::default(), Wall(0));
+        let none = text(Id(7), "x", &[], &ShownNames::default(), Wall(0));
         assert_eq!(left_open(&none), [""; 0], "{none}");
         assert!(none.contains("<updated>1970-01-01T00:00:00.000Z</updated>"), "{none}");
         assert_eq!(left_open("<?xml?><feed><a></feed>"), ["feed", "a"]);
@@ -163,7 +168,7 @@ mod tests {
     #[test]
     fn an_outage_keeps_its_id_when_it_ends() {
         let ids = |outage, manager| {
-            let text = text(Id(manager), "x", &[outage], &Names::default(), Wall(0));
+            let text = text(Id(manager), "x", &[outage], &ShownNames::default(), Wall(0));
             let ids: Vec<String> =
                 text.split("<id>").skip(1).map(|t| t[..45].to_string()).collect();
             ids

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::parts::element;
 use super::status::Query;
-use super::{Result, Site, View};
+use super::{Result, View, Web};
 use crate::clock;
 use crate::crypto::sha256;
 use crate::http::access::Grant;
@@ -73,8 +73,8 @@ impl Page {
 }
 
 /// The status page, or that of a target.
-pub fn whole(site: &Site, view: &View, query: &Query) -> Result {
-    let page = site.page(view, query)?;
+pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
+    let page = web.page(view, query)?;
     // Leads to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
     let link = |to: &str, text: &str| format!(" · <a href=\"{root}{to}\">{text}</a>");
@@ -98,7 +98,7 @@ pub fn whole(site: &Site, view: &View, query: &Query) -> Result {
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = match view.is_public() {
-            true if site.access.has_login() => link("login", "log in"),
+            true if web.access.has_login() => link("login", "log in"),
             true => String::new(),
             false => link("api/v1/status", "API") + &link("metrics", "metrics"),
         },
@@ -110,13 +110,13 @@ pub fn whole(site: &Site, view: &View, query: &Query) -> Result {
 
 /// The cells that have changed, as JSON, once a second. The first event has all of them, as the page may be
 /// older.
-pub fn live(site: &Arc<Site>, grant: Grant, query: Query) -> Answer {
-    let site = Arc::clone(site);
+pub fn live(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
+    let web = Arc::clone(web);
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
             // Without its target the stream ends: only sending shows that the reader is gone.
-            let page = site.page(&site.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
+            let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed(&sent.cells, &page.cells).json())?;
             sent = page;
             clock::sleep(TELL_EVERY);

@@ -4,14 +4,14 @@ use super::*;
 
 /// What a request for `path` is answered with.
 pub(in crate::manager) fn look(core: &Arc<Core>, trends: &Arc<Trends>, path: &str) -> String {
-    ask(&Arc::new(Site::new(core, Arc::clone(trends), Access::of_test().into())), path)
+    ask(&Arc::new(Web::new(core, Arc::clone(trends), Access::of_test().into())), path)
 }
 
-/// The same of a site.
-pub(super) fn ask(site: &Arc<Site>, path: &str) -> String {
+/// The same of one that has answered before.
+pub(super) fn ask(web: &Arc<Web>, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
     let request = Request::parse(request.as_bytes()).unwrap();
-    match answer(site, &request) {
+    match answer(web, &request) {
         Ok(Answer::Whole(reply)) => String::from_utf8(reply.body).expect("text"),
         Ok(Answer::Events(_)) => panic!("{path}: events"),
         Err(reply) => panic!("{path}: {}", String::from_utf8_lossy(&reply.body)),

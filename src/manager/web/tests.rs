@@ -12,8 +12,8 @@ use crate::config::{KeyRule, parse_fleet};
 use crate::files;
 use crate::manager::board::{Board, LinkState};
 use crate::manager::muted::Muted;
-use crate::manager::notify::receiver::{Kept as Known, Receiver};
-use crate::manager::shared::Options;
+use crate::manager::notify::receiver::{Receiver, ReceiverState as Known};
+use crate::manager::shared::ManagerOptions;
 use crate::manager::store::replay::tests::made::{NOW, ago, result};
 use crate::model::{Certificate, Epoch, Tls};
 use crate::record::{Body, Record};
@@ -46,7 +46,8 @@ fn page_of(
     );
     let file = dir.path().join("fleet.json");
     files::replace(&file, fleet.as_bytes()).unwrap();
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(dir.path()) };
+    let options =
+        ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(dir.path()) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&file).unwrap();
     let (attic, mut seq) = ("attic".parse().unwrap(), 0);

@@ -37,7 +37,7 @@ pub struct Attempt {
 
 /// How a race has ended.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct RaceOutcome {
     /// The first connection; else the last failure, if possible one that is an answer.
     pub attempt: Attempt,
     pub tries: u32,
@@ -47,12 +47,12 @@ pub struct Outcome {
 
 #[derive(Default)]
 struct Race {
-    ended: Mutex<Ended>,
+    ended: Mutex<Finish>,
     bell: Condvar,
 }
 
 #[derive(Default)]
-struct Ended {
+struct Finish {
     attempts: Vec<Attempt>,
     /// An attempt has a thread.
     has_begun: bool,
@@ -89,7 +89,7 @@ impl Race {
 }
 
 /// Connects to one of `addrs`, of which there are some, before `deadline`.
-pub fn race(addrs: &[SocketAddr], deadline: Mono, connect: Connect, lose: Lose) -> Outcome {
+pub fn race(addrs: &[SocketAddr], deadline: Mono, connect: Connect, lose: Lose) -> RaceOutcome {
     let race = Arc::new(Race::default());
     let began = clock::mono();
     let head_start = HEAD_START.min(deadline.since(began) / (2 * addrs.len() as u32));
@@ -136,7 +136,7 @@ fn outcome(
     mut attempts: Vec<Attempt>,
     took: Duration,
     lose: Lose,
-) -> Outcome {
+) -> RaceOutcome {
     let silent = |error: &io::Error| error.kind() == io::ErrorKind::TimedOut;
     let rank = |attempt: &Attempt| match &attempt.result {
         Ok(_) => 2,
@@ -156,7 +156,7 @@ fn outcome(
     for Attempt { addr, took, result } in attempts {
         let _ = result.map(|stream| lose(stream, addr, took));
     }
-    Outcome { attempt, tries: tried.len() as u32, slow }
+    RaceOutcome { attempt, tries: tried.len() as u32, slow }
 }
 
 #[cfg(test)]

@@ -30,9 +30,9 @@ fn lines(pieces: &[&str], max: usize) -> Vec<String> {
     let mut out = Vec::new();
     loop {
         match reader.step() {
-            Ok(Step::Whole) => out.push(String::from_utf8_lossy(reader.line()).into_owned()),
-            Ok(Step::End) => return out,
-            Ok(Step::Torn) => {
+            Ok(LineEnd::Whole) => out.push(String::from_utf8_lossy(reader.line()).into_owned()),
+            Ok(LineEnd::End) => return out,
+            Ok(LineEnd::Torn) => {
                 out.push("torn".into());
                 return out;
             }

@@ -41,7 +41,7 @@ const SILENCE: &str = "no name server gave an answer";
 
 /// What a name server says of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Answer {
+enum DnsAnswer {
     Addrs(Vec<IpAddr>),
     /// It leads nowhere, and why.
     Gone(&'static str),
@@ -49,9 +49,9 @@ enum Answer {
 
 /// What is known of one name.
 #[derive(Debug, Default)]
-pub struct Entry {
+pub struct CachedName {
     /// The last answer, and when it was first given.
-    answer: Option<(Answer, Mono)>,
+    answer: Option<(DnsAnswer, Mono)>,
     /// Why the last lookup had none.
     silence: Option<String>,
     /// When that lookup ended.
@@ -62,7 +62,7 @@ pub struct Entry {
     answered: Vec<SocketAddr>,
 }
 
-impl Entry {
+impl CachedName {
     /// Whether a lookup has ended at `since` or later.
     pub fn was_asked(&self, since: Mono) -> bool {
         self.ended_at.is_some_and(|at| at >= since)
@@ -75,7 +75,7 @@ impl Entry {
 
     /// Whether it has addresses, as far as is known.
     pub fn is_known(&self) -> bool {
-        matches!(self.answer, Some((Answer::Addrs(_), _)))
+        matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
     }
 
     /// Whether they can be used without a new lookup.
@@ -88,7 +88,7 @@ impl Entry {
         self.in_flight = false;
         self.ended_at = Some(now);
         let answer = match found {
-            Ok(found) if found.is_empty() => Answer::Gone(NO_ADDRESS),
+            Ok(found) if found.is_empty() => DnsAnswer::Gone(NO_ADDRESS),
             Ok(found) => {
                 let mut addrs: Vec<IpAddr> = Vec::new();
                 for addr in found {
@@ -96,10 +96,10 @@ impl Entry {
                         addrs.push(addr);
                     }
                 }
-                Answer::Addrs(addrs)
+                DnsAnswer::Addrs(addrs)
             }
             Err(error) => match meaning(&error) {
-                Ok(gone) => Answer::Gone(gone),
+                Ok(gone) => DnsAnswer::Gone(gone),
                 Err(silence) => {
                     self.silence = Some(silence);
                     return;
@@ -118,14 +118,14 @@ impl Entry {
     /// since then.
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (Why, String)> {
         match (&self.answer, &self.silence) {
-            (Some((Answer::Addrs(addrs), _)), _) => {
+            (Some((DnsAnswer::Addrs(addrs), _)), _) => {
                 let mut addrs: Vec<SocketAddr> =
                     addrs.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
                 let place = |addr: &SocketAddr| self.answered.iter().position(|a| a == addr);
                 addrs.sort_by_key(|addr| place(addr).unwrap_or(ADDRS_MAX));
                 Ok(addrs)
             }
-            (Some((Answer::Gone(why), _)), None) if self.was_asked(since) => {
+            (Some((DnsAnswer::Gone(why), _)), None) if self.was_asked(since) => {
                 Err((Why::Dns, why.to_string()))
             }
             (_, silence) => {
@@ -145,17 +145,21 @@ impl Entry {
     /// addresses, that matters to whoever `has_failed`.
     pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
         match &self.answer {
-            Some((answer, at)) => *at >= since && (has_failed || matches!(answer, Answer::Gone(_))),
+            Some((answer, at)) => {
+                *at >= since && (has_failed || matches!(answer, DnsAnswer::Gone(_)))
+            }
             None => false,
         }
     }
 }
 
 /// Whether an answer has only what the one before had.
-fn brings_nothing(before: &Answer, answer: &Answer) -> bool {
+fn brings_nothing(before: &DnsAnswer, answer: &DnsAnswer) -> bool {
     match (before, answer) {
-        (Answer::Addrs(before), Answer::Addrs(addrs)) => addrs.iter().all(|a| before.contains(a)),
-        (Answer::Gone(_), Answer::Gone(_)) => true,
+        (DnsAnswer::Addrs(before), DnsAnswer::Addrs(addrs)) => {
+            addrs.iter().all(|a| before.contains(a))
+        }
+        (DnsAnswer::Gone(_), DnsAnswer::Gone(_)) => true,
         _ => false,
     }
 }

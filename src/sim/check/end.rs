@@ -34,7 +34,7 @@ impl Fleet {
                 .filter(|epoch| missing(epoch) + epoch.duplicate + epoch.to_fetch > 0)
                 .map(|epoch| format!("{epoch:?}"));
             // Agents send torn lines again, except the hostile one.
-            let of_ours = |damage: &&Damage| {
+            let of_ours = |damage: &&DamagedLines| {
                 let mut dirs = damage.path.components();
                 !dirs.any(|dir| dir.as_os_str() == HOSTILE_ID.to_string().as_str())
             };

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::operator::first_name;
 use super::Found;
-use crate::alert::{AlertEvent, Change, Condition, Message, Subject};
+use crate::alert::{AlertEvent, Change, Condition, Notification, Subject};
 use crate::crc32::crc32;
 use crate::json::Field;
 use crate::model::Wall;
@@ -44,7 +44,7 @@ impl Notified {
     }
 
     /// Notes that a message was tried, and checks it if it arrives.
-    pub fn tried(&mut self, message: &Message, fate: Fate) -> Found {
+    pub fn tried(&mut self, message: &Notification, fate: Fate) -> Found {
         let check = crc32(message.json().as_bytes());
         // A target stays the same under another name.
         let mut message = message.clone();
@@ -69,7 +69,7 @@ impl Notified {
         self.doubted.extend(self.latest.iter().cloned());
     }
 
-    fn arrived(&mut self, message: &Message, check: u32) -> Found {
+    fn arrived(&mut self, message: &Notification, check: u32) -> Found {
         if let Some(before) = self.seen.insert(message.id.clone(), check) {
             let (id, is_same) = (&message.id, before == check);
             return is_same.then_some(()).ok_or(format!("message {id} had other content before"));
@@ -140,7 +140,7 @@ fn an_outage_may_end_in_only_one_message() {
         text: String::new(),
         agents: Vec::new(),
     };
-    let message = |id: &str, change: Change| Message {
+    let message = |id: &str, change: Change| Notification {
         id: id.to_string(),
         at: change.is.since,
         alert: name("log"),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::clock::simulated::Dice;
-use crate::script::{Step, Tls, preset::Preset};
+use crate::script::{StartTls, Step, preset::Preset};
 use crate::talk::tests::{expect, send, start, verdict};
 
 const GET: &str = "GET / HTTP/1.1\r\nHost: h\r\n\r\n";
@@ -174,7 +174,7 @@ fn judged(steps: &[Step], answers: &[&str]) -> String {
 
 #[test]
 fn interim_answers_and_chunks_do_not_matter() {
-    let inside = [&[Step::Tls(Tls::default())], &page("welcome")[..]].concat();
+    let inside = [&[Step::Tls(StartTls::default())], &page("welcome")[..]].concat();
     for answer in [
         format!("{HINTS}{CHUNKED}2\r\nwe\r\n5\r\nlcome\r\n0\r\n\r\n"),
         format!("HTTP/1.1 100 Continue\r\n\r\n{HINTS}HTTP/1.0 302 Found\r\n\r\nwelcome"),
@@ -218,7 +218,7 @@ fn each_request_gets_its_own_answer() {
         assert_eq!(judged(&steps, &[first, &second]), "done");
     }
     // Inside TLS, nothing is left of the answer before.
-    let tls = Step::Tls(Tls::default());
+    let tls = Step::Tls(StartTls::default());
     let steps = [send(GET), one("\r\n\r\n"), tls, send(GET), one("welcome")];
     assert_eq!(judged(&steps, &["HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n", &second]), "done");
 }

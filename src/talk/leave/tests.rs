@@ -19,18 +19,18 @@ fn last_words(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
     let mut words = Vec::new();
     loop {
         match leave.go_on() {
-            Next::Say(bytes) => {
+            LeaveStep::Say(bytes) => {
                 leave.said(&bytes);
                 words.push(escape(&bytes));
             }
-            Next::Listen => match answers.next() {
+            LeaveStep::Listen => match answers.next() {
                 Some(answer) => leave.heard(answer),
                 None => {
                     words.push("<listens>".to_string());
                     return words;
                 }
             },
-            Next::Close => return words,
+            LeaveStep::Close => return words,
         }
     }
 }

@@ -90,7 +90,7 @@ fn an_authority_that_has_expired_is_no_flaw_of_the_certificate() {
         ([now, later], None, Trust::Trusted),
         ([later, Wall::LAST], Some(Flaw::NotYet), Trust::Trusted),
     ] {
-        let certificate = chain.summary("", now, Path { authority, ..path });
+        let certificate = chain.summary("", now, CertPath { authority, ..path });
         assert_eq!((certificate.flaw, certificate.trust), (flaw, Some(trust)));
     }
 }

@@ -4,11 +4,11 @@
 
 use std::io::{self, Read, Write};
 
-use super::{CERTIFICATE, CERTIFICATE_REQUEST, FINISHED, Handshake, Session};
+use super::{CERTIFICATE, CERTIFICATE_REQUEST, FINISHED, Handshake, TlsSession};
 use crate::crypto::{Hash, hmac, same};
 use crate::tls::bytes::{Bytes, clear, message, put_sized};
 use crate::tls::hello::ServerHello;
-use crate::tls::keys::{Cipher, Keys};
+use crate::tls::keys::{Cipher, TrafficKeys};
 use crate::tls::records::{CHANGE_CIPHER, HANDSHAKE};
 use crate::tls::{bad, unsupported};
 
@@ -21,13 +21,17 @@ const MASTER_LEN: usize = 48;
 const FINISHED_LEN: usize = 12;
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
-    pub(super) fn agree(&mut self, hello: &ServerHello<'_>, cipher: Cipher) -> io::Result<Session> {
+    pub(super) fn agree(
+        &mut self,
+        hello: &ServerHello<'_>,
+        cipher: Cipher,
+    ) -> io::Result<TlsSession> {
         let client = self.client.random;
         let randoms = [&client, hello.random];
         let (shared, reply) = self.exchange(randoms)?;
         self.transcript.extend_from_slice(&reply);
         let messages = hello.is_extended.then_some(&self.transcript[..]);
-        let secret = Secret::new(cipher, &shared, randoms, messages);
+        let secret = MasterSecret::new(cipher, &shared, randoms, messages);
         let [mut writing, reading] = secret.keys(randoms);
         let finished = message(FINISHED, &secret.finished("client finished", &self.transcript));
         self.transcript.extend_from_slice(&finished);
@@ -40,7 +44,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if self.reading.awaited.is_some() || !same(&answer, &expected) {
             return Err(bad("the handshake was changed on the way"));
         }
-        Ok(Session { reading: std::mem::take(&mut self.reading), writing })
+        Ok(TlsSession { reading: std::mem::take(&mut self.reading), writing })
     }
 
     /// Takes what the server still says in clear. Returns what both sides share, and the answer.
@@ -85,12 +89,12 @@ fn share(exchange: &[u8]) -> Option<(usize, &[u8], Bytes<'_>)> {
 }
 
 /// The master secret (section 8.1).
-pub struct Secret {
+pub struct MasterSecret {
     cipher: Cipher,
     master: Vec<u8>,
 }
 
-impl Secret {
+impl MasterSecret {
     /// `randoms` are the client's and the server's. If both sides know the extended master secret (RFC 7627),
     /// all messages so far stand for them.
     pub fn new(
@@ -98,7 +102,7 @@ impl Secret {
         shared: &[u8],
         randoms: [&[u8]; 2],
         transcript: Option<&[u8]>,
-    ) -> Secret {
+    ) -> MasterSecret {
         let hash = cipher.hash();
         let master = match transcript {
             Some(messages) => {
@@ -107,11 +111,11 @@ impl Secret {
             }
             None => expand(hash, shared, "master secret", &randoms.concat(), MASTER_LEN),
         };
-        Secret { cipher, master }
+        MasterSecret { cipher, master }
     }
 
     /// The keys of the client and of the server (section 6.3).
-    pub fn keys(&self, [client, server]: [&[u8]; 2]) -> [Keys; 2] {
+    pub fn keys(&self, [client, server]: [&[u8]; 2]) -> [TrafficKeys; 2] {
         let (key_len, iv_len) = (self.cipher.key_len(), self.cipher.salt_len());
         let len = 2 * (key_len + iv_len);
         let seed = [server, client].concat();
@@ -119,7 +123,7 @@ impl Secret {
         let (keys, ivs) = block.split_at(2 * key_len);
         [0, 1].map(|side| {
             let (key, iv) = (&keys[side * key_len..], &ivs[side * iv_len..]);
-            Keys::old(self.cipher, &key[..key_len], &iv[..iv_len])
+            TrafficKeys::old(self.cipher, &key[..key_len], &iv[..iv_len])
         })
     }
 

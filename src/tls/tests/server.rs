@@ -7,9 +7,9 @@ use crate::model::Wall;
 use crate::script::unhex;
 use crate::tls::bytes::{Bytes, clear, message, put_sized};
 use crate::tls::hello::{Client, X25519};
-use crate::tls::keys::{Cipher, DATA, Keys, derive, secrets};
-use crate::tls::records::{CHANGE_CIPHER, HANDSHAKE, Records};
-use crate::tls::session::old::Secret;
+use crate::tls::keys::{Cipher, DATA, TrafficKeys, derive, secrets};
+use crate::tls::records::{CHANGE_CIPHER, HANDSHAKE, RecordLayer};
+use crate::tls::session::old::MasterSecret;
 
 /// One of the certificates in `certificates.txt`.
 pub fn certificate(name: &str) -> Vec<u8> {
@@ -31,13 +31,13 @@ pub fn certificate_message(certificate: &[u8]) -> Vec<u8> {
 /// The server's side of a connection.
 pub struct Served<S> {
     stream: S,
-    pub reading: Records,
-    pub writing: Keys,
+    pub reading: RecordLayer,
+    pub writing: TrafficKeys,
 }
 
 /// Does the handshake. It sends these messages before its last one.
 pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Served<S>> {
-    let mut reading = Records::default();
+    let mut reading = RecordLayer::default();
     let (_, hello) = reading.next(&mut stream)?.ok_or(io::ErrorKind::UnexpectedEof)?;
     let mut own = Client::new("", &[7; 32], Wall(0), &|chain| chain.path(&[]));
     let session = Bytes(&hello[38..]).sized(1).unwrap_or_default();
@@ -56,7 +56,7 @@ pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Serv
     let mut transcript = [hello, answer.clone()].concat();
     let hash = sha256(&transcript);
     let keys = |secret: &[u8], label, hash: &[u8]| {
-        Keys::new(Cipher::ChaCha20Poly1305, derive(Hash::Sha256, secret, label, hash))
+        TrafficKeys::new(Cipher::ChaCha20Poly1305, derive(Hash::Sha256, secret, label, hash))
     };
     let mut writing = keys(&handshake, "s hs traffic", &hash);
     reading.change_keys(keys(&handshake, "c hs traffic", &hash))?;
@@ -72,7 +72,7 @@ pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Serv
 }
 
 /// The end of a server's handshake in TLS 1.2: from here on, all is encrypted.
-pub fn finish(keys: &mut Keys, finished: &[u8]) -> Vec<u8> {
+pub fn finish(keys: &mut TrafficKeys, finished: &[u8]) -> Vec<u8> {
     [clear([CHANGE_CIPHER, 3, 3], &[1]), keys.seal(HANDSHAKE, finished)].concat()
 }
 
@@ -82,10 +82,10 @@ pub fn serve_old<S: Read + Write>(
     mut stream: S,
     (code, cipher): (u16, Cipher),
     is_extended: bool,
-    finish: fn(&mut Keys, &[u8]) -> Vec<u8>,
+    finish: fn(&mut TrafficKeys, &[u8]) -> Vec<u8>,
 ) -> io::Result<Served<S>> {
-    let mut reading = Records::default();
-    let next = |stream: &mut S, reading: &mut Records| {
+    let mut reading = RecordLayer::default();
+    let next = |stream: &mut S, reading: &mut RecordLayer| {
         let (_, message) = reading.next(stream)?.ok_or(io::ErrorKind::UnexpectedEof)?;
         io::Result::Ok(message)
     };
@@ -112,7 +112,8 @@ pub fn serve_old<S: Read + Write>(
     let shared = own.shared(X25519, &exchange[5..]).expect("a shared secret");
     let mut transcript = [&hello[..], &flight, &exchange].concat();
     let randoms = [&hello[6..38], &[5; 32]];
-    let secret = Secret::new(cipher, &shared, randoms, is_extended.then_some(&transcript[..]));
+    let secret =
+        MasterSecret::new(cipher, &shared, randoms, is_extended.then_some(&transcript[..]));
     let [theirs, mut writing] = secret.keys(randoms);
     reading.awaited = Some(theirs);
     let finished = next(&mut stream, &mut reading)?;

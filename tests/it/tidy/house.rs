@@ -85,6 +85,30 @@ fn public_names(code: &str) -> Vec<&str> {
     uses(code, "pub ").filter_map(named).collect()
 }
 
+/// The names of the types that some code declares.
+fn type_names(code: &str) -> BTreeSet<&str> {
+    let after = ["struct ", "enum ", "trait ", "type "]
+        .into_iter()
+        .flat_map(|item| uses(code, item).map(move |at| &code[at + item.len()..]));
+    let names = after.filter_map(|after| after.split(|c: char| !c.is_alphanumeric()).next());
+    // These are std's, and its traits ask for them.
+    names.filter(|name| !["", "Result", "Err", "Target", "Output", "Item"].contains(name)).collect()
+}
+
+#[test]
+fn no_two_types_have_one_name() {
+    let code = "struct A(u8); pub enum B<T> {} impl Deref for A { type Target = u8; }";
+    assert_eq!(type_names(code), ["A", "B"].into());
+    let mut files: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (path, source) in programs() {
+        for name in type_names(source.product()) {
+            files.entry(name).or_default().push(path.clone());
+        }
+    }
+    files.retain(|_, files| files.len() > 1);
+    assert!(files.is_empty(), "{files:#?}");
+}
+
 #[test]
 fn nothing_public_is_used_by_nobody() {
     let code = "#[cfg(test)]\npub fn a() {}\n\n    pub const fn b() {}\n\npub struct C;";

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::store::Store;
 use super::{FOR_EVER, Inner, Link, SYNC_BEHIND_EVERY, SYNC_EVERY, lock};
-use crate::channel::Reader;
+use crate::channel::ChannelReader;
 use crate::clock;
 use crate::error::{Error, Result};
 use crate::manager::store::clocks::Clocks;
@@ -67,7 +67,7 @@ impl Intake {
     }
 
     /// Reads until something ends the session.
-    pub(super) fn read(&mut self, reader: &mut Reader) -> Result<Infallible> {
+    pub(super) fn read(&mut self, reader: &mut ChannelReader) -> Result<Infallible> {
         loop {
             if reader.wait(self.next_at(), "agent")? {
                 self.line(reader.line())?;

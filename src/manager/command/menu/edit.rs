@@ -5,7 +5,7 @@
 
 use std::io;
 
-use super::{Menu, Talk, add_line};
+use super::{Console, Menu, add_line};
 use crate::alert::{AlertRule, Form, Way};
 use crate::config::{Entry, Fleet, FleetAgent, FleetTarget, changed, settings};
 use crate::error::{Error, Result};
@@ -36,44 +36,44 @@ const HELP: &[&str] = &[
 type Item = (&'static str, Name);
 
 #[derive(Default)]
-struct View {
+struct Editor {
     items: Vec<Item>,
     page: usize,
     picked: Option<Item>,
-    asked: Option<Asked>,
+    asked: Option<Prompt>,
     before: Option<Fleet>,
 }
 
 /// A prompt and its line. The answer is a yes to that, or else the end of it.
-type Asked = (String, String, bool);
+type Prompt = (String, String, bool);
 
-enum Done {
+enum Edited {
     Nothing,
-    Next(Option<Asked>),
-    Saved(Option<Asked>),
+    Next(Option<Prompt>),
+    Saved(Option<Prompt>),
     Said(String),
 }
 
 impl Menu<'_> {
     /// Shows what the file has, or the settings of one, and takes lines that change them until the
     /// user goes back.
-    pub(super) fn edit(&self, talk: &mut Talk<'_>) -> io::Result<()> {
-        let mut view = View::default();
+    pub(super) fn edit(&self, talk: &mut Console<'_>) -> io::Result<()> {
+        let mut view = Editor::default();
         HELP.iter().try_for_each(|line| talk.say(line))?;
         self.list(talk, &mut view)?;
         loop {
             let prompt = view.asked.as_ref().map_or("> ", |asked| &asked.0).to_string();
             let done = talk.ask(&prompt, HELP, |text| self.carry_out(text, &mut view))?;
             let was_asked = view.asked.take().is_some();
-            match done.unwrap_or(Done::Nothing) {
-                Done::Nothing if !was_asked && view.picked.take().is_none() => return Ok(()),
-                Done::Nothing => {}
-                Done::Next(next) => view.asked = next,
-                Done::Saved(next) => {
+            match done.unwrap_or(Edited::Nothing) {
+                Edited::Nothing if !was_asked && view.picked.take().is_none() => return Ok(()),
+                Edited::Nothing => {}
+                Edited::Next(next) => view.asked = next,
+                Edited::Saved(next) => {
                     self.saved(talk, &self.file())?;
                     view.asked = next;
                 }
-                Done::Said(text) => {
+                Edited::Said(text) => {
                     text.lines().try_for_each(|line| talk.say(line))?;
                     continue;
                 }
@@ -85,7 +85,7 @@ impl Menu<'_> {
     }
 
     /// Shows the settings of the one that is picked; a page of all if it is gone.
-    fn list(&self, talk: &mut Talk<'_>, view: &mut View) -> io::Result<()> {
+    fn list(&self, talk: &mut Console<'_>, view: &mut Editor) -> io::Result<()> {
         let mut fleet = match fleet_file::read(&self.file()) {
             Ok(fleet) => in_force(&fleet),
             Err(error) => return talk.refuse(&error),
@@ -120,10 +120,10 @@ impl Menu<'_> {
         talk.say(&(page.unwrap_or_default() + "Type ? for help. Enter goes back."))
     }
 
-    fn carry_out(&self, text: &str, view: &mut View) -> Result<Done> {
+    fn carry_out(&self, text: &str, view: &mut Editor) -> Result<Edited> {
         let (text, is_agreed) = match (&view.asked, &*text.to_lowercase()) {
             (Some((_, line, true)), "" | "y" | "yes") => (line.clone(), true),
-            (Some((_, _, true)), "n" | "no") | (_, "") => return Ok(Done::Nothing),
+            (Some((_, _, true)), "n" | "no") | (_, "") => return Ok(Edited::Nothing),
             (Some((_, line, false)), _) => (format!("{line} {text}"), false),
             _ => (text.to_string(), false),
         };
@@ -141,19 +141,19 @@ impl Menu<'_> {
                 *fleet = before;
                 let asked =
                     format!("This locks out {name} until you invite it again. Go on? [Y/n] ");
-                return Ok(Done::Next(Some((asked, text.clone(), true))));
+                return Ok(Edited::Next(Some((asked, text.clone(), true))));
             }
             let alert = fleet.alerts.iter().find(|rule| !before.alerts.contains(rule));
             let test = alert.map(|AlertRule { name, .. }| {
                 (format!("Send a test message to {name}? [Y/n] "), format!("test {name}"), true)
             });
             view.before.get_or_insert(before);
-            Ok(Done::Saved(test))
+            Ok(Edited::Saved(test))
         })
     }
 
     /// Changes the fleet as a line says. Returns what else there is to do if it says something else.
-    fn change(&self, view: &mut View, fleet: &mut Fleet, text: &str) -> Result<Option<Done>> {
+    fn change(&self, view: &mut Editor, fleet: &mut Fleet, text: &str) -> Result<Option<Edited>> {
         let words: Vec<&str> = text.split_whitespace().collect();
         let first = words.first().copied().unwrap_or_default();
         if let Some(item) = &view.picked {
@@ -195,7 +195,7 @@ impl Menu<'_> {
                     ("p", Err(_)) => view.page = view.page.saturating_sub(1),
                     (_, item) => view.picked = Some(item?),
                 }
-                return Ok(Some(Done::Next(None)));
+                return Ok(Some(Edited::Next(None)));
             }
             [key, value] if settings(&fleet.defaults).iter().any(|[name, ..]| name == key) => {
                 return Err(format!("whose {key}? Type NAME {key} {value}").into());
@@ -213,11 +213,11 @@ impl Menu<'_> {
                 return Ok(None);
             }
         };
-        Ok(Some(Done::Said(said)))
+        Ok(Some(Edited::Said(said)))
     }
 }
 
-impl View {
+impl Editor {
     /// What a name stands for, or a number if the list was shown last. It may have to be of one `kind`.
     fn named(&self, fleet: &Fleet, word: &str, kind: &str) -> Result<Item> {
         let fits = |item: &&Item| kind.is_empty() || item.0 == kind;
@@ -240,12 +240,12 @@ impl View {
 }
 
 /// Changes a setting, given by its name or its number, or asks for the value that is missing in `text`.
-fn setting(fleet: &mut Fleet, item: &Item, words: &[&str], text: &str) -> Result<Option<Done>> {
+fn setting(fleet: &mut Fleet, item: &Item, words: &[&str], text: &str) -> Result<Option<Edited>> {
     let settings = set(&mut in_force(fleet), item, None)?;
     let found = settings.into_iter().find(|[no, key, ..]| words[0] == no || words[0] == key);
     match found {
         Some([_, key, _, now]) if words.len() == 1 => {
-            Ok(Some(Done::Next(Some((format!("{key} [{now}]: "), text.to_string(), false)))))
+            Ok(Some(Edited::Next(Some((format!("{key} [{now}]: "), text.to_string(), false)))))
         }
         found => {
             let key = found.map_or(words[0].to_string(), |[_, key, ..]| key);

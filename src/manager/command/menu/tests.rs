@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::key::Key;
 use crate::manager::command::answers;
-use crate::manager::shared::Options;
+use crate::manager::shared::ManagerOptions;
 use crate::term::lines;
 
 fn data() -> PathBuf {
@@ -30,7 +30,7 @@ fn files_of(dir: &Path) -> Vec<(String, String)> {
     files
 }
 
-fn menu(core: &Arc<Core>, path: &Path, found: &str, talk: &mut Talk<'_>) -> io::Result<()> {
+fn menu(core: &Arc<Core>, path: &Path, found: &str, talk: &mut Console<'_>) -> io::Result<()> {
     let ask = answers::asker(Some(core), core.data());
     let state = |words: &[&str]| match words {
         // The built-in agent may be connected by then or not.
@@ -59,9 +59,10 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     let (data, attic) = (dir.path().join("data"), "attic".parse().unwrap());
     fs::create_dir_all(data.join("keys")).unwrap();
     files::write_keys(&data.join("keys/attic.key"), &[Key::new(attic, [7; 32])]).unwrap();
-    let core = Core::assemble(Options::of_test(&data), None).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
     let mut out = Vec::new();
-    menu(&core, &dir.path().join("fleet.json"), found, &mut Talk::new(&input, &mut out)).unwrap();
+    menu(&core, &dir.path().join("fleet.json"), found, &mut Console::new(&input, &mut out))
+        .unwrap();
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
     // What the link to an agent notices comes when it comes.
     let out = out.split_inclusive('\n').filter(|line| !line.starts_with("agent attic"));
@@ -115,7 +116,8 @@ fn a_new_fleet_uses_an_agent_that_has_no_manager() {
     assert!(said.contains("Found agent lab 127.0.0.1:1, which has no manager yet."), "{said}");
     let agents = r#""agents":   [ { "name": "lab", "address": "127.0.0.1:1" } ],"#;
     assert!(files[0].1.contains(agents) && !files[0].1.contains("local"), "{}", files[0].1);
-    let usual = crate::agent::options::Options::usual(None).ok().and_then(|usual| usual.listen);
+    let usual =
+        crate::agent::options::AgentOptions::usual(None).ok().and_then(|usual| usual.listen);
     assert_eq!(usual, AGENT_LISTENS_ON.parse().ok());
 }
 
@@ -132,8 +134,8 @@ fn a_closed_output_ends_the_menu() {
         }
     }
     let dir = TempDir::new().unwrap();
-    let core = Core::assemble(Options::of_test(dir.path()), None).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
     let input = lines(&b"1\n"[..]).unwrap();
-    let error = menu(&core, dir.path(), "", &mut Talk::new(&input, &mut Gone)).unwrap_err();
+    let error = menu(&core, dir.path(), "", &mut Console::new(&input, &mut Gone)).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::BrokenPipe);
 }

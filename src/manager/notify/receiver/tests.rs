@@ -123,22 +123,22 @@ struct Play {
     second: u64,
     line: Line,
     /// Every try: its second, and the message.
-    tries: Vec<(u64, Message)>,
+    tries: Vec<(u64, Notification)>,
     notices: Vec<String>,
     /// What follows from a refusal.
-    next: Next,
+    next: Retry,
 }
 
 impl Play {
     fn new(rule: AlertRule) -> Play {
         Play {
-            receiver: Receiver::new(rule, Part::default(), Kept::default()),
+            receiver: Receiver::new(rule, Part::default(), ReceiverState::default()),
             world: World::default(),
             second: 0,
             line: Line::Works,
             tries: Vec::new(),
             notices: Vec::new(),
-            next: Next::Again(Duration::ZERO),
+            next: Retry::Again(Duration::ZERO),
         }
     }
 
@@ -177,7 +177,8 @@ impl Play {
             ("", _) => {}
             ("restart", _) => {
                 let text = self.receiver.kept.json();
-                let kept = Kept::read(&json::parse(text.as_bytes()).unwrap()).expect(&text);
+                let kept =
+                    ReceiverState::read(&json::parse(text.as_bytes()).unwrap()).expect(&text);
                 assert_eq!(kept, self.receiver.kept);
                 self.receiver =
                     Receiver::new(self.receiver.rule.clone(), self.receiver.part.clone(), kept);
@@ -200,7 +201,7 @@ impl Play {
 
 /// The events as text: `db down<up` for a change, `db up<down 30s` for the end of an outage, and
 /// `db was down 30s` for an outage that was over before it could be reported.
-fn shown(message: &Message) -> String {
+fn shown(message: &Notification) -> String {
     let events = message.events.iter().map(|event| {
         let lasted = event.lasted().map_or(String::new(), |l| format!(" {}s", l.as_secs()));
         let name = event.subject.name();
@@ -574,7 +575,7 @@ fn messages_that_may_have_arrived_are_repeated_or_corrected() {
 
 #[test]
 fn a_failed_save_is_retried_without_delaying_the_message() {
-    let mut receiver = Receiver::new(rule(), Part::default(), Kept::default());
+    let mut receiver = Receiver::new(rule(), Part::default(), ReceiverState::default());
     let mut world = World::default();
     world.set(subject("db"), Condition::Down, 1);
     receiver.observe(&world, &name("host"), at(2), || "m".to_string());
@@ -589,7 +590,7 @@ fn a_failed_save_is_retried_without_delaying_the_message() {
 fn damaged_receiver_state_is_rejected() {
     let play = play(rule(), "1 db down:\n2 away: db down<up\n3 agent-a away:\n9:");
     let text = play.receiver.kept.json();
-    let read = |text: &str| Kept::read(&json::parse(text.as_bytes()).unwrap());
+    let read = |text: &str| ReceiverState::read(&json::parse(text.as_bytes()).unwrap());
     assert!(read(&text).is_ok());
     for bad in [
         "{}",
@@ -606,7 +607,7 @@ fn damaged_receiver_state_is_rejected() {
 #[test]
 fn a_receiver_that_asks_for_a_pause_gets_it() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Next::Again(Duration::from_secs(1000)));
+    (play.line, play.next) = (Line::Away, Retry::Again(Duration::from_secs(1000)));
     play.change("db down");
     play.until(300);
     play.change("restart");
@@ -656,7 +657,7 @@ fn alertmanager_gets_what_lasts_again_and_again() {
 #[test]
 fn who_refuses_a_message_is_not_told_of_another_receiver() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Next::SomethingElse);
+    (play.line, play.next) = (Line::Away, Retry::SomethingElse);
     play.change("db down");
     play.until(10);
     let chat = Subject::Receiver(name("chat"));
@@ -673,7 +674,7 @@ fn who_refuses_a_message_is_not_told_of_another_receiver() {
 #[test]
 fn what_is_refused_for_good_is_not_sent_again() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Next::SomethingElse);
+    (play.line, play.next) = (Line::Away, Retry::SomethingElse);
     play.change("db down");
     play.until(1000);
     play.change("web down");
@@ -681,7 +682,7 @@ fn what_is_refused_for_good_is_not_sent_again() {
     assert_eq!(play.tries.iter().map(|(at, _)| *at).collect::<Vec<u64>>(), [1, 1001]);
     assert!(play.receiver.kept.failing.as_ref().unwrap().1.contains("refuses this message"));
 
-    play.next = Next::Nothing;
+    play.next = Retry::Nothing;
     play.change("mail down");
     play.until(3000);
     play.change("mail up");

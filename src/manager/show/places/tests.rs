@@ -64,7 +64,7 @@ fn seen(places: &str, targets: &[&str]) -> Vec<String> {
         None => ".".to_string(),
         Some(cell) => cell.us.map_or(cell.text.clone(), |us| format!("{}ms", us / 1000)),
     };
-    let line = |line: &Line<'_>| {
+    let line = |line: &ServiceLine<'_>| {
         let cells: Vec<String> = line.cells.iter().map(text).collect();
         format!("{}: {}: {}", line.target, cells.join(", "), line.fault)
     };

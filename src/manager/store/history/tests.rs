@@ -13,7 +13,7 @@ fn line(first: u64, seq: u64) -> Vec<u8> {
     } else {
         Body::Gap { first, why: GapWhy::Deleted }
     };
-    record::write_line(&mut line, Span { first, seq }, Wall(1), &body);
+    record::write_line(&mut line, SeqSpan { first, seq }, Wall(1), &body);
     line.trim_end().into()
 }
 

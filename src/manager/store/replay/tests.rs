@@ -7,7 +7,7 @@ use super::*;
 use crate::clock::simulated as time;
 use crate::journal::Walked;
 use crate::model::Sample;
-use crate::record::{Body, GapWhy, Span};
+use crate::record::{Body, GapWhy, SeqSpan};
 use made::{NOW, ONE_SEGMENT, ago, ended, epoch, files, name, resumed};
 
 const ID: Id = Id(7);
@@ -27,9 +27,9 @@ fn walked(dir: &Path) -> (Vec<String>, Walked) {
     let mut out = Vec::new();
     let walked = walk(dir, &segments, |found| {
         out.push(match found {
-            Item::Line(Span { first, seq }, _) if first == seq => format!("{seq}"),
-            Item::Line(Span { first, seq }, _) => format!("{first}-{seq}"),
-            Item::Hole(Span { first, seq }) => format!("{first}-{seq}?"),
+            Item::Line(SeqSpan { first, seq }, _) if first == seq => format!("{seq}"),
+            Item::Line(SeqSpan { first, seq }, _) => format!("{first}-{seq}"),
+            Item::Hole(SeqSpan { first, seq }) => format!("{first}-{seq}?"),
             Item::End => unreachable!("walks hand out none"),
         });
     });

@@ -157,7 +157,7 @@ fn report_api_metrics_badge_and_page_have_the_same_uptime() {
         measure(&mut h, agent, &everywhere, 3_600, 0);
     }
     made::note(data);
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(data) };
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
     let trends = Trends::of(&core);
@@ -186,7 +186,7 @@ fn report_api_and_metrics_have_the_same_latencies() {
         }
     }
     made::note(data);
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(data) };
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
     // Until the agents have said how it is, old states are not told.
@@ -224,7 +224,7 @@ fn counters_go_on_after_a_restart_with_what_came_meanwhile() {
     let data = dir.path();
     let fleet = r#"{"agents":[{"name":"attic","address":"127.0.0.1:1"}],"targets":[{"name":"web","address":"w:1"}]}"#;
     files::replace(&data.join("fleet.json"), fleet.as_bytes()).unwrap();
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(data) };
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
     heard(&core);
@@ -271,7 +271,8 @@ fn what_is_not_known_yet_is_not_shown() {
     files::replace(&file, fleet.as_bytes()).unwrap();
     measure(&mut history(dir.path(), 7, "attic"), "attic", &["lonely"], 610, 0);
     made::note(dir.path());
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(dir.path()) };
+    let options =
+        ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(dir.path()) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&file).unwrap();
     let page = look(&core, &Trends::of(&core), "/target/lonely");
@@ -304,7 +305,7 @@ fn deleted_records_change_no_outage() {
         }
     }
     made::note(data);
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(data) };
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
     let outages = || {

@@ -33,8 +33,8 @@ fn class_of(name: &str) -> Class {
 }
 
 /// The names of the rows on some pages, one after another.
-fn rows(site: &Arc<Site>, paths: &[&str]) -> Vec<String> {
-    let pages = paths.iter().map(|path| ask(site, path)).collect::<String>();
+fn rows(web: &Arc<Web>, paths: &[&str]) -> Vec<String> {
+    let pages = paths.iter().map(|path| ask(web, path)).collect::<String>();
     let rows = pages.split("<tr id=\"t-").skip(1);
     rows.map(|row| row.split('"').next().unwrap().to_string()).collect()
 }
@@ -69,7 +69,7 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
     }
     history.store();
     note(data);
-    let options = Options { key_rule: KeyRule::Waived, ..Options::of_test(data) };
+    let options = ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(data) };
     let core = Core::assemble(options, None).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
     let trends = Trends::of(&core);
@@ -77,8 +77,8 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
         (Access::of_test(), "1 of 260 targets is down", "bcdea"),
         (Access::of_test_for_all(), "1 of 250 targets is without results", "cdeab"),
     ] {
-        let site = Arc::new(Site::new(&core, Arc::clone(&trends), access.into()));
-        let (names, is_public) = (site.names(None), site.access.is_public);
+        let web = Arc::new(Web::new(&core, Arc::clone(&trends), access.into()));
+        let (names, is_public) = (web.names(None), web.access.is_public);
         let shown = |name: &str| {
             let own = name.parse::<Name>().unwrap();
             if is_public {
@@ -102,12 +102,12 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
         // There, no group is worse than another.
         second.sort_by_key(|(group, _, name)| (groups.chars().nth(group.unwrap()), name.clone()));
         let expected = first.into_iter().chain(second).map(|(.., shown)| shown);
-        assert!(rows(&site, &["/", "/?page=2"]).into_iter().eq(expected), "{heading}");
-        let second = ask(&site, "/?page=2");
+        assert!(rows(&web, &["/", "/?page=2"]).into_iter().eq(expected), "{heading}");
+        let second = ask(&web, "/?page=2");
         assert!(second.contains(&format!("<title>{heading} · ")), "{heading}: {second}");
         let slow = shown(TROUBLED[2].0).unwrap();
-        assert_eq!(rows(&site, &["/?state=slow"]), [&*slow]);
+        assert_eq!(rows(&web, &["/?state=slow"]), [&*slow]);
         assert_eq!(slow.starts_with("target-"), is_public);
-        assert!(ask(&site, &format!("/target/{slow}")).contains(&format!("{slow} is slow")));
+        assert!(ask(&web, &format!("/target/{slow}")).contains(&format!("{slow} is slow")));
     }
 }

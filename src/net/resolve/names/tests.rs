@@ -47,12 +47,12 @@ fn only_what_a_name_server_has_said_counts_as_an_answer() {
 
 #[test]
 fn addresses_hold_until_the_next_answer() {
-    let mut entry = Entry::default();
+    let mut entry = CachedName::default();
     // For whoever has failed, and for others.
     let has_moved =
-        |entry: &Entry, since| [true, false].map(|failed| entry.has_moved(since, failed));
+        |entry: &CachedName, since| [true, false].map(|failed| entry.has_moved(since, failed));
     let (silent, gone) = ("Try again", "Name does not resolve");
-    let known = |entry: &Entry, now| match entry.addrs(1, now) {
+    let known = |entry: &CachedName, now| match entry.addrs(1, now) {
         Ok(addrs) => addrs.iter().map(|a| a.ip().to_string()).collect::<Vec<_>>().join(" "),
         Err((why, _)) => why.to_string(),
     };
@@ -74,10 +74,10 @@ fn addresses_hold_until_the_next_answer() {
 
 #[test]
 fn the_address_that_answered_last_comes_first() {
-    let mut entry = Entry::default();
+    let mut entry = CachedName::default();
     let addrs = ["2001:db8::1", "2001:db8::2", "10.0.0.1", "10.0.0.1"];
     entry.take(Ok(addrs.map(ip).to_vec()), Mono(0));
-    let order = |entry: &Entry, port| {
+    let order = |entry: &CachedName, port| {
         entry.addrs(port, Mono(0)).unwrap().iter().map(|a| a.ip()).collect::<Vec<IpAddr>>()
     };
     assert_eq!(order(&entry, 80), addrs[..3].iter().map(|a| ip(a)).collect::<Vec<_>>());
@@ -90,7 +90,7 @@ fn the_address_that_answered_last_comes_first() {
 
 #[test]
 fn fewer_addresses_in_another_order_are_no_change() {
-    let mut entry = Entry::default();
+    let mut entry = CachedName::default();
     entry.take(Ok(["10.0.0.1", "10.0.0.2"].map(ip).to_vec()), Mono(1));
     entry.take(Ok(vec![ip("10.0.0.2")]), Mono(2));
     assert!(!entry.has_moved(Mono(2), true));

@@ -13,10 +13,10 @@ use crate::manager::command::audit::{self, AgentAudit};
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::manager::store::history::History;
 use crate::manager::store::replay;
-use crate::manager::store::tail::{Places, Tail};
+use crate::manager::store::tail::{Positions, Tail};
 use crate::model::{ContentHash, Failure, Id, Phases, Sample, Why};
 use crate::proto::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
-use crate::record::{self, Body, SEQ_MAX, Span};
+use crate::record::{self, Body, SEQ_MAX, SeqSpan};
 
 const DATA: &str = "/manager";
 
@@ -60,7 +60,7 @@ fn line(seq: u64) -> String {
     let mut line = String::new();
     let body =
         Body::Ended { target: "x".repeat(100).parse().unwrap(), address: "h:1".parse().unwrap() };
-    record::write_line(&mut line, Span { first: seq, seq }, Wall(1), &body);
+    record::write_line(&mut line, SeqSpan { first: seq, seq }, Wall(1), &body);
     line.trim_end().to_string()
 }
 
@@ -233,7 +233,7 @@ fn at_the_limit_good_results_are_summarised_first() {
     for seq in 1..=count {
         let mut line = String::new();
         let body = Body::Result(result(Wall(seq * 1_000), fails(seq)));
-        record::write_line(&mut line, Span { first: seq, seq }, Wall(seq * 1_000), &body);
+        record::write_line(&mut line, SeqSpan { first: seq, seq }, Wall(seq * 1_000), &body);
         session.hear(line.trim_end().as_bytes()).unwrap();
         assert!(seq % 256 > 0 || on_disk() <= bytes, "{} after {seq}", on_disk());
     }
@@ -243,7 +243,7 @@ fn at_the_limit_good_results_are_summarised_first() {
     assert!(audit.ok() && run.retired == 0 && run.totals.summarised > exported, "{run:?}");
     // Both read all results once: also whoever goes on within a segment that was summarised since.
     for from in [0, exported] {
-        let places = Places::from([((Id(7), Epoch(0xf)), from)]);
+        let places = Positions::from([((Id(7), Epoch(0xf)), from)]);
         let (mut answers, mut failures, mut summarised) = (0, 0, 0);
         let more = Tail::new(Path::new(DATA), places).poll(usize::MAX, |heard| {
             let record = Record::parse(heard.line.expect("no hole")).unwrap();

@@ -2,7 +2,7 @@
 
 use super::{Account, Store, lock};
 use crate::error::Result;
-use crate::journal::Trust;
+use crate::journal::SyncTrust;
 use crate::model::Epoch;
 use crate::proto::{self, Cursor, EpochRange, Message, Status};
 use crate::record::GapWhy;
@@ -68,7 +68,7 @@ impl Store {
         };
         // It stays set if this fails.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
-        let trust = if distrusts { Trust::Lost } else { Trust::Whole };
+        let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
             let cursor = |range: &EpochRange| {
                 let epoch = range.epoch;
