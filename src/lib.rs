@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! ground    error  text  json  words  units  crc32  crypto
-//! model     script  model  key  invitation  record  muted  alert  export  config
+//! model     script  model  key  invitation  record  muted  alert  influx  config
 //! logic     network  schedule  stats  metrics  talk  tls
 //! protocol  proto
 //! edges     clock  bell  threads  log  files  cli  net  channel  journal  probe  term  http  deliver
@@ -24,7 +24,7 @@ pub mod words;
 
 pub mod alert;
 pub mod config;
-pub mod export;
+pub mod influx;
 pub mod invitation;
 pub mod key;
 pub mod model;

@@ -3,10 +3,10 @@
 //! the plugins that are links to that. It needs no running agent, no configuration and no data
 //! directory.
 
+mod arguments;
 mod ask;
 mod extra;
 mod getopt;
-mod options;
 
 use std::env;
 use std::ffi::OsString;
@@ -18,9 +18,9 @@ use crate::cli;
 use crate::clock;
 use crate::model::{Wall, Why};
 use crate::text;
+pub use arguments::PROGRAM;
+use arguments::{Check, Invocation, PluginState};
 use ask::{Probed, ask, validity};
-pub use options::PROGRAM;
-use options::{Check, Invocation, PluginState};
 
 /// The plugin that the program is called as: `imap` if by a link named `check_imap`.
 pub fn plugin() -> Option<String> {
@@ -30,7 +30,7 @@ pub fn plugin() -> Option<String> {
 
 /// Runs this plugin with the arguments that follow its name.
 pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
-    let (text, state) = match options::read(plugin, args) {
+    let (text, state) = match arguments::read(plugin, args) {
         Ok(Invocation::Check(check)) => report(&check, &ask(&check), clock::wall()),
         // An -h in place of -H must never pass for ok.
         Ok(Invocation::Print(text)) => (text, PluginState::Unknown),

@@ -9,16 +9,16 @@ pub mod built_in;
 mod check;
 mod control;
 mod forks;
+mod in_force;
 mod join;
 mod managers;
 pub mod options;
 mod outward;
+mod own_runs;
 mod prober;
 mod recorder;
-mod runs;
 mod sender;
 mod session;
-mod settings;
 mod spool;
 mod web;
 
@@ -45,11 +45,11 @@ use crate::record::Body;
 use crate::threads::{Pool, STACK_BYTES, lock};
 use crate::units::{Reach, counted};
 
+use in_force::InForce;
 use managers::Managers;
 use options::{AgentOptions, PROGRAM};
 use prober::Prober;
 use recorder::Recorder;
-use settings::InForce;
 use spool::{RunPart, Spool};
 
 /// How to join a manager.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use queue::{QUEUE_MAX, Queue, span_of};
 use room::Room;
 
-use super::runs::OwnRuns;
+use super::own_runs::OwnRuns;
 use crate::bell::Bell;
 use crate::clock::{self, planted_bug};
 use crate::error::{Error, Result};

@@ -12,7 +12,7 @@ use super::{
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
 use crate::alert::AlertRule;
-use crate::export::ExportRule;
+use crate::influx::ExportRule;
 use crate::model::{Name, Target, Terms, TermsSeen, Want};
 use crate::muted::{GROUP, Maintenance};
 use crate::script::PATIENCE;
@@ -20,13 +20,13 @@ use crate::script::PATIENCE;
 mod agents;
 mod alerts;
 mod changes;
-mod check;
 mod edits;
 mod export;
 mod groups;
 mod list;
 mod maintenance;
 mod page;
+mod problems;
 mod rules;
 mod settings;
 mod targets;
@@ -108,7 +108,7 @@ impl Entry for Fleet {
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |spot| spot.entry())?;
     fleet.join_groups();
-    let found = check::problems(&fleet, rule);
+    let found = problems::problems(&fleet, rule);
     if found.is_empty() { Ok(fleet) } else { Err(problems_at(text, found)) }
 }
 

@@ -8,11 +8,11 @@ mod agenda;
 mod announce;
 mod event;
 mod facts;
-mod fleet;
-mod link;
-mod places;
+mod link_state;
+mod live_row;
+mod partly;
+mod reload;
 pub mod rounds;
-mod row;
 mod snapshot;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -21,9 +21,9 @@ use std::time::Duration;
 
 use crate::config::Edits;
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo};
-use crate::manager::judge::records::RowSorter;
+use crate::manager::judge::sorter::RowSorter;
 use crate::manager::judge::verdicts::Verdicts;
-use crate::manager::muted::Cause;
+use crate::manager::silences::Cause;
 use crate::model::{Epoch, Id, Name, Sample, Wall};
 use crate::proto::TargetNow;
 use crate::record::{Body, Record};
@@ -35,9 +35,9 @@ use announce::{AnnouncedTarget, What};
 pub use announce::{NAMED_MAX, seen_from, slowness};
 pub use event::{Announced, Ended, Event, RowState};
 pub use facts::{Facts, Look};
-pub use link::{CLOCK_OFF_MS, LinkState};
-pub use places::PARTLY_AFTER;
-use row::{Finding, LiveRow};
+pub use link_state::{CLOCK_OFF_MS, LinkState};
+use live_row::{Finding, LiveRow};
+pub use partly::PARTLY_AFTER;
 pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
 
 /// Latest results of a row, for its figures and its sparkline.

@@ -2,7 +2,7 @@
 //! live view and `serve`.
 
 mod force;
-pub mod join;
+pub mod joining;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -18,7 +18,7 @@ use crate::files::{self, DirLock, Stamp};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Look, Snapshot};
 use crate::manager::collect::link::Link;
-use crate::manager::export::Exports;
+use crate::manager::exporter::Exports;
 use crate::manager::fleet_file;
 use crate::manager::notify::Receivers;
 use crate::manager::shared::{ManagerOptions, Shared, reading};

@@ -4,10 +4,10 @@
 //! A module may use only those above it in this list, as in `src/lib.rs`.
 //!
 //! ```text
-//! rules    muted  fleet_file  judge
+//! rules    silences  fleet_file  judge
 //! now      board
 //! disk     store
-//! work     shared  collect  notify  export  core
+//! work     shared  collect  notify  exporter  core
 //! past     past
 //! views    show  report  rehearse  web
 //! program  command
@@ -15,7 +15,7 @@
 
 pub mod fleet_file;
 pub mod judge;
-pub mod muted;
+pub mod silences;
 
 pub mod board;
 
@@ -23,7 +23,7 @@ pub mod store;
 
 pub mod collect;
 pub mod core;
-pub mod export;
+pub mod exporter;
 pub mod notify;
 pub mod shared;
 

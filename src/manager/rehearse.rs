@@ -3,8 +3,8 @@
 //! The board and the receivers of a running manager get the records of all histories again, in the order
 //! in which they came, and decide as they do live. Nothing is sent: a message counts as arrived at once.
 
+mod arrivals;
 mod print;
-mod stream;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,13 +15,13 @@ use crate::config::Fleet;
 use crate::error::{Error, Result};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Board, LinkState};
-use crate::manager::muted::Silences;
 use crate::manager::notify::receiver::{Receiver, ReceiverState};
+use crate::manager::silences::Silences;
 use crate::manager::store::replay::whole_since;
 use crate::model::{Name, Wall};
 use crate::muted::Span;
 
-use stream::{Arrivals, Came};
+use arrivals::{Arrivals, Came};
 
 /// An outage that messages told of.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::files;
 use crate::key::Identity;
 use crate::manager::board::Board;
-use crate::manager::muted::{Ask, Silences, all_up};
+use crate::manager::silences::{Ask, Silences, all_up};
 use crate::manager::store::history::History;
 use crate::manager::store::state;
 use crate::model::{Id, Mono, Name, Revision, Wall};

@@ -7,10 +7,10 @@
 
 mod api;
 mod metrics;
-mod names;
 mod outages;
 mod page;
 mod parts;
+mod shown;
 mod status;
 mod target;
 
@@ -19,8 +19,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use self::names::{Ranked, ShownNames};
 use self::page::Page;
+use self::shown::{Ranked, ShownNames};
 use self::status::Query;
 use crate::clock;
 use crate::config::{Fleet, FleetTarget};

@@ -1,4 +1,4 @@
-//! Gives new connections their places, and closes those that lose theirs: see [`super::places`].
+//! Gives new connections their places, and closes those that lose theirs: see [`super::slots`].
 //!
 //! Always: a flood makes only a few lines in the log.
 
@@ -8,7 +8,7 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Arc, Condvar, Mutex, Weak};
 use std::time::Duration;
 
-use super::places::Slots;
+use super::slots::Slots;
 use crate::clock;
 use crate::log::LogLimit;
 use crate::model::Mono;

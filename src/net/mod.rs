@@ -7,6 +7,6 @@ pub mod door;
 pub mod line;
 pub mod listen;
 pub mod local;
-pub mod places;
 pub mod resolve;
+pub mod slots;
 pub mod stream;

@@ -1,10 +1,10 @@
 //! Name resolution that ends in time, although `to_socket_addrs` can't.
 //!
 //! Names are looked up on threads of their own, each name once however many wait for it. Who has
-//! an address at hand waits for no lookup: see [`names`]. A thread that is stuck in the system's
+//! an address at hand waits for no lookup: see [`cache`]. A thread that is stuck in the system's
 //! resolver counts against [`THREADS_MAX`].
 
-pub mod names;
+pub mod cache;
 
 use std::collections::HashMap;
 use std::io;
@@ -15,7 +15,7 @@ use crate::clock;
 use crate::model::{Failure, Mono};
 use crate::threads::{Pool, STACK_BYTES, lock};
 use crate::units::{Host, HostPort};
-use names::CachedName;
+use cache::CachedName;
 
 /// Most lookups under way at once.
 pub const THREADS_MAX: usize = 16;

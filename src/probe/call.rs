@@ -5,7 +5,7 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use super::line::Connection;
+use super::connection::Connection;
 use super::visit::{self, Visit};
 use crate::error::plain;
 use crate::model::{Failure, Mono, Why};

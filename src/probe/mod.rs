@@ -3,7 +3,7 @@
 //! connection.
 
 mod call;
-mod line;
+mod connection;
 mod trust;
 mod visit;
 
@@ -11,7 +11,7 @@ use std::io;
 use std::time::Duration;
 
 pub use call::Call;
-pub use line::Connection;
+pub use connection::Connection;
 pub use visit::Visit;
 
 use crate::clock;

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::line::Connection;
+use super::connection::Connection;
 use crate::clock;
 use crate::model::Mono;
 use crate::net::stream::TimedStream;

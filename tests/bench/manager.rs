@@ -10,7 +10,7 @@ use tcpmon::clock;
 use tcpmon::config::{KeyRule, parse_fleet};
 use tcpmon::journal::list_segments;
 use tcpmon::manager::board::Board;
-use tcpmon::manager::muted::Silences;
+use tcpmon::manager::silences::Silences;
 use tcpmon::model::{Epoch, Failure, Name, Sample, Wall, Why};
 use tcpmon::record::{Body, Record};
 

@@ -13,7 +13,7 @@ use tcpmon::config::{
     AGENTS_MAX, Defaults, Draft, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
     PageSettings, ProbeModule, TARGETS_MAX, parse_fleet, parse_modules, settings,
 };
-use tcpmon::export::ExportRule;
+use tcpmon::influx::ExportRule;
 use tcpmon::muted::Maintenance;
 use tcpmon::script::preset;
 

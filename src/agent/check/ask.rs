@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::options::{Check, PluginState};
+use super::arguments::{Check, PluginState};
 use crate::clock;
 use crate::model::{Certificate, Failure, Flaw, Mono, Tls, Wall, Why};
 use crate::probe::{Call, broken};

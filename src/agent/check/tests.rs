@@ -10,7 +10,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// Reads a line whose words have a space between them. `_` stands for a space in a word.
 fn read(plugin: &str, line: &str) -> Result<Check, String> {
     let words = line.split(' ').map(|word| word.replace('_', " ").into()).collect();
-    match options::read(plugin, words)? {
+    match arguments::read(plugin, words)? {
         Invocation::Check(check) => Ok(*check),
         Invocation::Print(text) => Err(text),
     }

@@ -4,7 +4,7 @@ mod joined;
 
 use super::room::{SEGMENT_BYTES_MIN, SEGMENTS_PER_LIMIT};
 use super::*;
-use crate::agent::runs::SAVE_EVERY;
+use crate::agent::own_runs::SAVE_EVERY;
 use crate::clock::simulated as time;
 use crate::files::simulated::{self as disk, Failing, Simulated};
 use crate::journal::Follower;

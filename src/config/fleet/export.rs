@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::config::keys::{Entry, Keys};
 use crate::config::{PATTERNS_MAX, TARGETS_EXPECTED};
-use crate::export::ExportRule;
+use crate::influx::ExportRule;
 use crate::model::Name;
 use crate::muted::Pattern;
 

@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use super::announce::What;
-use super::row::LiveRow;
+use super::live_row::LiveRow;
 use super::{Board, Fact};
 use crate::manager::judge::certificate::next_step;
 use crate::manager::judge::plan::{AgentNo, RowNo, TargetNo};
 use crate::manager::judge::verdicts::due;
-use crate::manager::muted::{Cause, Muted};
+use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
 use crate::muted::Pattern;
 

@@ -9,14 +9,14 @@
 use std::borrow::Borrow;
 use std::time::Duration;
 
-use super::link::with_cause;
-use super::row::{Finding, LiveRow};
+use super::link_state::with_cause;
+use super::live_row::{Finding, LiveRow};
 use super::{Board, Condition, Ended, Fact, State};
 use crate::alert::{Change, Subject};
 use crate::manager::judge::certificate::{about, ending_since, worst};
 use crate::manager::judge::plan::{AgentNo, RowNo, TargetNo};
 use crate::manager::judge::quorum::state_of;
-use crate::manager::muted::Cause;
+use crate::manager::silences::Cause;
 use crate::model::{Certificate, Rules, Wall};
 use crate::stats::Share;
 use crate::text::listed;

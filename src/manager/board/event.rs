@@ -13,7 +13,7 @@ use super::{Board, Condition, Fact, LinkState, State};
 use crate::alert::Change;
 use crate::json::object_fields;
 use crate::manager::judge::plan::TargetNo;
-use crate::manager::muted::Muted;
+use crate::manager::silences::Muted;
 use crate::model::{Name, Wall};
 use crate::muted::Span;
 use crate::text::cut;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::{Board, Look};
-use crate::manager::muted::Muted;
+use crate::manager::silences::Muted;
 use crate::model::Wall;
 
 /// Least and longest time between two rounds.

@@ -5,11 +5,11 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::link::with_cause;
+use super::link_state::with_cause;
 use super::{Board, Ended, Event, LinkState, LiveAgent, State};
 use crate::manager::judge::certificate::worst;
 use crate::manager::judge::plan::{RowNo, TargetNo};
-use crate::manager::muted::Cause;
+use crate::manager::silences::Cause;
 use crate::model::{Certificate, Name, Wall, Why};
 use crate::schedule::FIRST_WITHIN;
 use crate::stats::{Brief, Latest, Share};

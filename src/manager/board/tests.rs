@@ -12,7 +12,7 @@ use crate::alert::{Change, On};
 use crate::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::manager::judge::plan::TargetNo;
 use crate::manager::judge::timeline::Timeline;
-use crate::manager::muted::{Cause, Muted};
+use crate::manager::silences::{Cause, Muted};
 use crate::model::{Failure, Phases, Sample, Watched, Why};
 use crate::muted::Pattern;
 

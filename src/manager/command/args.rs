@@ -9,8 +9,8 @@ use crate::files::{self, Owner};
 use crate::http::access;
 use crate::manager::command::control::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
 use crate::manager::fleet_file::{self, READ};
-use crate::manager::muted;
 use crate::manager::report::SINCE_DEFAULT;
+use crate::manager::silences;
 use crate::manager::store::invitations;
 use crate::model::Wall;
 use crate::units::{parse_moment, timestamp};
@@ -59,7 +59,7 @@ pub fn part(args: &Args) -> Result<(Fleet, Part), Fail> {
     let (data, path) = (used_data(args)?, fleet_path(args).ok());
     let fleet = path.and_then(|path| invitations::fleet_in_force(&data, &path).ok());
     let fleet = fleet.unwrap_or_default();
-    let part = muted::part(args.free(), &fleet)?;
+    let part = silences::part(args.free(), &fleet)?;
     Ok((fleet, part))
 }
 

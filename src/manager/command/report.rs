@@ -4,8 +4,8 @@ use crate::cli::{Args, Fail, Program};
 use crate::clock;
 use crate::config::PATTERNS_MAX;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
-use crate::manager::muted::part;
 use crate::manager::report::run;
+use crate::manager::silences::part;
 use crate::manager::store::invitations;
 
 pub const PROGRAM: Program = Program {

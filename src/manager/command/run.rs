@@ -17,7 +17,7 @@ use crate::manager::command::control::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{answers, control, status};
 use crate::manager::core::Core;
-use crate::manager::core::join;
+use crate::manager::core::joining;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::web;
 use crate::model::Name;
@@ -149,7 +149,7 @@ fn open(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
             "--insecure: links have no keys, so anyone on the way may read them, and pose as an agent",
         );
     }
-    let listens_on = core.options.listen.map(|addr| join::start(core, addr)).transpose()?;
+    let listens_on = core.options.listen.map(|addr| joining::start(core, addr)).transpose()?;
     // `invite` needs this address.
     answers::listen(core);
     if let Some(addr) = listens_on {

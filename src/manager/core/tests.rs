@@ -4,7 +4,7 @@ use super::*;
 use crate::agent::simulated::sample;
 use crate::clock::simulated as time;
 use crate::files::simulated as disk;
-use crate::manager::muted::Ask;
+use crate::manager::silences::Ask;
 use crate::model::{Epoch, Mono};
 use crate::record::{Body, Record};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::iter::Map;
 use std::ops::{Index, IndexMut, Range};
 
-use super::records::host_no;
+use super::sorter::host_no;
 use crate::config::{Fleet, FleetTarget};
 use crate::model::{ByName, Name, Rules, Timed};
 use crate::muted::Span;

@@ -4,9 +4,9 @@
 //! histories ─► one agent's rows (walk) ─► all targets (window) ─► uptime, outages, trends
 //! ```
 
-mod saved;
+mod agent_rows;
+mod days;
 pub mod scope;
 pub mod trends;
 pub mod uptime;
-mod walk;
 pub mod window;

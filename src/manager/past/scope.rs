@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::clock::planted_bug;
 use crate::config::{Edits, Fleet, FleetTarget};
 use crate::error::{Error, Result};
-use crate::manager::judge::records::host_no;
+use crate::manager::judge::sorter::host_no;
 use crate::model::{ByName, Name, Rules, Timed, Wall};
 use crate::muted::{Maintenance, Pattern, Span, means};
 use crate::stats::Spans;

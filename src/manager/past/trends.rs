@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::saved::{Days, Saved};
+use super::days::{Days, Saved};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::Past;

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::sync::Arc;
 
-use super::saved::Saved;
+use super::agent_rows::{PastRow, Walk};
+use super::days::Saved;
 use super::scope::{Scope, ScopeTarget};
 use super::uptime::{DownSpan, Uptime};
-use super::walk::{PastRow, Walk};
 use crate::config::Fleet;
 use crate::error::Result;
 use crate::manager::judge::health::State;

@@ -2,7 +2,7 @@
 
 use crate::json::{Object, document};
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
-use crate::manager::export::ExportRow;
+use crate::manager::exporter::ExportRow;
 use crate::manager::notify::receiver::Receiver;
 use crate::model::Wall;
 use crate::stats::Latest;

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use super::names::ShownNames;
 use super::parts::{lasting, seen_by};
+use super::shown::ShownNames;
 use super::{Result, View, Web};
 use crate::crypto::sha256;
 use crate::http::reply::{ATOM, Reply};

@@ -15,7 +15,7 @@ const EXTRAS: [&str; 9] = [
     "agent::web",
     "deliver",
     "metrics",
-    "manager::export",
+    "manager::exporter",
     "manager::notify",
     "manager::past",
     "manager::report",

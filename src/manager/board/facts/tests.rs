@@ -6,7 +6,7 @@ use super::*;
 use crate::alert::On;
 use crate::manager::board::LinkState;
 use crate::manager::board::tests::{MAJORITY, Play, at, name};
-use crate::manager::muted::{Cause, Muted};
+use crate::manager::silences::{Cause, Muted};
 
 fn agent() -> Subject {
     Subject::Agent(name("a"))

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::manager::board::{Board, Condition, LinkState};
-use crate::manager::muted::Muted;
+use crate::manager::silences::Muted;
 use crate::proto::TargetNow;
 use crate::record::{Body, Record};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::manager::board::{Board, LinkState};
-use crate::manager::muted::Muted;
+use crate::manager::silences::Muted;
 use crate::model::{Epoch, Failure, Phases, Sample, Target, Terms, Watched};
 use crate::record::{Body, Record};
 

@@ -2,7 +2,7 @@
 
 use super::{Colour, draw_line, table};
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
-use crate::manager::export::ExportRow;
+use crate::manager::exporter::ExportRow;
 use crate::manager::notify::receiver::Receiver;
 use crate::manager::show::columns::below;
 use crate::model::{Name, Wall};

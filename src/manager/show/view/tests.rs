@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::*;
 use crate::config::{KeyRule, parse_fleet};
 use crate::manager::board::LinkState;
-use crate::manager::muted::Cause;
-use crate::manager::muted::Muted;
+use crate::manager::silences::Cause;
+use crate::manager::silences::Muted;
 use crate::model::{
     Certificate, Epoch, Failure, Name, Phases, Sample, Target, Terms, Tls, Watched, Why,
 };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::announce::{NAMED_MAX, after};
-use super::row::LiveRow;
+use super::live_row::LiveRow;
 use super::{Board, Condition, Fact, LiveAgent};
 use crate::manager::judge::plan::AgentNo;
 use crate::model::{Id, Wall};

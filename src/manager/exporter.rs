@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use crate::clock;
 use crate::error::{Error, Result};
-use crate::export::ExportRule;
 use crate::files::{self, TokenFile};
 use crate::http::{self, Failed, Refusals, Retry};
+use crate::influx::ExportRule;
 use crate::json::object_fields;
 use crate::manager::shared::Shared;
 use crate::manager::store::clocks::AllClocks;

@@ -3,8 +3,8 @@
 use super::scope::{Scope, ScopeTarget};
 use crate::config::Fleet;
 use crate::manager::judge::health::State;
-use crate::manager::judge::records::RowSorter;
 use crate::manager::judge::row::{RowRecord, RowTimeline, stale_after};
+use crate::manager::judge::sorter::RowSorter;
 use crate::manager::judge::timeline::Timeline;
 use crate::manager::store::clocks::Clocks;
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Wall};

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::row::LiveRow;
+use super::live_row::LiveRow;
 use super::{AnnouncedTarget, Board, Event, LiveAgent};
 use crate::config::{Fleet, FleetAgent};
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo, TargetNo};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::announce::{NAMED_MAX, latest};
-use super::link::with_cause;
-use super::row::LiveRow;
+use super::link_state::with_cause;
+use super::live_row::LiveRow;
 use super::{Board, Condition, Fact, State};
 use crate::manager::judge::plan::TargetNo;
 use crate::manager::judge::timeline::Timeline;
