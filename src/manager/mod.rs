@@ -8,8 +8,9 @@
 //! now      board
 //! disk     store
 //! work     shared  collect  notify  exporter  core
+//! text     show
 //! past     past
-//! views    show  report  rehearse  web
+//! views    web
 //! program  command
 //! ```
 
@@ -30,7 +31,6 @@ pub mod shared;
 pub mod past;
 
 pub mod rehearse;
-pub mod report;
 pub mod show;
 mod web;
 

@@ -9,7 +9,7 @@ use crate::files::{self, Owner};
 use crate::http::access;
 use crate::manager::command::control::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
 use crate::manager::fleet_file::{self, READ};
-use crate::manager::report::SINCE_DEFAULT;
+use crate::manager::past::report::SINCE_DEFAULT;
 use crate::manager::silences;
 use crate::manager::store::invitations;
 use crate::model::Wall;

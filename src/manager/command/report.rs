@@ -4,7 +4,7 @@ use crate::cli::{Args, Fail, Program};
 use crate::clock;
 use crate::config::PATTERNS_MAX;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
-use crate::manager::report::run;
+use crate::manager::past::report::run;
 use crate::manager::silences::part;
 use crate::manager::store::invitations;
 
@@ -22,7 +22,7 @@ For each target, group and tag, or only for what PATTERN means, as in silence:
   OUTAGES   how often it was down, by its rules
   LONGEST   the longest outage
   MTTR      the mean length of outages that ended
-LOST PROBES lists targets without an outage that did not always answer.
+FAILED PROBES lists targets without an outage that did not always answer.
 --json adds each agent's view.",
     free_max: PATTERNS_MAX,
 };

@@ -6,6 +6,7 @@
 
 mod agent_rows;
 mod days;
+pub mod report;
 pub mod scope;
 pub mod trends;
 pub mod uptime;

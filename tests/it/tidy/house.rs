@@ -10,7 +10,7 @@ use super::{root, sources};
 /// Most lines of the files on that path, without their tests.
 const PATH_LINES_MAX: usize = 9_000;
 /// What these files must not use.
-const EXTRAS: [&str; 9] = [
+const EXTRAS: [&str; 8] = [
     "agent::check",
     "agent::web",
     "deliver",
@@ -18,7 +18,6 @@ const EXTRAS: [&str; 9] = [
     "manager::exporter",
     "manager::notify",
     "manager::past",
-    "manager::report",
     "manager::web",
 ];
 

@@ -2,8 +2,8 @@
 //! page, beside what really was down.
 
 use super::*;
+use crate::manager::past::report;
 use crate::manager::past::trends::WINDOWS;
-use crate::manager::report;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch};
 use crate::model::Id;

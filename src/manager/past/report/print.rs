@@ -165,8 +165,8 @@ fn in_percent(hundredths: Option<u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::past::report::Counted;
     use crate::manager::past::uptime::{DownSpan, Uptime};
-    use crate::manager::report::Counted;
     use crate::model::Wall;
 
     #[test]
