@@ -2,6 +2,7 @@
 //! cursor, change colours, start a line or turn the reading direction; the same for HTML;
 //! text cut or padded to columns; and likely spellings. JSON escapes the same characters in its own way.
 
+pub mod columns;
 pub mod saved;
 
 use std::borrow::{Borrow, Cow};

@@ -7,7 +7,7 @@
 //! rules    silences  fleet_file  judge
 //! now      board
 //! disk     store
-//! work     shared  collect  notify  exporter  core
+//! work     shared  collect  alerts  exporter  core
 //! text     show
 //! past     past
 //! views    web
@@ -22,15 +22,14 @@ pub mod board;
 
 pub mod store;
 
+pub mod alerts;
 pub mod collect;
 pub mod core;
 pub mod exporter;
-pub mod notify;
 pub mod shared;
 
 pub mod past;
 
-pub mod rehearse;
 pub mod show;
 mod web;
 

@@ -7,8 +7,8 @@ use super::wire::Quality;
 use crate::alert::{Notification, On, Subject};
 use crate::clock::{self, simulated as time};
 use crate::files::simulated as disk;
+use crate::manager::alerts::rehearse;
 use crate::manager::fleet_file;
-use crate::manager::rehearse;
 use crate::model::Wall;
 use crate::muted::Span;
 

@@ -15,12 +15,12 @@ use crate::error::Result;
 use crate::journal::{DamagedLines, Item, SegmentName, Totals, Walked, base_of, gap_of, walk};
 use crate::json::{Object, document};
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::show::columns::table;
 use crate::manager::store::replay;
 use crate::manager::store::runs::{self, KnownRun, Mark, Runs};
 use crate::manager::store::state::{self, AgentState};
 use crate::model::{Epoch, Id, Name};
 use crate::proto::EpochRange;
+use crate::text::columns::table;
 use crate::units::count_text;
 
 pub const PROGRAM: Program = Program {

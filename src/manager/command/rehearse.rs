@@ -11,11 +11,11 @@ use crate::config::{Fleet, KeyRule};
 use crate::error::{Error, Result};
 use crate::files::Deed;
 use crate::json::{self, Field, object_fields};
+use crate::manager::alerts::rehearse::run;
 use crate::manager::command::args::{
     CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data, fleet_path, period,
 };
 use crate::manager::fleet_file::{self, whole};
-use crate::manager::rehearse::run;
 use crate::model::Wall;
 use crate::muted::Span;
 use crate::text;

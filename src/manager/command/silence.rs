@@ -8,9 +8,9 @@ use crate::error::{Error, Result};
 use crate::json;
 use crate::manager::command::args::{DATA, JSON};
 use crate::manager::core::Core;
-use crate::manager::show::columns;
 use crate::manager::silences::{Ask, LASTING_MAX, Muting, lasting, names, patterns};
 use crate::model::Wall;
+use crate::text::columns;
 use crate::units::{parse_moment, parse_utc, utc_text};
 const NOTE_LEN_MAX: usize = 200;
 

@@ -6,17 +6,17 @@ use crate::alert::Subject;
 use crate::cli::{Args, Fail, Program};
 use crate::config::settings;
 use crate::error::{Error, Result};
+use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Ended, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control;
 use crate::manager::core::Core;
 use crate::manager::fleet_file;
-use crate::manager::notify::receiver::Receiver;
-use crate::manager::show::columns::below;
 use crate::manager::show::json;
 use crate::manager::show::view::{tables, targets_table};
 use crate::model::Wall;
 use crate::term;
+use crate::text::columns::below;
 use crate::units::{age_text, counted, utc_text};
 
 /// Outages of one target.

@@ -1,9 +1,9 @@
 //! The current state as JSON, the same for `status`, the API and reports.
 
 use crate::json::{Object, document};
+use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
-use crate::manager::notify::receiver::Receiver;
 use crate::model::Wall;
 use crate::stats::Latest;
 

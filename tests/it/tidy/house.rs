@@ -16,7 +16,7 @@ const EXTRAS: [&str; 8] = [
     "deliver",
     "metrics",
     "manager::exporter",
-    "manager::notify",
+    "manager::alerts",
     "manager::past",
     "manager::web",
 ];

@@ -11,10 +11,10 @@ use crate::config::{Entry, Fleet, FleetAgent, FleetTarget, changed, settings};
 use crate::error::{Error, Result};
 use crate::manager::command::{control, invite, rehearse};
 use crate::manager::fleet_file;
-use crate::manager::show::columns::table;
 use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::text;
+use crate::text::columns::table;
 
 /// A page of the list fits a terminal of 24 lines and 80 columns.
 const PAGE_ROWS: usize = 18;

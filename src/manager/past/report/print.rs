@@ -7,10 +7,10 @@ use crate::json::{Object, document};
 use crate::manager::board::PARTLY_AFTER;
 use crate::manager::judge::certificate::short;
 use crate::manager::past::window::Outage;
-use crate::manager::show::columns::below;
 use crate::manager::show::places::cause;
 use crate::model::{Name, Wall, millis};
 use crate::stats::{Share, percent};
+use crate::text::columns::below;
 use crate::units::{count_text, counted, duration_text, latency_text, timestamp};
 
 impl Report {

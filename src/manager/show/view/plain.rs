@@ -1,12 +1,12 @@
 //! Plain tables for `status` and the menu: no escapes, no colours.
 
 use super::{Colour, draw_line, table};
+use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
-use crate::manager::notify::receiver::Receiver;
-use crate::manager::show::columns::below;
 use crate::model::{Name, Wall};
 use crate::text;
+use crate::text::columns::below;
 use crate::units::{age_text, count_text};
 
 /// All that `status` prints. What is wrong comes last, where it stays on the screen. `s` holds all rows.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::{Compared, Rehearsal, ToldOutage};
 use crate::json::document;
-use crate::manager::show::columns::table;
 use crate::model::{Wall, millis};
 use crate::text;
+use crate::text::columns::table;
 use crate::units::{counted, latency_text, micros, timestamp};
 
 /// Most messages in a text, the latest, and most outages, the longest.

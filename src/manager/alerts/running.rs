@@ -1,18 +1,16 @@
-//! Alerts: the receivers of a running manager. Each compares the board with what it was notified of. The
+//! The receivers of a running manager. Each compares the board with what it was notified of. The
 //! difference becomes a message. A thread delivers it, and a file keeps it.
 //!
 //! Always: a message is on disk before it is first sent, so that a restart may repeat it but never
 //! loses it. No lock is held while a message is sent or a file written, so a slow receiver or disk
 //! holds up nobody.
 
-pub mod receiver;
-
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use self::receiver::{Receiver, ReceiverState};
+use super::receiver::{Receiver, ReceiverState};
 use crate::alert::{AlertRule, Fact, Notification};
 use crate::bell::Bell;
 use crate::clock;

@@ -1,0 +1,9 @@
+//! Who is notified of what: the receivers of a running manager, and a rehearsal of them with results of the past.
+//!
+//! ```text
+//! the board ─► what differs from the last message (receiver) ─► saved, then delivered (running)
+//! ```
+
+pub mod receiver;
+pub mod rehearse;
+pub mod running;
