@@ -18,15 +18,13 @@ use crate::muted::{GROUP, Maintenance};
 use crate::script::PATIENCE;
 
 mod agents;
-mod alerts;
 mod changes;
 mod edits;
-mod export;
 mod groups;
 mod list;
 mod maintenance;
-mod page;
 mod problems;
+mod receivers;
 mod rules;
 mod settings;
 mod targets;
@@ -36,8 +34,7 @@ pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, key_needed};
 pub use edits::{Edits, NameHistory};
 pub use groups::{FleetGroup, Part};
 pub use list::{Lack, Service, rows};
-pub use page::PageSettings;
-pub use settings::{Defaults, Settings};
+pub use settings::{Defaults, PageSettings, Settings};
 pub use targets::FleetTarget;
 pub use written::name_of;
 

@@ -3,8 +3,8 @@
 //! A (key, nonce) pair seals one text, ever: the caller sees to that.
 
 use super::chacha20::ChaCha20;
+use super::hmac::same;
 use super::poly1305::Poly1305;
-use super::same::same;
 
 /// Encrypts `text` in place, and gives the tag that vouches for it and for `aad`,
 /// which stays readable.

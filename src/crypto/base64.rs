@@ -1,7 +1,7 @@
 //! Base64 (RFC 4648, section 4), padded. Key files hold secrets in it, so letters are reckoned, never
 //! looked up: no branch and no index depends on a byte, only on the length (which the padding tells).
 
-use super::same::same;
+use super::hmac::same;
 
 /// Appends the text of `bytes` to `out`.
 pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {

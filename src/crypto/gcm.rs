@@ -2,7 +2,7 @@
 //! No branch and no index depends on a secret.
 
 use super::aes::{Aes, BLOCKS, Block};
-use super::same::same;
+use super::hmac::same;
 
 /// Every fifth bit. When numbers with such gaps are multiplied, the sums stay within the gaps.
 const SPARSE: u128 = 0x2108_4210_8421_0842_1084_2108_4210_8421;

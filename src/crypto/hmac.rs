@@ -2,6 +2,7 @@
 //! for each purpose named. HMAC first makes a uniform key from a secret that may not be one (section 2.2).
 
 use super::sha2::Hash;
+use std::hint::black_box;
 
 /// The message authentication code of `message` under `key`, of any length. It is as long as the hash's
 /// digest.
@@ -29,6 +30,17 @@ pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
         block = hmac(hash, prk, &[&block, info, &[number]].concat());
         chunk.copy_from_slice(&block[..chunk.len()]);
     }
+}
+
+/// Compares secrets. How long that takes tells their lengths, never how much of them agrees.
+pub fn same(a: &[u8], b: &[u8]) -> bool {
+    if a.len() != b.len() {
+        return false;
+    }
+    let differing = a.iter().zip(b).fold(0, |bits, (x, y)| bits | (x ^ y));
+    // Hidden from the optimiser, which might stop at the first difference if it
+    // saw that only "zero or not" is asked.
+    black_box(differing) == 0
 }
 
 #[cfg(test)]

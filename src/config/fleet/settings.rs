@@ -1,12 +1,15 @@
 //! What stands in `defaults` and in a target alike: how it is probed and how its results
-//! become its state. One struct and one table for both, and the defaults themselves.
+//! become its state. One struct and one table for both, and the defaults themselves. Also the settings of the page.
 
 use std::time::Duration;
 
 use super::rules::{read_down_when, write_down_when};
 use crate::config::keys::{Entry, Keys};
-use crate::config::{CERT_DAYS, INTERVAL, RESULTS, RETRIES, SLOW, TIMEOUT};
+use crate::config::{
+    CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED, TIMEOUT,
+};
 use crate::model::DownWhen;
+use crate::muted::Pattern;
 
 /// `None` where nothing is said. What each means stands with its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -82,6 +85,39 @@ impl Entry for Defaults {
         keys.path("key_file", &mut self.key_file);
         keys.comment(&mut self.comment);
     }
+}
+
+/// Longest title and note, in bytes.
+const TITLE_LEN_MAX: usize = 100;
+const NOTE_LEN_MAX: usize = 500;
+
+/// How the status page presents itself, and what of it is not for everyone.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PageSettings {
+    pub comment: Option<String>,
+    /// `None`: the program's name.
+    pub title: Option<String>,
+    pub note: String,
+    pub hide: Vec<Pattern>,
+}
+
+impl Entry for PageSettings {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        let expected = "a text in quotes";
+        keys.means("the page's title");
+        keys.checked("title", &mut self.title, expected, |text| line(text, TITLE_LEN_MAX));
+        keys.means("a line below it");
+        keys.checked("note", &mut self.note, expected, |text| line(text, NOTE_LEN_MAX));
+        keys.means("targets that the public page does not show");
+        keys.texts("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.comment(&mut self.comment);
+    }
+}
+
+fn line(text: &str, len_max: usize) -> Result<String, String> {
+    let fits = text.len() <= len_max && !text.contains(char::is_control);
+    fits.then(|| text.to_string())
+        .ok_or_else(|| format!("expected one line of at most {len_max} bytes"))
 }
 
 #[cfg(test)]
