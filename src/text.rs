@@ -113,5 +113,10 @@ pub fn listed<S: Borrow<str>>(names: &[S], most: usize) -> String {
     }
 }
 
+/// A line with its reason, if that is known.
+pub fn with_cause(what: &str, cause: &str) -> String {
+    if cause.is_empty() { what.to_string() } else { format!("{what}: {cause}") }
+}
+
 #[cfg(test)]
 mod tests;

@@ -21,8 +21,9 @@ use std::fmt;
 
 pub use field::{Field, at_most, document, field_of, read_text};
 pub(crate) use field::{object_fields, text_fields};
+pub use reader::Kind;
 use reader::Reader;
-pub use value::{Kind, Member, Value, brief_text, parse};
+pub use value::{Member, Value, brief_text, parse};
 pub use writer::{Object, array, object, quote, string};
 
 /// How many arrays and objects may lie within each other; one more is an error.

@@ -3,16 +3,26 @@
 
 use std::borrow::Cow;
 
-use super::value::{Kind, Value};
 use super::{DEPTH_MAX, SyntaxError, first_special};
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Kind<'a> {
+    Null,
+    Bool(bool),
+    /// As written: no range or precision is lost.
+    Number(&'a str),
+    String(Cow<'a, str>),
+    Array,
+    Object,
+}
+
 /// Reads one JSON text from front to back. After an error it is spent.
 #[derive(Debug)]
 pub struct Reader<'a> {
-    text: &'a str,
-    pos: usize,
+    pub(super) text: &'a str,
+    pub(super) pos: usize,
     depth: usize,
 }
 
@@ -89,12 +99,6 @@ impl<'a> Reader<'a> {
             Kind::Array => self.array(Reader::skip),
             _ => Ok(()),
         }
-    }
-
-    /// Passes over one value of any kind. It can be read later.
-    pub fn value(&mut self) -> Result<Value<'a>> {
-        let value = Value::new(self.text, self.pos);
-        self.skip().map(|()| value)
     }
 
     /// Reads one value. Of an array or an object, it does not go beyond the bracket.

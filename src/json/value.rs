@@ -2,12 +2,12 @@
 //! more memory than itself, whatever is in it. Each value and key knows where it stands, so that an error
 //! about its meaning can point at it.
 //!
-//! Always: the text of the value is valid, as [`Reader::value`] has checked it.
+//! Always: the text of the value is valid, as [`Value::next_of`] has checked it.
 
 use std::borrow::Cow;
 use std::str::Utf8Error;
 
-use super::{Reader, SyntaxError};
+use super::{Kind, Reader, SyntaxError};
 use crate::text;
 
 /// Longest text that [`Value::brief`] gives, in characters.
@@ -24,17 +24,6 @@ pub struct Value<'a> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Kind<'a> {
-    Null,
-    Bool(bool),
-    /// As written: no range or precision is lost.
-    Number(&'a str),
-    String(Cow<'a, str>),
-    Array,
-    Object,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member<'a> {
     /// Byte offset of the key's opening quote.
     pub at: usize,
@@ -47,15 +36,16 @@ pub fn parse(text: &[u8]) -> Result<Value<'_>, SyntaxError> {
     let not_utf8 =
         |error: Utf8Error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() };
     let mut reader = Reader::new(std::str::from_utf8(text).map_err(not_utf8)?);
-    let value = reader.value()?;
+    let value = Value::next_of(&mut reader)?;
     reader.end()?;
     Ok(value)
 }
 
 impl<'a> Value<'a> {
-    /// The value at byte `at` of a text, which is valid there.
-    pub(super) fn new(text: &'a str, at: usize) -> Value<'a> {
-        Value { text, at }
+    /// Passes over the next value of a text. It can be read later.
+    pub(super) fn next_of(reader: &mut Reader<'a>) -> Result<Value<'a>, SyntaxError> {
+        let value = Value { text: reader.text, at: reader.pos };
+        reader.skip().map(|()| value)
     }
 
     pub fn kind(self) -> Kind<'a> {
@@ -114,12 +104,14 @@ impl<'a> Value<'a> {
     /// Passes each item of an array to `each`. There may be more than fit in memory.
     pub fn each_item(self, mut each: impl FnMut(Value<'a>)) {
         // Anything else has no items.
-        let _ = Reader::within(self.text, self.at).array(|reader| reader.value().map(&mut each));
+        let _ = Reader::within(self.text, self.at)
+            .array(|reader| Value::next_of(reader).map(&mut each));
     }
 
     pub fn each_member(self, mut each: impl FnMut(Member<'a>)) {
-        let _ = Reader::within(self.text, self.at)
-            .object(|reader, key, at| reader.value().map(|value| each(Member { at, key, value })));
+        let _ = Reader::within(self.text, self.at).object(|reader, key, at| {
+            Value::next_of(reader).map(|value| each(Member { at, key, value }))
+        });
     }
 
     /// How an error names what was found: `10`, `"abc"`, `true`, `null`, `a list`,

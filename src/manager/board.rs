@@ -14,6 +14,7 @@ mod partly;
 mod reload;
 pub mod rounds;
 mod snapshot;
+mod wording;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -31,14 +32,16 @@ use crate::record::{Body, Record};
 pub use crate::alert::{Condition, Fact};
 pub use crate::manager::judge::health::State;
 use agenda::Agenda;
+pub use announce::Ended;
 use announce::{AnnouncedTarget, What};
-pub use announce::{NAMED_MAX, seen_from, slowness};
-pub use event::{Announced, Ended, Event, RowState};
+pub use event::{Announced, Event};
 pub use facts::{Facts, Look};
 pub use link_state::{CLOCK_OFF_MS, LinkState};
+pub use live_row::RowState;
 use live_row::{Finding, LiveRow};
 pub use partly::PARTLY_AFTER;
 pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
+pub use wording::{NAMED_MAX, seen_from, slowness};
 
 /// Latest results of a row, for its figures and its sparkline.
 const RECENT_MAX: usize = 128;

@@ -10,6 +10,7 @@ mod metrics;
 mod outages;
 mod page;
 mod parts;
+mod query;
 mod shown;
 mod status;
 mod target;
@@ -20,8 +21,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use self::page::Page;
+use self::query::Query;
 use self::shown::{Ranked, ShownNames};
-use self::status::Query;
 use crate::clock;
 use crate::config::{Fleet, FleetTarget};
 use crate::error::{self, Error};

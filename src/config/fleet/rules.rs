@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use super::super::fields::Spot;
-use super::super::{AGENTS_MAX, INTERVAL_DEFAULT};
 use super::{Fleet, FleetTarget, Settings};
-use crate::json::quote;
-use crate::model::{CERT_DAYS_USUAL, DownWhen, Name, Recheck, Rules, Want, Watched};
+use crate::config::INTERVAL_DEFAULT;
+use crate::model::{CERT_DAYS_USUAL, Name, Recheck, Rules, Want, Watched};
 
 /// The time between probes while a change is not decided, where none is given: a quarter
 /// of the interval, but no less than this.
@@ -14,27 +12,6 @@ const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const RECHECKS_IN_INTERVAL: u32 = 4;
 
 const LOOKS_BACK_MIN: Duration = Duration::from_secs(3600);
-
-const WORDS: [(&str, DownWhen); 3] =
-    [("all", DownWhen::All), ("majority", DownWhen::Majority), ("any", DownWhen::Any)];
-
-pub(super) fn read_down_when(spot: &mut Spot<'_, '_>) -> Option<DownWhen> {
-    let value = spot.value;
-    let word = WORDS.iter().find(|(word, _)| value.str().as_deref() == Some(word));
-    let count = value.u64().filter(|count| (1..=AGENTS_MAX as u64).contains(count));
-    let found = word.map(|(_, rule)| *rule).or(count.map(|n| DownWhen::AtLeast(n as u32)));
-    if found.is_none() {
-        spot.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
-    }
-    found
-}
-
-pub(super) fn write_down_when(value: &DownWhen) -> String {
-    match value {
-        DownWhen::AtLeast(count) => count.to_string(),
-        _ => quote(WORDS.iter().find(|(_, rule)| rule == value).map_or("", |(word, _)| word)),
-    }
-}
 
 pub(super) fn rules(own: Settings, want: Want) -> Rules {
     let usual = Rules::default();

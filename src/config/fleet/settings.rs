@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
-use super::rules::{read_down_when, write_down_when};
+use crate::config::fields::Spot;
 use crate::config::keys::{Entry, Keys};
 use crate::config::{
-    CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED, TIMEOUT,
+    AGENTS_MAX, CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED,
+    TIMEOUT,
 };
+use crate::json::quote;
 use crate::model::DownWhen;
 use crate::muted::Pattern;
 
@@ -118,6 +120,27 @@ fn line(text: &str, len_max: usize) -> Result<String, String> {
     let fits = text.len() <= len_max && !text.contains(char::is_control);
     fits.then(|| text.to_string())
         .ok_or_else(|| format!("expected one line of at most {len_max} bytes"))
+}
+
+const WORDS: [(&str, DownWhen); 3] =
+    [("all", DownWhen::All), ("majority", DownWhen::Majority), ("any", DownWhen::Any)];
+
+fn read_down_when(spot: &mut Spot<'_, '_>) -> Option<DownWhen> {
+    let value = spot.value;
+    let word = WORDS.iter().find(|(word, _)| value.str().as_deref() == Some(word));
+    let count = value.u64().filter(|count| (1..=AGENTS_MAX as u64).contains(count));
+    let found = word.map(|(_, rule)| *rule).or(count.map(|n| DownWhen::AtLeast(n as u32)));
+    if found.is_none() {
+        spot.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
+    }
+    found
+}
+
+fn write_down_when(value: &DownWhen) -> String {
+    match value {
+        DownWhen::AtLeast(count) => count.to_string(),
+        _ => quote(WORDS.iter().find(|(_, rule)| rule == value).map_or("", |(word, _)| word)),
+    }
 }
 
 #[cfg(test)]

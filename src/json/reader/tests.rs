@@ -90,7 +90,7 @@ fn surrogates_are_paired_only_within_their_ranges() {
 fn nesting_is_limited_and_closed_lists_do_not_count() {
     let nested = |n: usize| format!("[{}{}, {{}}, [[]]]", "[".repeat(n - 1), "]".repeat(n - 1));
     let ok = nested(DEPTH_MAX);
-    assert!(Reader::new(&ok).value().is_ok());
+    assert!(Reader::new(&ok).skip().is_ok());
     assert_eq!(
         error_of(nested(DEPTH_MAX + 1).as_bytes()),
         (DEPTH_MAX, "nested deeper than 32".to_string())

@@ -6,28 +6,22 @@
 //! events one by one: it counts as down from the next one until it is steady. A certificate never
 //! changes whether a target is up.
 
-use std::borrow::Borrow;
 use std::time::Duration;
 
-use super::link_state::with_cause;
-use super::live_row::{Finding, LiveRow};
-use super::{Board, Condition, Ended, Fact, State};
+use super::live_row::LiveRow;
+use super::{Board, Condition, Fact, State};
 use crate::alert::{Change, Subject};
-use crate::manager::judge::certificate::{about, ending_since, worst};
+use crate::json::object_fields;
+use crate::manager::judge::certificate::{ending_since, worst};
 use crate::manager::judge::plan::{AgentNo, RowNo, TargetNo};
 use crate::manager::judge::quorum::state_of;
 use crate::manager::silences::Cause;
-use crate::model::{Certificate, Rules, Wall};
-use crate::stats::Share;
-use crate::text::listed;
-use crate::units::{duration_text, latency_text, micros, timestamp};
+use crate::model::{Certificate, Wall};
 
 /// Longest time for which an outage is held back because it may have another cause.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
 /// Longest time for which it waits for an agent that has not reported since the start.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
-/// Most agents named in one text.
-pub const NAMED_MAX: usize = 4;
 
 /// What conditions are announced of.
 #[derive(Debug, Clone, Copy)]
@@ -46,6 +40,17 @@ impl What {
         }
     }
 }
+
+/// An outage that is over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ended {
+    /// Counts the outages of all targets, from 1, as they become known; 0 if nobody is notified.
+    pub no: u64,
+    pub from: Wall,
+    pub until: Wall,
+}
+
+object_fields!(Ended: no, from, until);
 
 #[derive(Debug, Default)]
 pub(super) struct AnnouncedTarget {
@@ -211,64 +216,6 @@ impl Board {
         }
     }
 
-    /// A change in one line, for the log and for messages.
-    pub(super) fn text(&self, change: &Change, now: Wall) -> String {
-        let (name, was, is) = (change.subject.name(), change.was, change.is);
-        match self.find(&change.subject).filter(|_| is.condition != Condition::Gone) {
-            None if is.condition == Condition::Alive => format!("manager {name} is alive"),
-            None if is.condition == Condition::Fine => format!("alert {name} works again"),
-            None if is.condition == Condition::Trouble => {
-                let why = self.receivers.get(name).map_or("", |(_, why)| why);
-                with_cause(&format!("alert {name} reaches nobody"), why)
-            }
-            None => format!("{name} was removed from the fleet"),
-            Some(_) if change.is_past() => {
-                let [from, until] =
-                    [was.since, is.since].map(|at| timestamp(at)[..19].replace('T', " "));
-                // The day is not repeated.
-                let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
-                let long = latency_text(micros(is.since.since(was.since)));
-                format!("{name} was down from {from} to {until} UTC ({long})")
-            }
-            Some(What::Agent(agent)) => self.describe_agent(agent, was, is),
-            Some(What::Certificate(target)) => {
-                let about = self.certificate(target).map(|certificate| about(certificate, now));
-                format!("certificate of {name} {}", about.unwrap_or_default())
-            }
-            Some(What::Places(target)) if is.condition == Condition::Partly => {
-                format!("{name} up, but {}", self.apart(target))
-            }
-            Some(What::Target(target) | What::Places(target)) => {
-                self.describe_target(target, was, is)
-            }
-        }
-    }
-
-    fn describe_target(&self, target: TargetNo, was: Fact, is: Fact) -> String {
-        let agree = self.agreeing(target, is.condition);
-        let names: Vec<&str> = agree.iter().map(|row| row.agent.as_str()).collect();
-        let (count, all) = (names.len(), self.plan.rows_of(target).len());
-        let part = if count < all { format!(" ({count} of {all})") } else { String::new() };
-        let from = seen_from(&names, all) + &part;
-        let seen = |what: &str| format!("{} {what} {from}", self.configured(target).name);
-        let after = after(was, is);
-        match is.condition {
-            Condition::Down => {
-                let cause = latest(&agree).map_or("", |last| &last.text);
-                with_cause(&seen("down"), cause)
-            }
-            Condition::Flapping => seen("flapping") + ": its outages are not reported one by one",
-            Condition::Slow => {
-                let loss = agree.iter().map(|row| row.current().loss().share()).sum();
-                let last = latest(&agree).map(|last| latency_text(last.us));
-                let limits = slowness(&self.plan.targets[target].rules.now, loss, duration_text);
-                let how: Vec<String> = last.into_iter().chain(limits).collect();
-                with_cause(&seen("slow"), &how.join(", ")) + &after
-            }
-            _ => seen("up") + &after,
-        }
-    }
-
     /// The rows that see a target like this.
     pub(super) fn agreeing(&self, target: TargetNo, is: Condition) -> Vec<&LiveRow> {
         let agrees = |row: &RowNo| {
@@ -281,37 +228,5 @@ impl Board {
             }
         };
         self.plan.rows_of(target).filter(agrees).map(|row| &self.rows[row]).collect()
-    }
-}
-
-/// What makes a target slow, by its rules: `over 300ms`, `packets lost in 12% of connections`.
-pub fn slowness(rules: &Rules, loss: Share, length: impl Fn(Duration) -> String) -> Vec<String> {
-    let over = rules.slow.map(|limit| format!("over {}", length(limit)));
-    let part = rules.loss.and_then(|_| loss.brief());
-    let lost = part.map(|part| format!("packets lost in {part} of connections"));
-    over.into_iter().chain(lost).collect()
-}
-
-pub(super) fn latest<'r>(rows: &[&'r LiveRow]) -> Option<&'r Finding> {
-    rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
-}
-
-/// How long something was not well: ` after 30s`, ` after 30s slow`; `, after 30s down` behind a cause.
-pub(super) fn after(was: Fact, is: Fact) -> String {
-    let lasted = latency_text(micros(is.since.since(was.since)));
-    match (was.condition, is.condition) {
-        (Condition::Fine | Condition::Gone, _) => String::new(),
-        _ if is.since < was.since => ", and has been all along".to_string(),
-        (was, Condition::Slow) => format!(", after {lasted} {was}"),
-        (was @ (Condition::Slow | Condition::Flapping), _) => format!(" after {lasted} {was}"),
-        _ => format!(" after {lasted}"),
-    }
-}
-
-/// `from attic, cellar`, `from all 3 agents`.
-pub fn seen_from(agents: &[impl Borrow<str>], all: usize) -> String {
-    match agents.len() {
-        count if count == all && all > 1 => format!("from all {all} agents"),
-        _ => format!("from {}", listed(agents, NAMED_MAX)),
     }
 }

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::announce::{AnnouncedTarget, What};
+use super::announce::{AnnouncedTarget, Ended, What};
 use super::{Board, Condition, Fact, LinkState, State};
 use crate::alert::Change;
 use crate::json::object_fields;
@@ -41,15 +41,6 @@ pub struct Event {
     pub change: Option<Change>,
 }
 
-/// An outage that is over.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ended {
-    /// Counts the outages of all targets, from 1, as they become known; 0 if nobody is notified.
-    pub no: u64,
-    pub from: Wall,
-    pub until: Wall,
-}
-
 /// What was announced: the file `events.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Announced {
@@ -74,21 +65,9 @@ pub struct TargetState {
     pub since: Wall,
 }
 
-/// The state of one row, which is saved with its agent's.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RowState {
-    pub target: Name,
-    pub verdict: State,
-    pub since: Wall,
-    /// How often it is probed, if the fleet file says otherwise: the agent may have its configuration from somebody else.
-    pub interval_ms: Option<u64>,
-}
-
 object_fields!(Event: no, at, text, change);
-object_fields!(Ended: no, from, until);
 object_fields!(Announced: events, targets, outages, ended, uplink_down, named_at);
 object_fields!(TargetState: target, condition, since);
-object_fields!(RowState: target, verdict, since, interval_ms);
 
 impl Board {
     /// A board without a fleet, after a restart.

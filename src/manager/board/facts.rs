@@ -3,7 +3,8 @@
 //! For a target this is the condition that was announced last. So an outage that is held back or
 //! unreachable changes nothing here.
 
-use super::announce::{What, latest};
+use super::announce::What;
+use super::live_row::latest;
 use super::{Board, Condition, Fact};
 use crate::alert::{AgentView, AlertEvent, Change, Subject};
 use crate::config::Edits;

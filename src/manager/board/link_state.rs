@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
-use super::announce::{NAMED_MAX, after};
-use super::live_row::LiveRow;
-use super::{Board, Condition, Fact, LiveAgent};
-use crate::manager::judge::plan::AgentNo;
+use super::{Condition, Fact, LiveAgent};
 use crate::model::{Id, Wall};
-use crate::text::listed;
+use crate::text::with_cause;
 use crate::units::counted;
 
 /// If an agent's clock is off by more than this, in milliseconds, that is shown and its times are
@@ -75,11 +72,6 @@ impl LinkState {
     }
 }
 
-/// A line with its reason, if that is known.
-pub(super) fn with_cause(what: &str, cause: &str) -> String {
-    if cause.is_empty() { what.to_string() } else { format!("{what}: {cause}") }
-}
-
 impl LiveAgent {
     /// Its condition, and since when it is so; `None` until the first try to reach it has ended.
     pub(super) fn condition(&self, now: Wall) -> Option<Fact> {
@@ -97,38 +89,5 @@ impl LiveAgent {
             }
             None => Condition::Fine.since(link.since),
         })
-    }
-}
-
-impl Board {
-    pub(super) fn describe_agent(&self, agent: AgentNo, was: Fact, is: Fact) -> String {
-        let link = self.agents[agent].link.as_ref();
-        let after = after(was, is);
-        let what = match (is.condition, was.condition) {
-            (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.text)),
-            (Condition::UplinkDown, _) => self.describe_uplink_down(agent),
-            (Condition::Trouble, _) => {
-                link.and_then(|link| link.troubles().next()).unwrap_or_default()
-            }
-            (_, Condition::UplinkDown) => {
-                let what = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
-                format!("has its {what} again{after}")
-            }
-            (_, Condition::Trouble) => format!("works again{after}"),
-            _ => format!("connected{after}"),
-        };
-        format!("agent {} {what}", self.agents[agent].name)
-    }
-
-    fn describe_uplink_down(&self, agent: AgentNo) -> String {
-        let name = |row: &LiveRow| row.target.name.to_string();
-        let anchors = self.plan.anchors[agent].iter().map(|row| name(&self.rows[*row]));
-        let anchors: Vec<String> = anchors.collect();
-        if !anchors.is_empty() {
-            return format!("lost its uplink: {} down", anchors.join(", "));
-        }
-        let own = self.rows.iter().filter(|row| row.agent == self.agents[agent].name);
-        let silent: Vec<String> = own.filter(|row| !row.answers()).map(name).collect();
-        format!("lost its network: no answer from {}", listed(&silent, NAMED_MAX))
     }
 }

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use super::{RECENT_MAX, RowState};
+use super::RECENT_MAX;
+use crate::json::object_fields;
 use crate::manager::judge::health::{State, Streak};
 use crate::manager::judge::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::judge::timeline::Timeline;
@@ -14,6 +15,18 @@ use crate::stats::Brief;
 
 /// Changes kept of a row: enough for the outages in a night's backlog.
 const CHANGES_MAX: usize = 60;
+
+/// The state of one row, which is saved with its agent's.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RowState {
+    pub target: Name,
+    pub verdict: State,
+    pub since: Wall,
+    /// How often it is probed, if the fleet file says otherwise: the agent may have its configuration from somebody else.
+    pub interval_ms: Option<u64>,
+}
+
+object_fields!(RowState: target, verdict, since, interval_ms);
 
 /// The result of one probe, as far as a row shows it.
 #[derive(Debug, Clone)]
@@ -256,4 +269,9 @@ impl LiveRow {
 fn fitting(ms: u64, interval_ms: u64) -> u32 {
     let fits = ms.saturating_add(interval_ms / 2) / interval_ms.max(1);
     u32::try_from(fits).unwrap_or(u32::MAX)
+}
+
+/// The latest result of any of these rows.
+pub(super) fn latest<'r>(rows: &[&'r LiveRow]) -> Option<&'r Finding> {
+    rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
 }

@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
-use super::announce::{NAMED_MAX, latest};
-use super::link_state::with_cause;
-use super::live_row::LiveRow;
+use super::live_row::{LiveRow, latest};
+use super::wording::NAMED_MAX;
 use super::{Board, Condition, Fact, State};
 use crate::manager::judge::plan::TargetNo;
 use crate::manager::judge::timeline::Timeline;
 use crate::model::Wall;
-use crate::text::listed;
+use crate::text::{listed, with_cause};
 
 /// How long places have to differ.
 pub const PARTLY_AFTER: Duration = Duration::from_secs(600);

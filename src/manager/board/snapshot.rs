@@ -5,7 +5,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::link_state::with_cause;
 use super::{Board, Ended, Event, LinkState, LiveAgent, State};
 use crate::manager::judge::certificate::worst;
 use crate::manager::judge::plan::{RowNo, TargetNo};
@@ -13,6 +12,7 @@ use crate::manager::silences::Cause;
 use crate::model::{Certificate, Name, Wall, Why};
 use crate::schedule::FIRST_WITHIN;
 use crate::stats::{Brief, Latest, Share};
+use crate::text::with_cause;
 use crate::units::{HostPort, age_text, count_text, latency_text};
 
 /// An agent that is away for a shorter time may only have started again.

@@ -9,8 +9,7 @@ use std::io::ErrorKind;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use super::parts::element;
-use super::status::Query;
+use super::query::Query;
 use super::{Result, View, Web};
 use crate::clock;
 use crate::crypto::sha256;
@@ -131,6 +130,12 @@ fn changed(sent: &Cells, cells: &Cells) -> Cells {
     let is_other = !sent.is_empty() && !sent.keys().eq(cells.keys());
     let note = "<a href=\"\">The targets have changed: reload</a>".to_string();
     changed.chain(is_other.then(|| (("new".to_string(), 1), note))).collect()
+}
+
+/// An element; its tag may have attributes.
+pub fn element(tag: &str, content: &str) -> String {
+    let name = tag.split(' ').next().unwrap_or_default();
+    format!("<{tag}>{content}</{name}>")
 }
 
 #[cfg(test)]

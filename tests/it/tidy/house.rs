@@ -27,23 +27,18 @@ fn programs() -> BTreeMap<String, &'static Source> {
     all.filter(|source| !source.product().is_empty()).map(|s| (s.path.clone(), s)).collect()
 }
 
-/// The file of `crate::a::b::c`. If there is an `a.rs`, that stands for all modules below it. If
-/// there is an `a/mod.rs`, each module below it counts on its own.
-fn file_of(module: &str, files: &BTreeMap<String, &Source>) -> Option<String> {
+/// The file of `crate::a::b::c`, if `of` uses that. From outside of `a/`, an `a.rs` stands for all modules below it.
+/// If there is an `a/mod.rs`, each module below it counts on its own.
+fn file_of(module: &str, of: &str, files: &BTreeMap<String, &Source>) -> Option<String> {
     let mut path = String::from("src");
     for name in module.split("::") {
         path = format!("{path}/{name}");
         let file = format!("{path}.rs");
-        if files.contains_key(&file) {
+        if files.contains_key(&file) && !of.starts_with(&format!("{path}/")) {
             return Some(file);
         }
     }
     None
-}
-
-/// The files that a file uses.
-fn used(source: &Source, files: &BTreeMap<String, &Source>) -> BTreeSet<String> {
-    source.uses().iter().filter_map(|(_, path)| file_of(path, files)).collect()
 }
 
 #[test]
@@ -51,16 +46,22 @@ fn no_two_files_use_each_other() {
     let files = programs();
     let mut uses: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (path, source) in &files {
-        let module = path.trim_start_matches("src/").trim_end_matches(".rs").replace('/', "::");
-        let own = file_of(&module, &files).unwrap_or_else(|| path.clone());
-        let others = used(source, &files).into_iter().filter(|other| *other != own);
-        uses.entry(own.clone()).or_default().extend(others);
+        for other in source.uses().iter().filter_map(|(_, used)| file_of(used, path, &files)) {
+            // What a file uses outside of its directory, the file of that directory uses, too.
+            let is_apart = |dir: &&str| !other.starts_with(&format!("{dir}/"));
+            let dirs = path.match_indices('/').map(|(at, _)| &path[..at]).filter(is_apart);
+            let users = dirs.map(|dir| format!("{dir}.rs")).chain([path.clone()]);
+            for user in users.filter(|user| files.contains_key(user) && *user != other) {
+                uses.entry(user).or_default().insert(other.clone());
+            }
+        }
     }
     // Remove the files that use no others, and those that no other uses, again and again. Each file left
     // is in a circle, or between two.
     loop {
         let is_used = |path: &String| uses.values().any(|of| of.contains(path));
-        let free = uses.iter().filter(|(path, of)| of.is_empty() || !is_used(path));
+        let leads_on = |of: &BTreeSet<String>| of.iter().any(|path| uses.contains_key(path));
+        let free = uses.iter().filter(|(path, of)| !leads_on(of) || !is_used(path));
         let free: Vec<String> = free.map(|(path, _)| path.clone()).collect();
         if free.is_empty() {
             break;

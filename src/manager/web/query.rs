@@ -1,0 +1,63 @@
+//! What a request for a page asks for. It is all in the address, so that a colleague sees the same.
+
+use super::{Listed, View};
+use crate::config::FleetTarget;
+use crate::http::request::{Request, encoded};
+use crate::manager::show::places::{Class, class};
+use crate::stats::charts::Series;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Query {
+    /// The target whose page it is; `None` for the status page.
+    pub target: Option<String>,
+    /// How far the chart of that page reaches back; `None`: as far as something is known.
+    pub range: Option<Series>,
+    /// In a target's name, address, group or tags.
+    pub search: String,
+    pub state: Option<Class>,
+    pub by: Series,
+    /// From 1.
+    pub page: usize,
+}
+
+impl Query {
+    /// What a request asks for. What it says wrong counts as not said.
+    pub fn read(request: &Request) -> Query {
+        let given = |name| request.query(name).unwrap_or_default();
+        let target = request.path.strip_prefix("/target");
+        Query {
+            target: target.map(|name| name.trim_start_matches('/').to_string()),
+            range: Series::CHARTS.into_iter().find(|range| range.as_str() == given("range")),
+            search: given("q").to_lowercase(),
+            state: Class::from_word(given("state")),
+            by: if given("by") == Series::Days.as_str() { Series::Days } else { Series::Hours },
+            page: given("page").parse().unwrap_or(1).max(1),
+        }
+    }
+
+    /// A link to another page of the same, or with other bars.
+    pub fn link(&self, page: usize, by: Series, text: &str) -> String {
+        let is_this = (page, by) == (self.page, self.by);
+        let current = if is_this { " aria-current=\"true\"" } else { "" };
+        let (search, state) = (encoded(&self.search), self.state.map_or("", Class::as_str));
+        format!(
+            "<a href=\"?by={by}&amp;page={page}&amp;state={state}&amp;q={search}\"{current}>{text}</a>"
+        )
+    }
+
+    pub fn filters(&self) -> bool {
+        self.state.is_some() || !self.search.is_empty()
+    }
+
+    pub fn matches(&self, view: &View, listed: &Listed) -> bool {
+        let found = |text: &str| text.to_lowercase().contains(&self.search);
+        let is_found = |target: &FleetTarget| {
+            let mut names =
+                [view.name(listed)].into_iter().chain(&target.group).chain(&target.tags);
+            names.any(|name| found(name.as_str()))
+                || (!view.is_public() && found(&target.address.to_string()))
+        };
+        self.state.is_none_or(|state| state == class(&listed.1))
+            && (self.search.is_empty() || is_found(view.of(listed)))
+    }
+}
