@@ -17,12 +17,13 @@ pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
     forks.iter().rev().fold(epoch, of)
 }
 
-/// The parts of a run, by epoch, oldest first. One without records ends before it begins.
+/// The parts of a run, by epoch, oldest first. With records 1 to 9 and a fork after 4, the run's own epoch has 1 to
+/// 4, and the fork's has 5 to 9. A part without records ends directly before it begins, such as 5 to 4.
 pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut begins = vec![(0, run.range.epoch)];
     let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
     begins.extend(own.map(|fork| (fork.after, fork.epoch)));
-    // A fork takes the rest of one part only. If both begin at the same number, a stable sort leaves the fork second.
+    // Of two parts that begin at the same number, a stable sort leaves the later fork second: it gets the records.
     begins.sort_by_key(|(after, _)| *after);
     let ends = begins[1..].iter().map(|(after, _)| *after).chain([u64::MAX]);
     let part = |((after, epoch), end)| {
@@ -61,11 +62,8 @@ impl ForkSearch {
         }
         let are_known = ours.is_some() && theirs.is_some();
         self.is_forked |= are_known && ours != theirs;
-        if if are_known { ours == theirs } else { !self.is_forked } {
-            self.same = seq
-        } else {
-            self.differs = seq
-        }
+        let is_same = if are_known { ours == theirs } else { !self.is_forked };
+        if is_same { self.same = seq } else { self.differs = seq }
     }
 
     /// The record to compare next; `None` at the end.

@@ -19,7 +19,7 @@ use crate::influx::ExportRule;
 use crate::json::object_fields;
 use crate::manager::shared::Shared;
 use crate::manager::store::clocks::AllClocks;
-use crate::manager::store::tail::{Positions, Tail, places};
+use crate::manager::store::tail::{Positions, Tail, positions};
 use crate::model::{Mono, Name, NamesSeen, Wall};
 use crate::net::back_off::back_off;
 use crate::record::Record;
@@ -174,7 +174,7 @@ impl Export {
     fn begin(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let known = self.progress().places.clone();
-        let places = known.map_or_else(|| places(manager.data(), since), Ok)?;
+        let places = known.map_or_else(|| positions(manager.data(), since), Ok)?;
         let (tail, names) = (Tail::new(manager.data(), places), NamesSeen::default());
         let (clocks, text) = (AllClocks::default(), String::new());
         let part_bytes = usize::MAX;

@@ -208,7 +208,7 @@ impl Spool {
         let mut stays = edges;
         stays.extend(lock(&self.runs).under_way(segment.base.epoch));
         planted_bug!(SumWhatIsUnderWay, stays.clear());
-        // No ends of single failures are kept: they take room.
+        // With no `singles`: the exact ends of single failures would take room.
         let text = thin(segment, &stays, 0);
         if let Some(text) = &text {
             if self.join(segment, text).unwrap_or(false) {

@@ -187,9 +187,9 @@ impl Receiver {
         }
         let since = *self.waiting_since.get_or_insert(now);
         // Services with incidents sort changes by themselves.
-        let is_due = self.rule.group_wait.is_zero() || self.rule.has_incidents();
-        let rest = if is_due { Wall(0) } else { self.burst_at.after(GATHERED_FOR) };
-        self.due_at = since.after(self.rule.group_wait).max(rest);
+        let minds_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
+        let burst_ends = if minds_bursts { self.burst_at.after(GATHERED_FOR) } else { Wall(0) };
+        self.due_at = since.after(self.rule.group_wait).max(burst_ends);
         now < self.due_at
     }
 
@@ -203,8 +203,8 @@ impl Receiver {
         }
     }
 
-    /// Outages that are over, and came after those of which it was notified. Short ones count only if it knows of them. A new receiver begins
-    /// with the next one.
+    /// Outages that are over, and came after those of which it was notified. Short ones count only if it knows of
+    /// them. A new receiver begins with the next one.
     fn ended(&self, facts: &impl Facts) -> Vec<AlertEvent> {
         let mut ended = facts.ended(self.kept.ended_notified.unwrap_or(facts.last_ended()));
         ended.retain(|outage| {
@@ -256,7 +256,7 @@ impl Receiver {
     fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
         let is_same = |event: &&AlertEvent| event.subject == outage.subject;
         match events.iter().find(is_same) {
-            // It says that this outage is over.
+            // That event may say itself that this outage is over.
             Some(event) => {
                 event.was.condition != outage.was.condition || outage.began() < event.began()
             }
@@ -431,16 +431,17 @@ impl Receiver {
         }
     }
 
-    /// `ended` are outages of which it was not notified.
+    /// What to report of all that fails, or did by the last message. `ended` are outages of which it was not notified.
     fn differences(&self, facts: &impl Facts, ended: &[AlertEvent], now: Wall) -> Vec<Change> {
+        let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
         // Whoever takes no messages either is not told of another receiver.
-        let is_due =
-            |of: &Subject| self.kept.failing.is_none() || !matches!(of, Subject::Receiver(_));
-        let failing = facts.failing().into_iter().filter(|of| self.concerns(of) && is_due(of));
-        let known = self.kept.notified.keys().cloned();
-        let subjects: BTreeSet<Subject> = failing.chain(known).collect();
-        let last = |subject: &Subject| ended.iter().rfind(|outage| outage.subject == *subject);
-        let difference = |subject| self.difference(facts, last(&subject), subject, now);
+        let fails = self.kept.failing.is_some();
+        subjects.retain(|of| self.concerns(of) && !(fails && matches!(of, Subject::Receiver(_))));
+        subjects.extend(self.kept.notified.keys().cloned());
+        let difference = |subject: Subject| {
+            let last = ended.iter().rfind(|outage| outage.subject == subject);
+            self.difference(facts, last, subject, now)
+        };
         subjects.into_iter().filter_map(difference).collect()
     }
 
@@ -454,32 +455,37 @@ impl Receiver {
         now: Wall,
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
-        // What it may not know is told again, as if it knew of no problem.
-        let may_not_know = |it: &Notified| it.unsure && it.condition == is.condition;
-        let known = self.kept.notified.get(&subject).copied().filter(|it| !may_not_know(it));
-        let known = known.unwrap_or(Notified::of(Condition::Fine.since(is.since), now));
+        let known = self.surely_known(&subject, is, now);
         // If it knows of an outage, that may be over, and others after it. This is the last of them.
         let knows_outage = known.condition == Condition::Down;
-        let last_over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
-        if known.condition != is.condition {
-            let (was, is) = match last_over {
-                // It may have failed again since, but too briefly to count: the end is that of this outage.
-                Some(outage) if is.is_fine() => (outage.was, outage.is),
-                Some(outage) => (outage.was, is),
-                None => (known.fact(), is),
-            };
-            // Whoever knows of no problem need not hear that its subject is gone.
-            let is_news = !was.is_fine() || is.condition != Condition::Gone;
-            return is_news.then(|| Change::new(subject, was, is));
-        }
-        if let Some(outage) = last_over {
+        let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
+        let (was, is) = match over {
+            // It may have failed again since, but too briefly to count: the end is that of this outage.
+            Some(outage) if is.is_fine() => (outage.was, outage.is),
             // It knows that this is down, but not that it was up in between.
-            return Some(Change::new(subject, outage.is, is));
+            Some(outage) if is.condition == Condition::Down => (outage.is, is),
+            Some(outage) => (outage.was, is),
+            None if self.is_news(known, is, now) => (known.fact(), is),
+            None => return None,
+        };
+        Some(Change::new(subject, was, is))
+    }
+
+    /// What it was notified of. If the message that a subject `is` so may have been lost, it knows of no problem.
+    fn surely_known(&self, subject: &Subject, is: Fact, now: Wall) -> Notified {
+        let known = self.kept.notified.get(subject).copied();
+        let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
+        known.unwrap_or(Notified::of(Condition::Fine.since(is.since), now))
+    }
+
+    /// Whether a condition is worth a message: it is another one, a certificate's end is nearer, or a reminder is due.
+    fn is_news(&self, known: Notified, is: Fact, now: Wall) -> bool {
+        // Whoever knows of no problem need not hear that its subject is gone.
+        if known.fact().is_fine() && is.condition == Condition::Gone {
+            return false;
         }
-        // The same condition again: as a reminder, or as the end of a certificate is nearer.
-        let is_old = |repeat| now.since(known.at) >= repeat;
-        let is_due = is.differs_from(known.fact()) || self.rule.reminder().is_some_and(is_old);
-        is_due.then(|| Change::new(subject, known.fact(), is))
+        let reminds = self.rule.reminder().is_some_and(|repeat| now.since(known.at) >= repeat);
+        is.differs_from(known.fact()) || reminds
     }
 
     /// A condition as this receiver sees it, if it is known: slow targets are up if it does not want to know of them. A

@@ -68,7 +68,8 @@ pub(super) struct AnnouncedTarget {
     pub held_since: Option<Wall>,
     /// The latest outages that are over, as they became known.
     pub ended: Vec<Ended>,
-    /// The fleet is new. Nobody is notified of past outages that only its rules make outages.
+    /// The fleet is new, and the board has only the rows that it lists: without those of an agent that has left, the
+    /// others may seem to have seen an outage. Nobody is notified of those that the first round finds.
     pub is_new: bool,
 }
 
@@ -145,7 +146,7 @@ impl Board {
         now.since(self.began) < REPORTS_WITHIN && rows.any(|row| self.is_silent_yet(row, now))
     }
 
-    /// Whether a row's agent has not reported on it since the start, but probably will.
+    /// Whether a row's agent has not reported on it since the row was made, but probably will.
     fn is_silent_yet(&self, row: RowNo, now: Wall) -> bool {
         let announced = self.agents[self.plan.agents[row]].announced;
         let is_away = announced.is_some_and(|is| is.condition == Condition::Away);
@@ -173,7 +174,8 @@ impl Board {
         rows.clone().any(is_probed) && !rows.clone().any(|row| self.rows[row].answered >= since)
     }
 
-    /// Updates since when an agent's uplink is down. Once it is, that holds until it is known to be up.
+    /// Updates since when an agent's uplink is down: while all its anchors are, targets that always answer, or by its
+    /// own word. Once it is, that holds until it is known to be up.
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {

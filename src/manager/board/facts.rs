@@ -9,7 +9,7 @@ use super::{Board, Condition, Fact};
 use crate::alert::{AgentView, AlertEvent, Change, Subject};
 use crate::config::Edits;
 use crate::manager::judge::health::State;
-use crate::manager::judge::plan::{RowNo, TargetNo};
+use crate::manager::judge::plan::{AgentNo, RowNo, TargetNo};
 use crate::manager::judge::row::stale_after;
 use crate::model::{Name, Wall};
 
@@ -162,7 +162,6 @@ impl Board {
 
     /// What was announced last, unless it is muted or may have changed since a restart.
     fn fact(&self, what: What) -> Option<Fact> {
-        let reported = |row: &RowNo| self.rows[*row].reported;
         let is_muted = |target: TargetNo| self.targets[target].muted.is_some();
         match what {
             _ if what.target().is_some_and(is_muted) => None,
@@ -171,22 +170,22 @@ impl Board {
                 self.certificate(target).and(self.targets[target].certificate)
             }
             What::Places(target) => self.known_partly(target),
-            What::Agent(agent) => {
-                let anchors = &self.plan.anchors[agent];
-                let is_silent = !anchors.is_empty() && !anchors.iter().any(reported);
-                let target = |row: &RowNo| self.plan.target_of(*row);
-                let are_muted = || !anchors.is_empty() && anchors.iter().map(target).all(is_muted);
-                let agent = &self.agents[agent];
-                agent.announced.filter(|_| agent.muted.is_none()).filter(|fact| {
-                    match fact.condition {
-                        // It is not known until the agent reports on an anchor.
-                        Condition::UplinkDown => !is_silent && !are_muted(),
-                        Condition::Fine => !is_silent,
-                        _ => true,
-                    }
-                })
-            }
+            What::Agent(agent) => self.fact_of_agent(agent),
         }
+    }
+
+    /// With anchors, nothing is known of its uplink until it reports on one, or while all of them are muted.
+    fn fact_of_agent(&self, agent: AgentNo) -> Option<Fact> {
+        let (anchors, known) = (&self.plan.anchors[agent], &self.agents[agent]);
+        let has_reported = anchors.iter().any(|row| self.rows[*row].reported);
+        let mut targets = anchors.iter().map(|row| &self.targets[self.plan.target_of(*row)]);
+        let is_known = match known.announced?.condition {
+            _ if anchors.is_empty() => true,
+            Condition::UplinkDown => has_reported && targets.any(|anchor| anchor.muted.is_none()),
+            Condition::Fine => has_reported,
+            _ => true,
+        };
+        known.announced.filter(|_| is_known && known.muted.is_none())
     }
 
     /// How each agent sees a target that has told something of it.

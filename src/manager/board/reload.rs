@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::live_row::LiveRow;
 use super::{AnnouncedTarget, Board, Event, LiveAgent};
-use crate::config::{Fleet, FleetAgent};
+use crate::config::{Fleet, FleetAgent, NameHistory};
 use crate::manager::judge::plan::{AgentNo, Plan, RowNo, TargetNo};
 use crate::manager::judge::verdicts::Verdicts;
 use crate::model::{self, Name, Wall};
@@ -18,21 +18,32 @@ impl Board {
         if self.began == Wall(0) {
             self.began = now;
         }
-        let then = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
-        let known = &fleet.edits.names;
-        let called = |name: &Name| known.now(name, then).clone();
+        let edited = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
+        self.hide_forgotten(&fleet.edits.names);
+        let called = |name: &Name| fleet.edits.names.now(name, edited).clone();
+        let names = TargetNo::all(&self.targets).map(|no| called(&self.configured(no).name));
+        let targets =
+            names.collect::<Vec<Name>>().into_iter().zip(self.targets.drain(..)).collect();
+        let rows =
+            self.rows.drain(..).map(|row| ((row.agent.clone(), called(&row.target.name)), row));
+        let rows = rows.collect();
+        self.list_rows(fleet, rows, now);
+        self.index(fleet, targets);
+    }
+
+    /// Leaves nothing in events and noted outages of what was removed with its data.
+    fn hide_forgotten(&mut self, names: &NameHistory) {
         for event in &mut self.events {
-            let text = known.cut(&event.text, event.at);
+            let text = names.cut(&event.text, event.at);
             if text != event.text {
                 *event = Arc::new(Event { text, change: None, ..**event });
             }
         }
-        self.left.retain(|(name, outage)| !known.has_forgotten(name, outage.from));
-        let name = |target| called(&self.configured(target).name);
-        let names: Vec<Name> = TargetNo::all(&self.targets).map(name).collect();
-        let targets = names.into_iter().zip(self.targets.drain(..)).collect();
-        let by_names = |row: LiveRow| ((row.agent.clone(), called(&row.target.name)), row);
-        let mut known: HashMap<(Name, Name), LiveRow> = self.rows.drain(..).map(by_names).collect();
+        self.left.retain(|(name, outage)| !names.has_forgotten(name, outage.from));
+    }
+
+    /// Makes the agents of a fleet and their rows. `known` are the rows so far, by agent and target.
+    fn list_rows(&mut self, fleet: &Fleet, mut known: HashMap<(Name, Name), LiveRow>, now: Wall) {
         let agents = std::mem::take(&mut self.agents).into_iter();
         let mut agents: HashMap<Name, LiveAgent> = agents.map(|a| (a.name.clone(), a)).collect();
         for FleetAgent { name, .. } in &fleet.agents {
@@ -49,7 +60,6 @@ impl Board {
             }
             self.agents.push(agent);
         }
-        self.index(fleet, targets);
     }
 
     /// Sorts the rows, finds them by agent and target, and begins their verdicts anew.

@@ -336,8 +336,8 @@ impl Link {
         let link = Arc::clone(self);
         let sender = threads::start("send", STACK_BYTES, move || link.send(writer))?;
         let mut intake = Intake::new(self);
-        let ended = intake.read(&mut reader);
-        let Err(ended) = intake.finish().and(ended);
+        let Err(ended) = intake.read(&mut reader);
+        intake.finish();
         self.cut(&ended.to_string());
         sender.join();
         Err(ended)

@@ -17,7 +17,7 @@ use crate::manager::command::control::FLEET_FILE;
 use crate::manager::command::{add, answers, control, live, owner};
 use crate::manager::core::Core;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
-use crate::manager::store::tail::{Tail, places};
+use crate::manager::store::tail::{Tail, positions};
 use crate::model::{Epoch, Name, Wall};
 use crate::term::lines;
 use crate::text;
@@ -86,7 +86,7 @@ fn trial(args: &Args) -> Result<TempDir, Fail> {
 
 /// Every record from now on as a line, until nobody reads them.
 fn print_records(data: &Path) -> Result<()> {
-    let mut tail = Tail::new(data, places(data, Wall::LAST)?);
+    let mut tail = Tail::new(data, positions(data, Wall::LAST)?);
     loop {
         let mut out = String::new();
         tail.poll(usize::MAX, |heard| {

@@ -121,7 +121,7 @@ pub struct Report {
 
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
     let scope = Scope::new(Span { from: since, until }, fleet, usize::MAX)?;
-    let mut past = Past::read(data, fleet, scope, until, |_, _, _, _, _| {})?;
+    let mut past = Past::read(data, fleet, scope, until, |_, _, _, _| {})?;
     past.settle(until);
     let targets: Vec<_> = fleet.targets.iter().map(|target| target_report(&past, target)).collect();
     Ok(Report {

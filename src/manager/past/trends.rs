@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -20,11 +21,11 @@ use crate::files;
 use crate::json::object_fields;
 use crate::manager::core::Core;
 use crate::manager::store::clocks::AllClocks;
-use crate::manager::store::tail::{Positions, Tail, places};
+use crate::manager::store::tail::{Positions, RunId, Tail, positions};
 use crate::metrics::Tally;
-use crate::model::{Epoch, Id, Mono, Name, NamesSeen, Wall};
+use crate::model::{Mono, Name, NamesSeen, Wall};
 use crate::muted::Span;
-use crate::record::{Body, Record};
+use crate::record::{Body, Record, SeqSpan};
 use crate::stats::charts::{Charts, Probes, Series};
 use crate::threads;
 
@@ -167,6 +168,7 @@ impl Trends {
 struct Following {
     /// `None` until the histories have been read once.
     tail: Option<Tail>,
+    /// How often times had changed when they were.
     retold: usize,
     names: NamesSeen,
     clocks: AllClocks,
@@ -186,6 +188,7 @@ impl Following {
         Ok(true)
     }
 
+    /// Reads the last ninety days anew, and has the tail go on from there. Counters take only what they lack.
     fn read_all(
         &mut self,
         core: &Core,
@@ -195,34 +198,26 @@ impl Following {
     ) -> Result<()> {
         // Some records may be deleted by now: `Past::read` takes what they said from what is saved here.
         trends.save(core);
+        if self.tail.is_none() {
+            trends.sums().counters = Counters::load(core.data())?;
+        }
         let window = Span { from: Series::Days.begins(now), until: now.after(READ_EVERY) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // The tail is to skip what is too old to be read here.
-        let mut read = places(core.data(), scope.read.from)?;
-        if self.tail.is_none() {
-            let saved = files::load(&core.data().join(COUNTERS)).ok().flatten();
-            let counted = places(core.data(), Wall::LAST)?;
-            trends.sums().counters = saved.unwrap_or(Counters { counted, ..Counters::default() });
-        }
+        // What is too old to be read counts as read.
+        let mut read =
+            ReadSoFar { last: positions(core.data(), scope.read.from)?, ..ReadSoFar::default() };
         let counted = trends.sums().counters.counted.clone();
-        let (mut missing, mut last_key, mut last_seq) = (0, None, 0);
-        let each = |scope: &Scope, agent: &Name, id, epoch, record: &Record| {
-            let (key, span) = ((id, epoch), record.span());
-            if last_key == Some(key) {
-                missing += span.first.saturating_sub(last_seq + 1);
+        let mut past = Past::read(core.data(), &fleet, scope, now, |scope, agent, run, record| {
+            read.note(run, record.span());
+            if counted.get(&run).is_none_or(|last| record.seq > *last) {
+                trends.sums().counters.take(agent, run, record, scope);
             }
-            (last_key, last_seq) = (Some(key), span.seq);
-            read.insert(key, span.seq);
-            if counted.get(&key).is_none_or(|last| span.seq > *last) {
-                trends.sums().counters.take(agent, key, record, scope);
-            }
-        };
-        let mut past = Past::read(core.data(), &fleet, scope, now, each)?;
+        })?;
         past.settle(now);
         let mut sums = trends.sums();
-        (sums.past, sums.missing, sums.is_complete) = (past, missing, true);
-        sums.counters.counted.clone_from(&read);
-        self.tail = Some(Tail::new(core.data(), read));
+        (sums.past, sums.missing, sums.is_complete) = (past, read.missing, true);
+        sums.counters.counted.clone_from(&read.last);
+        self.tail = Some(Tail::new(core.data(), read.last));
         Ok(())
     }
 
@@ -243,6 +238,24 @@ impl Following {
             count += 1;
             if count < LOTS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })
+    }
+}
+
+/// How far each run is read, and how many numbers had no record.
+#[derive(Default)]
+struct ReadSoFar {
+    last: Positions,
+    run: Option<RunId>,
+    missing: u64,
+}
+
+impl ReadSoFar {
+    fn note(&mut self, run: RunId, span: SeqSpan) {
+        let last = self.last.insert(run, span.seq).unwrap_or_default();
+        // What is before the first record of a run was deleted.
+        if self.run.replace(run) == Some(run) {
+            self.missing += span.first.saturating_sub(last + 1);
+        }
     }
 }
 
@@ -307,8 +320,15 @@ impl Past<Charts> {
 }
 
 impl Counters {
+    /// Those that were saved. Without any, counting begins now.
+    fn load(data: &Path) -> Result<Counters> {
+        let saved = files::load(&data.join(COUNTERS)).ok().flatten();
+        let counted = positions(data, Wall::LAST)?;
+        Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
+    }
+
     /// Takes the next record of a run.
-    fn take(&mut self, agent: &Name, run: (Id, Epoch), record: &Record, scope: &Scope) {
+    fn take(&mut self, agent: &Name, run: RunId, record: &Record, scope: &Scope) {
         self.counted.insert(run, record.seq);
         let mut add = |target: &Name, change: &dyn Fn(&mut Tally)| {
             // The fleet's name takes no memory of its own.
@@ -337,6 +357,7 @@ mod tests {
     use crate::manager::shared::ManagerOptions;
     use crate::manager::store::history::History;
     use crate::manager::store::replay::tests::made::{NOW, ONE_SEGMENT, called, epoch, result};
+    use crate::model::{Epoch, Id};
     use crate::record::{self, SeqSpan as Numbers};
     use std::path::Path;
 
@@ -385,7 +406,7 @@ mod tests {
             let mut left = deleted;
             let window = Span { from: Wall(0), until: NOW };
             let scope = Scope::new(window, &fleet, CHANGES_MAX).unwrap();
-            let past = Past::read(data, &fleet, scope, NOW, |_, _, _, _, record| {
+            let past = Past::read(data, &fleet, scope, NOW, |_, _, _, record| {
                 if record.seq == 50 {
                     (0..std::mem::take(&mut left))
                         .for_each(|_| _ = history.delete_oldest().unwrap());

@@ -23,6 +23,7 @@ use crate::manager::store::clocks::Clocks;
 use crate::manager::store::replay;
 use crate::manager::store::runs::{self, Runs};
 use crate::manager::store::state::AgentState;
+use crate::manager::store::tail::RunId;
 use crate::model::{Epoch, Failure, Id, Name, Timed, Wall};
 use crate::muted::Span;
 use crate::record::Record;
@@ -46,6 +47,12 @@ pub struct Outage {
     pub agents: Vec<Name>,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct RowName {
+    target: Name,
+    agent: Name,
+}
+
 #[derive(Default)]
 pub struct Past<C> {
     pub scope: Scope,
@@ -54,8 +61,8 @@ pub struct Past<C> {
     walks: HashMap<Name, BTreeMap<Id, Walk<C>>>,
     /// By agent: when its oldest record was made, if others were deleted.
     certain_from: BTreeMap<Name, Wall>,
-    /// Target and agent of each row, numbered in this order in plan and verdicts.
-    rows: Vec<(Name, Name)>,
+    /// Numbered in this order in plan and verdicts.
+    rows: Vec<RowName>,
     /// How many rows the histories had when these were listed. None ever goes, so another number means new rows.
     listed: Option<usize>,
     plan: Plan,
@@ -70,7 +77,7 @@ impl<C: Counts> Past<C> {
         fleet: &Arc<Fleet>,
         scope: Scope,
         now: Wall,
-        mut each: impl FnMut(&Scope, &Name, Id, Epoch, &Record),
+        mut each: impl FnMut(&Scope, &Name, RunId, &Record),
     ) -> Result<Past<C>> {
         let (fleet, saved) = (Arc::clone(fleet), Saved::load(data, &fleet.edits.names));
         let mut past = Past { scope, fleet, saved, ..Past::default() };
@@ -79,7 +86,7 @@ impl<C: Counts> Past<C> {
             let mut walk = Walk::new(&past.fleet, &agent);
             replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
                 walk.take(&past.scope, &clocks, epoch, &record, now);
-                each(&past.scope, &agent, id, epoch, &record);
+                each(&past.scope, &agent, (id, epoch), &record);
             })?;
             walk.catch_up(&past.scope, now);
             // Some may have been deleted meanwhile. What is left now was read.
@@ -105,22 +112,16 @@ impl<C: Counts> Past<C> {
 
     /// Works out all timelines up to `now`: anew only where a row has changed, or fallen silent.
     pub fn settle(&mut self, now: Wall) {
-        let mut changed: Vec<(Name, Name)> = Vec::new();
-        for (agent, walks) in &mut self.walks {
-            for (target, row) in walks.values_mut().flat_map(|walk| &mut walk.rows) {
-                if row.take_changed(now) {
-                    changed.push((target.clone(), agent.clone()));
-                }
-            }
-        }
+        let mut changed = self.take_changed_rows(now);
         let count =
-            Some(self.walks.values().flat_map(BTreeMap::values).map(|walk| walk.rows.len()).sum());
-        if std::mem::replace(&mut self.listed, count) != count {
+            self.walks.values().flat_map(BTreeMap::values).map(|walk| walk.rows.len()).sum();
+        if self.listed != Some(count) {
+            self.listed = Some(count);
             self.list_rows();
             // The verdicts begin anew, so they need every row.
             changed.clone_from(&self.rows);
         }
-        for (target, agent) in changed {
+        for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
                 self.verdicts.set_row(&self.plan, row, self.measured(&target, &agent, now));
             }
@@ -128,23 +129,37 @@ impl<C: Counts> Past<C> {
         self.verdicts.update(&self.plan, now);
     }
 
+    fn take_changed_rows(&mut self, now: Wall) -> Vec<RowName> {
+        let mut changed = Vec::new();
+        for (agent, walks) in &mut self.walks {
+            for (target, row) in walks.values_mut().flat_map(|walk| &mut walk.rows) {
+                if row.take_changed(now) {
+                    changed.push(RowName { target: target.clone(), agent: agent.clone() });
+                }
+            }
+        }
+        changed
+    }
+
+    /// Lists the rows that have records or should have, and begins their verdicts anew.
     fn list_rows(&mut self) {
         let walked = self.walks.iter().flat_map(|(agent, walks)| {
             let targets = walks.values().flat_map(|walk| walk.rows.keys());
-            targets.map(|target| (target.clone(), agent.clone()))
+            targets.map(|target| RowName { target: target.clone(), agent: agent.clone() })
         });
         let due = self.fleet.agents.iter().flat_map(|agent| {
             let targets = self.fleet.probed_by(&agent.name);
-            targets.map(|target| (target.name.clone(), agent.name.clone()))
+            targets.map(|of| RowName { target: of.name.clone(), agent: agent.name.clone() })
         });
         self.rows = walked.chain(due).collect();
         self.rows.sort();
         self.rows.dedup();
         self.rows.shrink_to_fit();
-        self.plan = Plan::new(&self.fleet, self.rows.iter().map(|(target, agent)| (target, agent)));
+        self.plan = Plan::new(&self.fleet, self.rows.iter().map(|row| (&row.target, &row.agent)));
         self.verdicts = Verdicts::new(&self.plan);
     }
 
+    /// The timeline of a row, out of all histories of its agent.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
         let place = self.scope.targets[target].place;
         let is_due = self.fleet.targets.get(place).is_some_and(|target| target.probed_by(agent));
@@ -162,13 +177,13 @@ impl<C: Counts> Past<C> {
 
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {
         let mut rows = self.plan.rows_of(self.plan.target_no(target)?);
-        rows.find(|row| self.rows[*row].1 == *agent)
+        rows.find(|row| self.rows[*row].agent == *agent)
     }
 
     /// The agents that have probed a target, or should.
     pub fn agents_of(&self, target: &Name) -> impl Iterator<Item = &Name> {
         let rows = self.plan.target_no(target).map(|no| self.plan.rows_of(no));
-        rows.into_iter().flatten().map(|row| &self.rows[row].1)
+        rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
     /// When a target was up and down from `since` on, or as one agent saw it. Without the records of an

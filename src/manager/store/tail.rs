@@ -19,8 +19,11 @@ use crate::manager::store::state::AgentState;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::record::SeqSpan;
 
+/// An agent, and one of its runs.
+pub type RunId = (Id, Epoch);
+
 /// The last number of each epoch that was passed on.
-pub type Positions = BTreeMap<(Id, Epoch), u64>;
+pub type Positions = BTreeMap<RunId, u64>;
 
 /// What the file of an export has of these.
 struct Exported {
@@ -38,7 +41,7 @@ pub fn exported(data: &Path) -> Result<Vec<Positions>> {
 }
 
 /// Where to begin to read all from `since` on; with [`Wall::LAST`], where the histories end.
-pub fn places(data: &Path, since: Wall) -> Result<Positions> {
+pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
     let mut places = Positions::new();
     for (agent, id, dir) in histories(data)? {
         let epochs = epochs(&dir)?;
@@ -79,7 +82,7 @@ pub struct Tail {
     data: PathBuf,
     places: Positions,
     /// The segment that each epoch was read from last.
-    open: HashMap<(Id, Epoch), SegmentRead>,
+    open: HashMap<RunId, SegmentRead>,
     /// The history to begin with next time.
     turn: usize,
 }
@@ -150,7 +153,7 @@ impl Tail {
 
     /// Numbers that retention has deleted before they were passed on, of epochs that are gone.
     /// Their places are forgotten.
-    fn deleted(&mut self, id: Id, seen: &HashSet<(Id, Epoch)>) -> Result<Vec<(Epoch, SeqSpan)>> {
+    fn deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.places.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
         if gone.is_empty() {
@@ -168,7 +171,7 @@ impl Tail {
     /// read now, the next call tries again.
     fn read_on(
         &mut self,
-        key: (Id, Epoch),
+        key: RunId,
         dir: &Path,
         segments: &[SegmentName],
         mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> bool,
@@ -260,7 +263,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path();
         store(data, E, 1, 3);
-        let mut tail = Tail::new(data, places(data, Wall::LAST).unwrap());
+        let mut tail = Tail::new(data, positions(data, Wall::LAST).unwrap());
         assert_eq!(heard(&mut tail, 9), (vec![], false));
         assert_eq!(*tail.places(), Positions::from([((ID, E), 3)]));
         store(data, E, 4, 5);
@@ -327,8 +330,11 @@ mod tests {
         let after = |seq| Positions::from([((ID, E), seq)]);
         assert_eq!(all(after(4)), "e:5 e:6 e:7 e:8 f:1 f:2");
         assert_eq!(all(after(8)), "f:1 f:2");
-        assert_eq!(all(places(data, Wall(0)).unwrap()), "e:1 e:2 e:3 e:4 e:5 e:6 e:7 e:8 f:1 f:2");
-        assert_eq!(all(places(data, Wall::LAST).unwrap()), "");
+        assert_eq!(
+            all(positions(data, Wall(0)).unwrap()),
+            "e:1 e:2 e:3 e:4 e:5 e:6 e:7 e:8 f:1 f:2"
+        );
+        assert_eq!(all(positions(data, Wall::LAST).unwrap()), "");
         let dir = crate::manager::store::state::history_dir(data, ID);
         for segment in &list_segments(&dir).unwrap()[..2] {
             std::fs::remove_file(dir.join(&segment.name)).unwrap();
@@ -342,7 +348,7 @@ mod tests {
         let data = dir.path();
         store(data, E, 1, 8);
         store(data, F, 1, 2);
-        let mut now = Tail::new(data, places(data, Wall::LAST).unwrap());
+        let mut now = Tail::new(data, positions(data, Wall::LAST).unwrap());
         assert_eq!(heard(&mut now, 9), (vec![], false));
         store(data, E, 9, 12);
         let mut history = history(data);

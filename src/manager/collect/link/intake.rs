@@ -73,9 +73,9 @@ impl Intake {
                 self.line(reader.line())?;
             }
             if !reader.ready() {
-                self.flush()?;
+                self.flush();
             }
-            self.sync_if_due()?;
+            self.sync_if_due();
         }
     }
 
@@ -97,12 +97,12 @@ impl Intake {
         self.unsynced += line.len();
         if line.starts_with(b"{\"seq\":") {
             self.record(line)?;
-            if self.fresh.len() < BATCH_LINES && self.lines.len() < BATCH_BYTES {
-                return Ok(());
+            if self.fresh.len() >= BATCH_LINES || self.lines.len() >= BATCH_BYTES {
+                self.flush();
             }
-            return self.flush();
+            return Ok(());
         }
-        self.flush()?;
+        self.flush();
         self.message(Message::parse(line)?)
     }
 
@@ -175,12 +175,10 @@ impl Intake {
     }
 
     /// Passes the records that came to the board, and has them stored.
-    pub(super) fn flush(&mut self) -> Result<()> {
+    pub(super) fn flush(&mut self) {
         // After the link was stopped, another one may write to the history. What is not acknowledged comes again.
-        if self.fresh.is_empty() || self.link.is_stopped() {
-            return Ok(());
-        }
-        let Some(epoch) = self.epoch else { return Ok(()) };
+        let is_due = !self.fresh.is_empty() && !self.link.is_stopped();
+        let (true, Some(epoch)) = (is_due, self.epoch) else { return };
         let (records, lines) = (std::mem::take(&mut self.fresh), std::mem::take(&mut self.lines));
         let mut was_clock_set = false;
         let clocks = self.link.with(|inner| {
@@ -200,10 +198,10 @@ impl Intake {
         self.store.run(move |store| store.write(epoch, &records, &lines, was_clock_set));
         self.plan_sync();
         self.link.publish();
-        Ok(())
     }
 
-    /// Has what came made durable soon.
+    /// Has what came made durable soon: a little by `--flush`, much of it sooner, and a backlog as often as the disk
+    /// does that in a fifth of its time.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let rest = match (inner.shown.to_fetch, self.unsynced) {
@@ -216,28 +214,26 @@ impl Intake {
     }
 
     /// Has what came before the end of the session stored.
-    pub(super) fn finish(&mut self) -> Result<()> {
-        let flushed = self.flush();
+    pub(super) fn finish(&mut self) {
+        self.flush();
         self.store.run(|store| store.finish());
-        flushed
     }
 
     /// Has what was written made durable and acknowledged, if it is time.
-    pub(super) fn sync_if_due(&mut self) -> Result<()> {
+    pub(super) fn sync_if_due(&mut self) {
         let now = clock::mono();
         self.store.try_if_due(now);
         if self.sync_at.is_none_or(|at| now < at) {
-            return Ok(());
+            return;
         }
         // What still waits would hold back the acknowledgement of what does not.
-        self.flush()?;
+        self.flush();
         if self.store.try_begin_sync() {
             (self.sync_at, self.unsynced) = (None, 0);
             self.store.run(|store| store.sync());
         } else {
             self.sync_at = Some(now.after(SYNC_EVERY));
         }
-        Ok(())
     }
 
     fn beat(&mut self, at: Wall, status: Option<Status>) -> Result<()> {

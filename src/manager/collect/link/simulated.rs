@@ -41,8 +41,8 @@ impl SimLink {
     /// Does what is to be done when no more lines are at hand.
     pub fn settle(&mut self) -> Result<()> {
         disk::took();
-        self.intake.flush()?;
-        self.intake.sync_if_due()?;
+        self.intake.flush();
+        self.intake.sync_if_due();
         self.has_not_waited()
     }
 
@@ -77,7 +77,7 @@ impl SimLink {
 
     /// Ends it, as the link does when its connection is gone.
     pub fn end(mut self, why: &str) {
-        let _ = self.intake.finish();
+        self.intake.finish();
         self.link.away(why);
     }
 }
