@@ -3,6 +3,7 @@
 //! hold, in whatever order they stand.
 
 use std::net::IpAddr;
+use std::slice::from_ref;
 use std::str::FromStr;
 
 use super::FleetTarget;
@@ -20,6 +21,11 @@ const NAMES: &str = " name , nom , nombre , nome ";
 const OTHERS: &str = " service, dienst,proto, target , label ,descri,bezeichn";
 /// Of who connects, not to whom.
 const SOURCES: &str = "source, src ,quelle,client";
+/// Of a port behind another one, and of how a row is.
+const INSIDE: &str = " intern, container";
+const STATES: &str = " status , state , action , aktion ";
+/// What a firewall's table says of a port that nobody reaches.
+const BLOCKED: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// What may stand in the place of a host, and is none.
 const NO_HOSTS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
 /// Ports of services that only speak UDP, such as NTP, SNMP and WireGuard.
@@ -93,16 +99,21 @@ pub fn rows(list: &str) -> Vec<Service> {
     if !objects.is_empty() {
         return objects;
     }
-    let lines = if targets.is_empty() { lines(&text) } else { targets };
+    if !targets.is_empty() {
+        let cells = targets.into_iter().map(|text| TitledCell::new("host", text));
+        return cells.flat_map(|cell| services(from_ref(&cell), cell.text)).collect();
+    }
+    let lines = lines(&text);
     let has_table = lines.iter().any(|line| is_heading(line));
-    let (mut rows, mut heading) = (Vec::new(), "");
+    let (mut rows, mut heading, mut above) = (Vec::new(), "", String::new());
     for line in lines.into_iter().filter(|line| !is_rule(line)) {
         if is_heading(line) {
-            heading = line;
+            (heading, above) = (line, String::new());
             continue;
         }
         heading = if line.contains(separator(heading)) { heading } else { "" };
-        let found = row(line, heading);
+        above = completed(line, &above, heading);
+        let found = row(&above, heading);
         let is_clear = found.iter().all(|row| !matches!(row.found, Err(Lack::Unclear(_))));
         // Around a table there may be text, and above it titles in another language.
         let is_text = has_table || rows.is_empty() && separator(line) != ' ' && !has_digit(line);
@@ -111,6 +122,29 @@ pub fn rows(list: &str) -> Vec<Service> {
         }
     }
     rows
+}
+
+/// A row that belongs to the one `above`, with the host of that: its first cell is empty, as merged ones are, or has
+/// a bullet.
+fn completed(line: &str, above: &str, heading: &str) -> String {
+    let cut = separator(heading);
+    let [titles, mut own, above] = [heading, line, above].map(|of| cells(of, cut, usize::MAX));
+    let first = titles.iter().zip(&own).find(|(title, _)| !bare(title).is_empty());
+    let goes_on =
+        first.is_some_and(|(_, text)| bare(text).chars().next().is_none_or(|c| "-↳└".contains(c)));
+    if !goes_on || own.iter().any(|text| place(text).is_some() || is_no_host(text)) {
+        return line.to_string();
+    }
+    for ((own, above), title) in own.iter_mut().zip(above).zip(titles) {
+        if bare(own).is_empty() && TitledCell::new(title, "").is_about(HOSTS) {
+            *own = above;
+        }
+    }
+    own.join(&cut.to_string())
+}
+
+fn is_no_host(text: &str) -> bool {
+    NO_HOSTS.contains(&&*bare(text).to_lowercase())
 }
 
 /// Lines without remarks. In a spreadsheet, a cell may have several lines.
@@ -238,7 +272,8 @@ fn free(line: &str) -> (Vec<&str>, Vec<&str>) {
         None if is_ports(first(first(line).1).0) || !line.contains(' ') => ("", line),
         None => first(line),
     };
-    let (host, ports) = first(rest);
+    let has_more = rest.split(", ").skip(1).any(|part| place(part).is_some());
+    let (host, ports) = if has_more { (rest, "") } else { first(rest) };
     let ports = ports.split('(').next().unwrap_or_default().trim();
     let is_alone = ports.is_empty() || lack(ports).is_some();
     let is_read = is_ports(ports) || is_alone && place(host).is_some();
@@ -281,11 +316,12 @@ fn has_digit(text: &str) -> bool {
 /// The address in a text: a URL, `HOST:PORT`, or an IP address, also with the length of its network.
 fn place(text: &str) -> Option<&str> {
     text.split_whitespace().find_map(|word| {
-        let url = word.trim_matches(['(', ')', '<', '>']);
-        let word = url.trim_matches(|c| c == ',' || QUOTES.contains(&c));
-        let ip = word.split('/').next().filter(|ip| ip.parse::<IpAddr>().is_ok());
-        // That of a whole network is no host's.
-        let ip = ip.filter(|ip| *ip == word || !ip.ends_with(".0"));
+        let url = word.trim_matches(['(', ')', '<', '>', '`']);
+        let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
+        let (ip, length) = word.split_once('/').unwrap_or((word, ""));
+        // That of a whole network is no host's, and `10.0.0.1/.2` is that of several.
+        let is_one = !length.starts_with('.') && (length.is_empty() || !ip.ends_with(".0"));
+        let ip = Some(ip).filter(|ip| is_one && ip.parse::<IpAddr>().is_ok());
         let whole = word.parse::<HostPort>().ok().map(|_| word);
         ip.or(whole).or(url.contains("://").then_some(url))
     })
@@ -300,36 +336,59 @@ fn lack(text: &str) -> Option<&'static str> {
     known.into_iter().find(|(name, _)| words.iter().any(|word| word == name)).map(|(_, lack)| lack)
 }
 
-/// The services in a row, one for each port.
+/// The services in a row, one for each host and port.
 fn services(cells: &[TitledCell], line: &str) -> Vec<Service> {
     let has_ports = |cell: &&TitledCell| {
         cell.is_about(PORTS) && has_digit(cell.text) && place(cell.text).is_none()
     };
-    let (port, others): (Vec<&TitledCell>, Vec<&TitledCell>) = cells.iter().partition(has_ports);
-    let host = host(&others, !port.is_empty());
-    let (text, names, is_named) = (line.to_string(), names(&others, host), false);
+    let (columns, others): (Vec<&TitledCell>, Vec<&TitledCell>) = cells.iter().partition(has_ports);
+    let at = host_cell(&others, !columns.is_empty());
+    let names = names(&others, at.map(|cell| cell.text));
     // Longer texts are remarks.
     let short = others.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3);
     let usual = lack(&short.collect::<Vec<_>>().join(" "));
-    let found = |(port, lack): WrittenPort| match (host, lack) {
-        (None, _) if cells.is_empty() => Err(Lack::Unclear(expected(line))),
-        (None, _) => Err(Lack::Other("has no host")),
-        (_, Some(lack)) if !lack.is_empty() => Err(Lack::Other(lack)),
-        (_, None) if UDP_PORTS.contains(&port) => Err(Lack::Other("is UDP")),
+    let is_blocked = others
+        .iter()
+        .any(|cell| cell.is_about(STATES) && BLOCKED.contains(&&*cell.text.to_lowercase()));
+    let ports = port_cell(&columns, at).map_or(vec![("", usual)], |cell| ports(cell.text, usual));
+    let mut all = Vec::new();
+    for host in hosts(at) {
+        for port in &ports {
+            let found = match host {
+                None if cells.is_empty() => Err(Lack::Unclear(expected(line))),
+                None => Err(Lack::Other("has no host")),
+                Some(_) if is_blocked => Err(Lack::Other("is blocked")),
+                Some(host) => service_at(host, *port),
+            };
+            let text = host.filter(|_| matches!(found, Err(Lack::Other(_)))).unwrap_or(line).into();
+            all.push(Service { text, names: names.clone(), is_named: false, group: None, found });
+        }
+    }
+    all
+}
+
+fn service_at(host: &str, (port, lack): WrittenPort) -> Result<(HostPort, Exchange), Lack> {
+    match lack {
+        Some(lack) if !lack.is_empty() => Err(Lack::Other(lack)),
+        None if UDP_PORTS.contains(&port) => Err(Lack::Other("is UDP")),
         _ if port.contains('-') => Err(Lack::Other("has a range of ports")),
-        (Some(host), _) if !port.is_empty() => on(host, port).map_err(Lack::Unclear),
-        (Some(host), _) if host.contains(':') => address(host).map_err(Lack::Unclear),
+        _ if !port.is_empty() => on(host, port).map_err(Lack::Unclear),
+        _ if host.contains(':') => address(host).map_err(Lack::Unclear),
         _ => Err(Lack::Other("has no port")),
-    };
-    let row = |port| Service {
-        text: text.clone(),
-        names: names.clone(),
-        is_named,
-        group: None,
-        found: found(port),
-    };
-    let ports = port.first().map_or(vec![("", usual)], |cell| ports(cell.text, usual));
-    ports.into_iter().map(row).collect()
+    }
+}
+
+/// Of several columns of ports, the one that goes with the host: `Internal port` with `Internal IP`. Else the first
+/// that is reached from outside.
+fn port_cell<'c, 'a>(
+    columns: &[&'c TitledCell<'a>],
+    host: Option<&TitledCell>,
+) -> Option<&'c TitledCell<'a>> {
+    let kind = host.and_then(|host| host.title.split_whitespace().next());
+    columns.iter().copied().min_by_key(|cell| {
+        let is_alike = cell.title.split_whitespace().next() == kind;
+        (!is_alike, cell.is_about(SOURCES) || cell.is_about(INSIDE))
+    })
 }
 
 fn expected(line: &str) -> String {
@@ -337,21 +396,25 @@ fn expected(line: &str) -> String {
     last.and_then(|last| address(last).err()).unwrap_or_else(|| EXPECTED.to_string())
 }
 
-/// Where the service is. If there is a port, an address without one is meant, else one that has it.
-fn host<'a>(cells: &[&TitledCell<'a>], has_port: bool) -> Option<&'a str> {
-    let places = cells.iter().filter(|cell| !cell.is_about(SOURCES));
-    let places = places.filter_map(|cell| place(cell.text));
-    let (ips, whole): (Vec<&str>, Vec<&str>) =
-        places.partition(|place| place.parse::<IpAddr>().is_ok());
+/// Which cell says where the service is. If there is a port, an address without one is meant, else one that has it.
+fn host_cell<'c, 'a>(cells: &[&'c TitledCell<'a>], has_port: bool) -> Option<&'c TitledCell<'a>> {
+    let cells = cells.iter().copied().filter(|cell| !cell.is_about(SOURCES));
+    let places = cells.clone().filter_map(|cell| Some((cell, place(cell.text)?.parse::<IpAddr>())));
+    let [ip, whole] = [true, false]
+        .map(|is_ip| places.clone().find(|(_, ip)| ip.is_ok() == is_ip).map(|of| of.0));
     // An address may stand behind the name of its host.
-    let is_name = |text: &&str| {
-        let is_none = NO_HOSTS.contains(&&*text.to_lowercase());
-        text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_none
-    };
-    let mut titled = cells.iter().rev().filter(|cell| cell.is_about(HOSTS)).map(|cell| cell.text);
-    let named = titled.find(is_name);
-    let (ip, whole) = (ips.first().copied(), whole.first().copied());
+    let named =
+        cells.rev().filter(|cell| cell.is_about(HOSTS)).find(|TitledCell { text, .. }| {
+            text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_no_host(text)
+        });
     if has_port { ip.or(named).or(whole) } else { whole.or(ip).or(named) }
+}
+
+/// The hosts in that cell: addresses between commas, or a name. Without a cell, there is one that is not known.
+fn hosts<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
+    let parts = cell.iter().flat_map(|cell| cell.text.split(", "));
+    let places: Vec<Option<&str>> = parts.filter_map(place).map(Some).collect();
+    if places.is_empty() { vec![cell.map(|cell| cell.text)] } else { places }
 }
 
 /// What the service may be called: first what a title calls a name. That of its host is one if it stands before others.
@@ -365,7 +428,8 @@ fn names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
         let is_name = label.contains(char::is_alphabetic) && lack(&label).is_none();
         (is_name || is_chosen && !label.is_empty()).then_some((!is_chosen, label))
     };
-    let mut labels: Vec<(bool, String)> = cells.iter().filter_map(label).collect();
+    let cells = cells.iter().filter(|cell| !cell.is_about(STATES));
+    let mut labels: Vec<(bool, String)> = cells.filter_map(label).collect();
     labels.sort_by_key(|(is_other, _)| *is_other);
     let count = labels.len();
     let names = labels.into_iter().map(|(_, label)| label).enumerate();
@@ -376,10 +440,15 @@ fn names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
 /// The ports in a cell, each with what its protocol says: `80, 443`, `53/udp`, `TCP 22 (ssh)`, `8080:80`.
 fn ports<'a>(cell: &'a str, mut usual: Option<&'static str>) -> Vec<WrittenPort<'a>> {
     let mut ports = Vec::<WrittenPort>::new();
-    for word in cell.split([' ', ',', '/', '&', '+', '\n']) {
+    let mut is_remark = false;
+    for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(bare) {
+        // A remark in brackets may name a protocol, but no port.
+        is_remark |= word.starts_with('(') && !ports.is_empty();
         // Behind a colon or an arrow stands the port inside.
         let outside = word.split("->").next().unwrap_or_default();
         let number = outside.split(':').find(|word| has_digit(word) && !word.ends_with(')'));
+        let number = number.filter(|_| !is_remark);
+        is_remark &= !word.ends_with(')');
         match (number, ports.last_mut()) {
             (Some(number), _) => ports.push((number, usual)),
             // A protocol stands behind its port, or else before others.

@@ -74,11 +74,43 @@ fn the_same_list_adds_nothing_again() {
 }
 
 #[test]
+fn each_port_goes_with_its_own_host() {
+    for (list, expected) in [
+        ("Name;External port;Internal IP;Internal port\nweb;80;10.0.0.9;3000", "web 10.0.0.9:3000"),
+        ("Name;IP;Container port;Published port\nweb;10.0.0.9;3000;80", "web 10.0.0.9:80"),
+        ("Name;IP;Source port;Destination port\nweb;10.0.0.9;1024;80", "web 10.0.0.9:80"),
+        (
+            "Name;IP;Port\npc;10.0.0.9;22 (on .20: 25, 80), **21**",
+            "pc 10.0.0.9:22, pc-21 10.0.0.9:21",
+        ),
+        ("Name;IP;Port\ns3;`10.0.0.9` (direct);9000", "s3 10.0.0.9:9000"),
+        ("Name;IP;Port\ndns;10.0.0.1, 10.0.0.2;53", "dns 10.0.0.1:53, dns-53 10.0.0.2:53"),
+        ("UIs: http://a/x (first), http://b/x (second)", "UIs a:80, UIs-80 b:80"),
+        ("Host;Port;Status\n10.0.0.9;80;online", "10.0.0.9-80 10.0.0.9:80"),
+        ("- targets:\n  - localhost\n  - h:22", "h-22 h:22, localhost has no port"),
+        // Rows that go on, and one that only lacks its host.
+        (
+            "| Name | IP | Port |\n| git | 10.0.0.9 | 80 |\n| - SSH | | 22 |\n| printer | | 631 |",
+            "git 10.0.0.9:80, SSH 10.0.0.9:22, printer has no host",
+        ),
+        (
+            "Host;Service;Port\nweb01;http;80\n;ssh;22\n;Total;2",
+            "web01 web01:80, web01-ssh web01:22, Total has no host",
+        ),
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
+}
+
+#[test]
 fn what_can_not_be_watched_is_left_out_with_its_reason() {
     let expected = "\"x\": expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
     for (list, reasons) in [
         ("time01;10.0.0.2;udp;123", "time01 is UDP"),
-        ("Host;Port\ndns;53/open/udp", "dns;53/open/udp is UDP"),
+        ("Host;Port\ndns;53/open/udp", "dns is UDP"),
+        ("ntp1;123;udp", "ntp1 is UDP"),
+        ("Name;IP;Port;Action\ntelnet;10.0.0.5;23;DENY", "telnet is blocked"),
+        ("Name;IP;Port\npcs;10.0.0.10/.11;22", "pcs has no host"),
         ("Name;IP;Port;Service\ntime01;10.0.0.2;123;NTP", "time01 is UDP"),
         ("Name;IP;Port\ndns;10.0.0.2;53 (UDP)", "dns is UDP"),
         ("Name;IP;Port;Type\nrouter;10.0.0.1;;ping", "router is only pinged"),
