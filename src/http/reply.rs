@@ -51,6 +51,11 @@ impl Reply {
         Reply { status, ..Reply::new(TEXT, format!("{text}\n")) }
     }
 
+    /// The same status and headers with another body.
+    pub fn saying(self, kind: &'static str, body: String) -> Reply {
+        Reply { kind, body: body.into(), ..self }
+    }
+
     pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {
         self.headers.push((name, value.into()));
         self

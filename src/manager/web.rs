@@ -82,7 +82,9 @@ pub(in crate::manager) fn start(
     access: Arc<Access>,
 ) -> error::Result<SocketAddr> {
     let web = Arc::new(Web::new(core, Trends::start(core)?, Arc::clone(&access)));
-    server::start(&access, 0, move |request| answer(&web, request).unwrap_or_else(Answer::from))
+    server::start(&access, 0, move |request| {
+        answer(&web, request).unwrap_or_else(|reply| page::dead_end(&web, request, reply).into())
+    })
 }
 
 impl Web {

@@ -15,6 +15,7 @@ use crate::clock;
 use crate::crypto::sha256;
 use crate::http::access::Grant;
 use crate::http::reply::{HTML, Reply};
+use crate::http::request::Request;
 use crate::http::server::Answer;
 use crate::json::Field;
 use crate::key::base64;
@@ -103,8 +104,39 @@ pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
         },
         script = SCRIPT,
     );
-    let reply = Reply::new(HTML, text).with("Content-Security-Policy", POLICY.as_str());
-    Ok(reply.with("X-Frame-Options", "DENY"))
+    Ok(as_page(Reply::new(HTML, ""), text))
+}
+
+/// For a browser, a page with a way on instead of a reply that leads nowhere. It tells nothing of the fleet.
+pub fn dead_end(web: &Web, request: &Request, reply: Reply) -> Reply {
+    let root = format!("./{}", "../".repeat(request.path.matches('/').count().saturating_sub(1)));
+    let link = |to: &str, text: &str| format!("<a href=\"{root}{to}\">{text}</a>");
+    let (heading, ways) = match (reply.status, request.path.strip_prefix("/target/")) {
+        _ if !request.header("accept").is_some_and(|kinds| kinds.contains("text/html")) => {
+            return reply;
+        }
+        (401, _) => {
+            let is_wrong = request.header("authorization").is_some();
+            let public = web.access.is_public.then(|| format!(" · {}", link("", "Public page")));
+            let again = "<a href=\"\">Try again</a>: any user name, and the token as the password";
+            let heading = if is_wrong { "Wrong token" } else { "This page needs a token" };
+            (heading.to_string(), again.to_string() + &public.unwrap_or_default())
+        }
+        (404, Some(name)) => {
+            (format!("No target is named {}", html(name)), link("", "All targets"))
+        }
+        (404, None) => ("There is nothing here".to_string(), link("", "All targets")),
+        _ => return reply,
+    };
+    as_page(
+        reply,
+        format!(include_str!("dead_end.html"), heading = heading, style = STYLE, ways = ways),
+    )
+}
+
+fn as_page(reply: Reply, text: String) -> Reply {
+    let reply = reply.saying(HTML, text).with("Content-Security-Policy", POLICY.as_str());
+    reply.with("X-Frame-Options", "DENY")
 }
 
 /// The cells that have changed, as JSON, once a second. The first event has all of them, as the page may be

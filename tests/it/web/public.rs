@@ -47,6 +47,31 @@ fn pages_of_other_sites_learn_nothing_of_a_private_manager() {
 }
 
 #[test]
+fn a_browser_is_told_the_way_on_from_a_wrong_token_or_target() {
+    let (site, _agent) = site(r#","page":{"title":"Northwind","hide":["t0"]}"#);
+    let (_manager, http) = serve_with_token(&site, &["--http-public"]);
+    let browser = ("Accept", "text/html,application/xhtml+xml");
+    // "any:wrong"
+    let wrong = get_with(http, "/login", &[browser, ("Authorization", "Basic YW55Ondyb25n")]);
+    wrong
+        .status(401)
+        .has("<h2>Wrong token</h2>")
+        .has("Try again")
+        .has(r#"<a href="./">Public page"#);
+    assert!(wrong.header("www-authenticate").is_some());
+    get_with(http, "/login", &[browser]).status(401).has("needs a token").lacks("Northwind");
+    let none = get_with(http, "/target/t7", &[browser]);
+    none.status(404).has("No target is named t7").has(r#"<a href="./../">All targets"#);
+    // A hidden one is like one that is not there.
+    assert_eq!(
+        get_with(http, "/target/t0", &[browser]).body,
+        none.body.replace("named t7", "named t0")
+    );
+    get_with(http, "/target/%3Cb%3Ex", &[browser]).status(404).has("named &lt;b&gt;x");
+    assert_eq!(get(http, "/target/t7").status(404).body, "there is nothing here\n");
+}
+
+#[test]
 fn other_sites_can_embed_badges_that_everyone_sees() {
     let (site, _agent) = site(r#","page":{"hide":["t0"]}"#);
     let (_manager, http) = serve_with_token(&site, &["--http-public"]);
