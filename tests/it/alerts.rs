@@ -94,6 +94,38 @@ pub fn monitored() -> (Site, Service, [Running; 2]) {
 
 #[cfg(unix)]
 #[test]
+fn the_status_of_a_target_says_who_heard_what_last() {
+    let site = Site::new(1);
+    let mut db = Service::start();
+    let (_agent, at) = site.agent("a", "127.0.0.1:0");
+    let targets = [target("db", db.addr), target("web", site.ports[0])].join(",");
+    let other = r#"{"name":"shop","run":["true"],"targets":["web"]}"#;
+    fleet(&site, &[("a", at)], &targets, &format!("{},{other}", ops("")));
+    let mut manager = site.serve(&[]);
+    site.grows("a", 4);
+    let heard = |target: &str| {
+        let status = site.reading(&["status", target]);
+        let (_, alerts) = status.split_once("HELD BACK\n").expect(&status);
+        let lines = alerts.lines().take_while(|line| !line.is_empty());
+        lines
+            .map(|line| line.split_whitespace().take(2).collect::<Vec<_>>().join(" "))
+            .collect::<Vec<_>>()
+    };
+    db.stop();
+    noted(&site, 1);
+    assert_eq!(heard("db"), ["ops down"]);
+    db.back();
+    noted(&site, 2);
+    manager.kill();
+    let mut manager = site.serve(&[]);
+    manager.stderr.line("monitoring");
+    assert_eq!(heard("db"), ["ops up"]);
+    assert_eq!(heard("web"), ["ops -", "shop -"]);
+    assert!(site.reading(&["status", "db"]).contains("OUTAGE (UTC)"));
+}
+
+#[cfg(unix)]
+#[test]
 fn an_outage_is_notified_once_when_the_manager_restarts() {
     let site = Site::new(1);
     let mut db = Service::start();

@@ -29,6 +29,8 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 const BURST_MIN: usize = 10;
 const GATHERED_FOR: Duration = Duration::from_secs(80);
 const SAVE_AGAIN: Duration = Duration::from_secs(5);
+/// Of so many targets it is kept what a receiver heard last.
+const LATEST_MAX: usize = 200;
 
 /// What a receiver was notified of, and when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +58,8 @@ pub struct ReceiverState {
     pub not_before: Option<Wall>,
     /// Targets are called as they were then.
     pub named_at: Option<Wall>,
+    /// What the latest messages that arrived said of targets, oldest first.
+    pub latest: Option<Vec<(Name, Notified)>>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false);
@@ -75,7 +79,7 @@ impl Notified {
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
@@ -196,9 +200,15 @@ impl Receiver {
     /// Calls targets as they are called now. An incident ends under the name that it began with.
     fn rename(&mut self, edits: &Edits) {
         let then = self.kept.named_at.replace(edits.latest).unwrap_or_default();
-        if then < edits.latest && !self.rule.has_incidents() {
+        if then >= edits.latest {
+            return;
+        }
+        let called = |name: &Name| edits.names.now(name, then).clone();
+        for (target, _) in self.kept.latest.iter_mut().flatten() {
+            (*target, self.save_at) = (called(target), Some(Wall(0)));
+        }
+        if !self.rule.has_incidents() {
             let all = std::mem::take(&mut self.kept.notified).into_iter();
-            let called = |name: &Name| edits.names.now(name, then).clone();
             self.kept.notified = all.map(|(of, said)| (of.renamed(called), said)).collect();
         }
     }
@@ -323,6 +333,7 @@ impl Receiver {
         self.kept.not_before = None;
         let Err(Failed { error, next }) = result else {
             (self.kept.delivered, self.kept.delivered_at) = (self.kept.delivered + 1, Some(now));
+            self.note_latest(now);
             self.arrived();
             let lasted = failing.map(|(since, _)| age_text(now.since(since)));
             return lasted.map(|lasted| format!("alert {name}: delivered after {lasted}"));
@@ -349,6 +360,24 @@ impl Receiver {
         let told = is_news.then(|| format!("alert {name}: {text}"));
         self.kept.failing = Some((since, text));
         told
+    }
+
+    fn note_latest(&mut self, now: Wall) {
+        let latest = self.kept.latest.get_or_insert_default();
+        // The present comes first in a message, and counts.
+        for event in self.kept.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
+            if let Subject::Target(target) = &event.subject {
+                latest.retain(|(known, _)| known != target);
+                latest.push((target.clone(), Notified::of(event.is, now)));
+                latest.drain(..latest.len().saturating_sub(LATEST_MAX));
+            }
+        }
+    }
+
+    /// What it heard of a target last; `None` if that is not kept.
+    pub fn latest_of(&self, target: &Name) -> Option<&Notified> {
+        let latest = self.kept.latest.iter().flatten().rfind(|(known, _)| known == target);
+        latest.map(|(_, said)| said).or(self.kept.notified.get(&Subject::Target(target.clone())))
     }
 
     fn arrived(&mut self) {
@@ -418,7 +447,7 @@ impl Receiver {
     }
 
     /// Whether it wants to be notified of this.
-    fn concerns(&self, subject: &Subject) -> bool {
+    pub fn concerns(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Certificate(_) if !self.wants(On::Certificate) => false,
             Subject::Places(_) if !self.wants(On::Partly) => false,

@@ -4,16 +4,16 @@ use std::io::{self, IsTerminal};
 
 use crate::alert::Subject;
 use crate::cli::{Args, Fail, Program};
-use crate::config::settings;
+use crate::config::{Fleet, settings};
 use crate::error::{Error, Result};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Ended, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control;
 use crate::manager::core::Core;
-use crate::manager::fleet_file;
 use crate::manager::show::json;
 use crate::manager::show::view::{tables, targets_table};
+use crate::manager::{fleet_file, silences};
 use crate::model::Wall;
 use crate::term;
 use crate::text::columns::below;
@@ -30,7 +30,7 @@ pub const PROGRAM: Program = Program {
     about: "Tells what is up and what is down now.",
     usage: &[
         "tcpmon-manager status [--json | --check] [--data DIR]",
-        "tcpmon-manager status TARGET [--data DIR]",
+        "tcpmon-manager status TARGET|PATTERN [--data DIR]",
     ],
     opts: &[
         DATA,
@@ -99,40 +99,55 @@ pub fn answer(core: &Core, args: &Args) -> Result<String> {
     let number = |text: &str| text.parse().map_err(|_| "expected a number".into());
     let columns = args.parsed("--columns", number)?.unwrap_or(usize::MAX);
     if let [name] = args.free() {
-        return target(core, &snapshot, name, columns);
+        return of_some(core, snapshot, name, columns);
     }
     let unprobed = unprobed.map_or(String::new(), |text| text + "\n\n");
     Ok(problems + &unprobed + &tables(&snapshot, &receivers, &exports, columns))
 }
 
-/// All of one target: who sees what, its settings, the last outages, and who is notified.
-fn target(core: &Core, now: &Snapshot, name: &str, columns: usize) -> Result<String> {
-    let fleet = core.fleet();
-    let all = now.listed();
-    let is_it = |of: &&TargetStatus<'_>| of.name.as_str() == name || of.address.to_string() == name;
-    let found = all.iter().find(is_it).ok_or_else(|| Error::new(fleet.unknown(name)))?;
-    let own = fleet.target(found.name).map(|target| settings(&fleet.in_force(target)));
-    let rules = own.unwrap_or_default().into_iter().filter(|[_, value, _]| value != "-");
-    let ago = |at: Wall| format!("{} ago", age_text(now.now.since(at)));
+/// All of the target with this name or address, or the tables of what a pattern means.
+fn of_some(core: &Core, mut now: Snapshot, text: &str, columns: usize) -> Result<String> {
+    let is_it = |of: &TargetStatus<'_>| of.name.as_str() == text || of.address.to_string() == text;
+    if let Some(found) = now.listed().into_iter().find(is_it) {
+        return Ok(of_target(core, &now, &found, columns));
+    }
+    let part = silences::part(&[text.to_string()], &core.fleet())?;
+    now.rows.retain(|row| part.has_target(&row.target) && part.has_agent(&row.agent));
+    now.agents.retain(|agent| part.has_agent(&agent.name));
+    now.invited.retain(|(agent, _)| part.has_agent(agent));
+    Ok(tables(&now, &[], &[], columns))
+}
+
+/// Who sees what of a target, its last outages, who is notified, and its settings.
+fn of_target(core: &Core, now: &Snapshot, target: &TargetStatus<'_>, columns: usize) -> String {
     let outage =
         |of: &Ended| [utc_text(of.from), utc_text(of.until), age_text(of.until.since(of.from))];
-    let outages = core.board().ended(found.name);
-    let outages = outages.iter().rev().take(OUTAGES_MAX).map(outage).collect();
-    let receiver = |of: &Receiver| {
-        let known = of.kept.notified.get(&Subject::Target(found.name.clone()));
-        let waits =
-            of.waits_until().map(|at| format!("waits {} for others", age_text(at.since(now.now))));
-        let held = match found.muted {
-            Some(cause) => format!("muted by {cause}"),
-            None if found.state == State::Unreachable => "unreachable: see depends_on".to_string(),
-            None => waits.or(of.kept.failing.clone().map(|(_, why)| why)).unwrap_or_default(),
-        };
-        let known = known.map(|known| format!("{} {}", known.condition, ago(known.at)));
-        [of.rule.name.to_string(), known.unwrap_or_else(|| "-".to_string()), held]
-    };
-    let receivers = core.receivers.all().iter().map(receiver).collect();
-    Ok(targets_table(now, std::slice::from_ref(found), columns)
+    let outages =
+        core.board().ended(target.name).iter().rev().take(OUTAGES_MAX).map(outage).collect();
+    let mut receivers = core.receivers.all();
+    receivers.retain(|of| of.concerns(&Subject::Target(target.name.clone())));
+    let fleet = core.fleet();
+    let receivers = receivers.iter().map(|of| notified(of, target, &fleet, now.now)).collect();
+    let own = fleet.target(target.name).map(|target| settings(&fleet.in_force(target)));
+    let rules = own.unwrap_or_default().into_iter().filter(|[_, value, _]| value != "-");
+    targets_table(now, std::slice::from_ref(target), columns)
         + &below(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
         + &below(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
-        + &below(["SETTING", "VALUE", "MEANING"], rules.collect()))
+        + &below(["SETTING", "VALUE", "MEANING"], rules.collect())
+}
+
+/// A receiver, what it heard of a target last, and what holds a message back now.
+fn notified(of: &Receiver, target: &TargetStatus<'_>, fleet: &Fleet, now: Wall) -> [String; 3] {
+    let heard = of.latest_of(target.name).map(|said| {
+        let word = said.condition.word(&Subject::Target(target.name.clone()));
+        format!("{word} {} ago", age_text(now.since(said.at)))
+    });
+    let parents = fleet.target(target.name).map_or(&[][..], |own| &own.depends_on);
+    let held = match (target.muted, of.waits_until()) {
+        (Some(cause), _) => format!("muted by {cause}"),
+        _ if target.state == State::Unreachable => format!("behind {}", parents.join(", ")),
+        (_, Some(at)) => format!("waits {} for others", age_text(at.since(now))),
+        _ => of.kept.failing.clone().map(|(_, why)| why).unwrap_or_default(),
+    };
+    [of.rule.name.to_string(), heard.unwrap_or_else(|| "-".to_string()), held]
 }
