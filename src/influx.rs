@@ -27,40 +27,40 @@ pub struct ExportRule {
 
 impl ExportRule {
     /// Appends the lines for what a record tells of; how many results that was. `manager_time`
-    /// converts the agent's times, and `group` is that of a target in the fleet.
+    /// converts the agent's times, and `called` gives the name and group of now for a name of then.
     pub fn write(
         &self,
         out: &mut String,
         agent: &Name,
         record: &Record,
         manager_time: impl Fn(Wall) -> Wall,
-        group: impl Fn(&Name) -> Option<Name>,
+        called: impl Fn(&Name, Wall) -> (Name, Option<Name>),
     ) -> u64 {
         // Names need no escaping: they have no comma, space, equals sign or backslash.
         let tags = |target: &Name| {
-            let group = group(target).map_or(String::new(), |group| format!(",group={group}"));
-            format!("tcpmon,agent={agent},target={target}{group}")
+            let (target, group) = called(target, manager_time(record.at));
+            let is_meant = means(&self.targets, (&target, group.as_ref()));
+            let group = group.map_or(String::new(), |group| format!(",group={group}"));
+            is_meant.then(|| format!("tcpmon,agent={agent},target={target}{group}"))
         };
-        let is_meant = |target| means(&self.targets, (target, group(target).as_ref()));
+        let mut count = 0;
         match &record.body {
-            Body::Result(sample) if is_meant(&sample.target) => {
-                let at = manager_time(sample.at);
-                write_line(out, &tags(&sample.target), at, sample.us, Some(sample));
-                1
+            Body::Result(sample) => {
+                let Some(tags) = tags(&sample.target) else { return 0 };
+                write_line(out, &tags, manager_time(sample.at), sample.us, Some(sample));
+                count += 1;
             }
             Body::Summary { of, .. } => {
-                let mut count = 0;
-                for sums in of.iter().filter(|sums| is_meant(&sums.target)) {
-                    let tags = tags(&sums.target);
+                for (sums, tags) in of.iter().filter_map(|sums| Some((sums, tags(&sums.target)?))) {
                     for (at, us) in sums.results() {
                         write_line(out, &tags, manager_time(at), us, None);
                         count += 1;
                     }
                 }
-                count
             }
-            _ => 0,
+            _ => {}
         }
+        count
     }
 }
 

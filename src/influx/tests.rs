@@ -19,7 +19,10 @@ fn lines(record: &str) -> (String, u64) {
     let mut out = String::new();
     let agent = "attic.1".parse().unwrap();
     let record = Record::parse(record.as_bytes()).unwrap();
-    let group = |name: &Name| (name.as_str() == "web").then(|| "shop".parse().unwrap());
+    let group = |name: &Name, _| match name.as_str() {
+        "web" | "old" => ("web".parse().unwrap(), Some("shop".parse().unwrap())),
+        _ => (name.clone(), None),
+    };
     let count = rule().write(&mut out, &agent, &record, |at| at.moved(-1_000), group);
     (out, count)
 }
@@ -40,6 +43,10 @@ fn results_of_matching_targets_become_lines() {
         (
             r#"{"seq":8,"at":1763820003456,"target":"w.2","ok":false,"us":3000121,"why":"timeout","text":"x y=\"z\""}"#,
             "tcpmon,agent=attic.1,target=w.2 up=0i,us=3000121i,why=\"timeout\" 1763820002456000000\n",
+        ),
+        (
+            r#"{"seq":9,"at":2000,"target":"old","ok":true,"us":1}"#,
+            "tcpmon,agent=attic.1,target=web,group=shop up=1i,us=1i 1000000000\n",
         ),
         (r#"{"seq":9,"at":1,"target":"db","ok":true,"us":1}"#, ""),
         (r#"{"seq":9,"at":1,"event":"ended","target":"web","address":"h:1"}"#, ""),

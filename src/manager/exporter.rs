@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use crate::clock;
+use crate::config::Part;
 use crate::error::{Error, Result};
 use crate::files::{self, TokenFile};
 use crate::http::{self, Failed, Refusals, Retry};
@@ -21,6 +22,7 @@ use crate::manager::shared::Shared;
 use crate::manager::store::clocks::AllClocks;
 use crate::manager::store::tail::{Positions, Tail, positions};
 use crate::model::{Mono, Name, NamesSeen, Wall};
+use crate::muted::Pattern;
 use crate::net::back_off::back_off;
 use crate::record::Record;
 use crate::text::cut;
@@ -186,7 +188,13 @@ impl Export {
         let fleet = manager.fleet();
         let groups = fleet.targets.iter().filter_map(|of| Some((&of.name, of.group.as_ref()?)));
         let groups: HashMap<&Name, &Name> = groups.collect();
-        let group = |name: &Name| groups.get(name).copied().cloned();
+        let called = |name: &Name, then| {
+            let name = fleet.edits.names.now(name, then);
+            (name.clone(), groups.get(name).copied().cloned())
+        };
+        // Whoever gets only groups hears of no other agents.
+        let groups_alone = self.rule.targets.iter().all(Pattern::is_group);
+        let part = if groups_alone { fleet.part(&self.rule.targets) } else { Part::default() };
         let each = (BATCH_RECORDS / tail.places().len().max(1)).max(10);
         tail.poll(each, |heard| {
             let record = heard.line.map(|line| Record::parse_checked(line, names));
@@ -197,7 +205,9 @@ impl Export {
             };
             let clocks = clocks.of(manager.data(), heard.agent, heard.id);
             let manager_time = |at| clocks.manager_time(heard.epoch, record.seq, at);
-            *results += self.rule.write(text, heard.agent, &record, manager_time, group);
+            if part.has_agent(heard.agent) {
+                *results += self.rule.write(text, heard.agent, &record, manager_time, called);
+            }
             let is_full = text.len() >= BATCH_BYTES;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })

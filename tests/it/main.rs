@@ -18,6 +18,7 @@ mod scenario;
 mod script;
 mod server;
 mod silence;
+mod sites;
 mod support;
 mod target;
 mod tidy;

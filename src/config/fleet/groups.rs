@@ -42,6 +42,8 @@ pub struct Part {
     targets: Option<HashSet<Name>>,
     /// Agents that do not belong to it.
     others: HashSet<Name>,
+    /// If it is of groups that have agents: these alone belong to it, also of those that have left the fleet.
+    own: Option<HashSet<Name>>,
 }
 
 impl Part {
@@ -51,13 +53,14 @@ impl Part {
     }
 
     pub fn has_agent(&self, name: &Name) -> bool {
-        !self.others.contains(name)
+        self.own.as_ref().map_or_else(|| !self.others.contains(name), |own| own.contains(name))
     }
 
     /// A text without the names of others, whatever it says of them.
     pub fn cut(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
-        let is_other =
-            |name: Name| !self.has_target(&name) && (is_target(&name) || !self.has_agent(&name));
+        let is_other = |name: Name| {
+            !self.has_target(&name) && (is_target(&name) || self.others.contains(&name))
+        };
         let cut = |word: &str| word.parse().is_ok_and(is_other).then_some("others");
         let (text, twice) = (replace_words(text, cut), "others, others");
         text.replace(twice, "others").replace(twice, "others")
@@ -89,17 +92,30 @@ impl Fleet {
         let has_names = patterns.iter().any(|pattern| !pattern.is_group());
         let targets = self.targets.iter().filter(|target| means(patterns, target.called()));
         let targets: Vec<&FleetTarget> = targets.collect();
-        let is_other = |agent: &&Name| {
+        let belongs = |agent: &Name| {
             let groups = self.groups_of(agent);
-            let is_meant = |group| patterns.iter().any(|pattern| pattern.means_group(group));
-            let is_open =
-                |of: &&&FleetTarget| has_names || groups.is_empty() && of.of_group.is_none();
-            let mut open = targets.iter().filter(is_open);
-            !groups.iter().any(is_meant) && !open.any(|target| target.probed_by(agent))
+            let open =
+                targets.iter().filter(|of| has_names || groups.is_empty() && of.of_group.is_none());
+            groups.iter().any(|group| patterns.iter().any(|pattern| pattern.means_group(group)))
+                || open.into_iter().any(|target| target.probed_by(agent))
         };
-        let others = self.agents.iter().map(|agent| &agent.name).filter(is_other);
-        let others = others.cloned().collect();
-        Part { targets: Some(targets.into_iter().map(|of| of.name.clone()).collect()), others }
+        let agents = self.agents.iter().chain(&self.invited).map(|agent| agent.name.clone());
+        let (own, others) = agents.partition(belongs);
+        let is_closed = !has_names && targets.iter().all(|target| target.of_group.is_some());
+        let targets = Some(targets.into_iter().map(|of| of.name.clone()).collect());
+        Part { targets, others, own: is_closed.then_some(own) }
+    }
+
+    /// Has an agent belong to a group, which may be new.
+    pub fn add_to_group(&mut self, agent: &Name, name: &Name) {
+        match self.groups.iter_mut().find(|group| group.name == *name) {
+            Some(group) if group.agents.contains(agent) => {}
+            Some(group) => group.agents.push(agent.clone()),
+            None => {
+                let (name, agents) = (name.clone(), vec![agent.clone()]);
+                self.groups.push(FleetGroup { name, agents, ..FleetGroup::default() });
+            }
+        }
     }
 
     /// Tells targets who probes them if they don't say it themselves.
@@ -206,6 +222,15 @@ mod tests {
                 names.filter(|name| part.has_agent(name)).map(|name| name.as_str()).collect();
             assert_eq!(names.join(" "), agents, "{patterns}");
             assert_eq!(part.cut(text, |name| fleet.target(name).is_some()), cut, "{patterns}");
+        }
+    }
+
+    #[test]
+    fn an_agent_that_has_left_belongs_to_no_site() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        for (pattern, belongs) in [("group:c7", false), ("group:own", true), ("c7-*", true)] {
+            let part = fleet.part(&[pattern.parse().unwrap()]);
+            assert_eq!(part.has_agent(&"c5".parse().unwrap()), belongs, "{pattern}");
         }
     }
 

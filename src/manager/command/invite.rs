@@ -22,8 +22,9 @@ use crate::units::{Host, HostPort};
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
     about: "Adds an agent to the fleet file, and prints the command that lets it join.",
-    usage: &["tcpmon-manager invite NAME [--public-address HOST:PORT] [--data DIR]"],
+    usage: &["tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--data DIR]"],
     opts: &[
+        "--group NAME  the site that it stands at: it alone probes the targets of this group",
         "--public-address HOST:PORT  where agents reach this manager (default: the address of \
          this host, and the port of --listen)",
         DATA,
@@ -45,21 +46,28 @@ pub fn invite(args: &Args) -> Result<String, Fail> {
     let name = name(args)?;
     let address = args.parsed("--public-address", str::parse::<HostPort>)?;
     let address = address.map(|address| address.to_string());
-    let data = args::data(args)?;
+    let (group, data) = (args.parsed("--group", str::parse::<Name>)?, args::data(args)?);
     let ask = |words: &[&str]| control::must_ask(&data, words);
     let mut request = vec![control::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let line = ask(&request)?;
-    Ok(join(&ask, &fleet_path(args)?, &name, &line)?)
+    Ok(join(&ask, &fleet_path(args)?, &name, group.as_ref(), &line)?)
 }
 
 /// Adds an agent that is invited to the fleet file. Returns the command that lets it join.
-pub fn join(ask: &AskManager, path: &Path, name: &Name, line: &str) -> Result<String> {
+pub fn join(
+    ask: &AskManager,
+    path: &Path,
+    name: &Name,
+    group: Option<&Name>,
+    line: &str,
+) -> Result<String> {
     fleet_file::change(path, KeyRule::Waived, |fleet| {
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.joins(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
         }
+        group.into_iter().for_each(|group| fleet.add_to_group(name, group));
         Ok(())
     })?;
     ask(&[control::LOAD])?;

@@ -187,7 +187,7 @@ impl Menu<'_> {
                     Err(_) => name.parse()?,
                 };
                 let line = (self.ask)(&[control::INVITE, name.as_str()])?;
-                invite::join(self.ask, &self.file(), &name, &line)?
+                invite::join(self.ask, &self.file(), &name, None, &line)?
             }
             [name] if !name.contains([':', ';', ',']) => {
                 match (name, item(name)) {
