@@ -4,17 +4,17 @@
 //! Always: before it is authenticated, a peer can send only [`HELLO_BYTES_MAX`] bytes, within
 //! [`HELLO_WITHIN_S`] seconds.
 
-use std::io::{self, Write};
+use std::io::{self, ErrorKind::TimedOut, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock;
-use crate::error::{Context, Error};
+use crate::error::{Context, Error, plain};
 use crate::files;
 use crate::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
-use crate::net::line::{LineEnd, LineError, LineReader};
+use crate::net::line::{LineEnd, LineReader};
 use crate::net::stream::{TimedStream, timed_out};
 use crate::net::{self, resolve::Resolver};
 use crate::proto::handshake::{Opening, Refusal, Secrets, Side, read_opening};
@@ -72,7 +72,7 @@ impl ChannelReader {
             }
             Ok(LineEnd::End) => Err(Error::new(format!("closed by the {peer}"))),
             Ok(LineEnd::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
-            Err(error) if !error.is_timeout() => Err(Error::new(error.to_string())),
+            Err(error) if error.kind() != TimedOut => Err(Error::new(plain(&error.to_string()))),
             // A part of a line may have come.
             Err(_) if clock::mono() < self.stream().heard.after(silence) => Ok(false),
             Err(_) => Err(Error::new(format!("silent for {SILENCE_MAX_S} s"))),
@@ -277,7 +277,7 @@ impl Greeting {
     fn first(&mut self) -> Result<Option<Vec<u8>>, Error> {
         match self.lines.step() {
             Ok(LineEnd::End) => Ok(None),
-            Err(LineError::Io(error)) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
             step => self.took(step).map(Some),
         }
     }
@@ -287,12 +287,12 @@ impl Greeting {
         self.took(step)
     }
 
-    fn took(&self, step: Result<LineEnd, LineError>) -> Result<Vec<u8>, Error> {
+    fn took(&self, step: io::Result<LineEnd>) -> Result<Vec<u8>, Error> {
         Err(Error::new(match step {
             Ok(LineEnd::Whole) => return Ok(self.lines.line().to_vec()),
             Ok(LineEnd::End | LineEnd::Torn) => "closed before its hello".to_string(),
-            Err(error) if error.is_timeout() => format!("no hello within {HELLO_WITHIN_S} s"),
-            Err(error) => format!("hello: {error}"),
+            Err(error) if error.kind() == TimedOut => format!("no hello within {HELLO_WITHIN_S} s"),
+            Err(error) => format!("hello: {}", plain(&error.to_string())),
         }))
     }
 

@@ -1,13 +1,13 @@
 //! One segment file: its name, its base line, and reading its records. Damage becomes gaps.
 
-use std::io::{Seek, SeekFrom};
+use std::io::{ErrorKind, Seek, SeekFrom};
 use std::path::Path;
 
 use crate::error::{Context, Error, Result};
 use crate::files::disk::{self, File};
 use crate::json::{self, Field, object_fields};
 use crate::model::{Epoch, Id};
-use crate::net::line::{LineEnd, LineError, LineReader};
+use crate::net::line::{LineEnd, LineReader};
 use crate::record::{self, GapWhy, LINE_BYTES_MAX, SeqSpan};
 
 /// What became of an epoch's numbers, up to some point. Sums never exceed the largest number.
@@ -228,11 +228,11 @@ impl Scanner {
                     self.torn = true;
                     return Ok(None);
                 }
-                Err(LineError::TooLong) => {
+                Err(too_long) if too_long.kind() == ErrorKind::InvalidData => {
                     self.damaged += 1;
                     continue;
                 }
-                Err(error) => return Err(Error::new(format!("read segment: {error}"))),
+                Err(error) => return Err(error).context(|| "read segment".to_string()),
             }
             let line = self.reader.line();
             match record::span(line) {

@@ -3,7 +3,7 @@
 //! A line is at most `max` bytes, newline included, whatever arrives. What came before an error or the end of
 //! input is kept, so reading can go on after a timeout or when a file has grown.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, ErrorKind::InvalidData, Read};
 
 /// Bytes that are read at a time.
 const BUFFER_BYTES: usize = 4 * 1024;
@@ -26,30 +26,6 @@ pub enum LineEnd {
     End,
     /// The input ended within a line.
     Torn,
-}
-
-/// Why there is no line.
-#[derive(Debug)]
-pub enum LineError {
-    /// More than the allowed bytes without a newline.
-    TooLong,
-    Io(io::Error),
-}
-
-impl LineError {
-    /// Whether the deadline passed, and nothing else is wrong.
-    pub fn is_timeout(&self) -> bool {
-        matches!(self, LineError::Io(e) if e.kind() == io::ErrorKind::TimedOut)
-    }
-}
-
-impl std::fmt::Display for LineError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            LineError::TooLong => f.write_str("line too long"),
-            LineError::Io(error) => f.write_str(&crate::error::plain(&error.to_string())),
-        }
-    }
 }
 
 impl<R: Read> LineReader<R> {
@@ -85,18 +61,19 @@ impl<R: Read> LineReader<R> {
         self.line.strip_suffix(b"\n").unwrap_or(&self.line)
     }
 
-    /// Goes to the next line. Blocks as long as the source does. What is too long is dropped.
-    pub fn step(&mut self) -> Result<LineEnd, LineError> {
+    /// Goes to the next line. Blocks as long as the source does. What is too long is dropped, with an
+    /// error of the kind `InvalidData`.
+    pub fn step(&mut self) -> io::Result<LineEnd> {
         if self.line.ends_with(b"\n") || self.line.len() >= self.max {
             self.line.clear();
         }
         let room = self.max - self.line.len();
         let mut source = self.source.by_ref().take(room as u64);
-        source.read_until(b'\n', &mut self.line).map_err(LineError::Io)?;
+        source.read_until(b'\n', &mut self.line)?;
         match self.line.len() {
             _ if self.line.ends_with(b"\n") => Ok(LineEnd::Whole),
             0 => Ok(LineEnd::End),
-            len if len == self.max => Err(LineError::TooLong),
+            len if len == self.max => Err(io::Error::new(InvalidData, "line too long")),
             _ => Ok(LineEnd::Torn),
         }
     }

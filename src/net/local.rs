@@ -114,20 +114,14 @@ fn ask_on(
     };
     stream.write_all(format!("{token}{request}\n").as_bytes()).context(doing)?;
     let mut reader = LineReader::new(stream, ANSWER_BYTES_MAX);
-    match reader.step() {
-        Ok(LineEnd::Whole) => {
-            let text = String::from_utf8_lossy(reader.line());
-            match text.strip_prefix(ERROR) {
-                Some(error) => Err(Error::new(error)),
-                None => {
-                    let text = json::parse(reader.line()).context(doing)?;
-                    String::read(&text).map(Some).map_err(Error::new)
-                }
-            }
-        }
-        Ok(_) => Err(Error::new(format!("{}: no answer", doing()))),
-        Err(error) => Err(Error::new(format!("{}: {error}", doing()))),
+    if reader.step().context(doing)? != LineEnd::Whole {
+        return Err(Error::new(format!("{}: no answer", doing())));
     }
+    if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR) {
+        return Err(Error::new(error));
+    }
+    let text = json::parse(reader.line()).context(doing)?;
+    String::read(&text).map(Some).map_err(Error::new)
 }
 
 fn patient(stream: TcpStream, patience: Duration) -> io::Result<TcpStream> {

@@ -36,11 +36,11 @@ fn lines(pieces: &[&str], max: usize) -> Vec<String> {
                 out.push("torn".into());
                 return out;
             }
-            Err(LineError::TooLong) => {
+            Err(error) if error.kind() == InvalidData => {
                 out.push("too long".into());
                 return out;
             }
-            Err(error) => out.push(format!("{}", error.is_timeout())),
+            Err(error) => out.push(format!("{}", error.kind() == io::ErrorKind::TimedOut)),
         }
     }
 }
