@@ -8,9 +8,9 @@ use crate::clock::planted_bug;
 use crate::error::Result;
 use crate::files;
 use crate::journal::index::Index;
-use crate::journal::segment::{Item, Scanner};
+use crate::journal::segment::{Item, Scanner, gap_line};
 use crate::model::{Epoch, Wall};
-use crate::record::{self, Body, GapWhy, Record, SeqSpan};
+use crate::record::{self, GapWhy, Record, SeqSpan};
 
 /// A reader's place in one epoch.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Follower {
                 }
                 Ok(Item::Hole(span)) => {
                     let part = SeqSpan { seq: span.seq.min(until), ..span };
-                    push_gap(out, part, now, GapWhy::Damaged);
+                    out.extend(gap_line(part, now, GapWhy::Damaged).bytes());
                     self.next = part.seq + 1;
                     if part != span {
                         self.open = None;
@@ -118,7 +118,7 @@ impl Follower {
     pub fn give_up(&mut self, through: u64, why: GapWhy, now: Wall, out: &mut Vec<u8>) {
         if self.next <= through {
             let span = SeqSpan { first: self.next, seq: through };
-            push_gap(out, span, now, why);
+            out.extend(gap_line(span, now, why).bytes());
             self.next = through + 1;
             self.open = None;
         }
@@ -174,12 +174,5 @@ fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall
         None => (now, GapWhy::Damaged),
     };
     let first = span.first.max(next);
-    push_gap(out, SeqSpan { first, ..span }, at, why);
-}
-
-fn push_gap(out: &mut Vec<u8>, span: SeqSpan, at: Wall, why: GapWhy) {
-    let mut line = String::new();
-    let body = Body::Gap { first: span.first, why };
-    record::write_line(&mut line, span, at, &body);
-    out.extend_from_slice(line.as_bytes());
+    out.extend(gap_line(SeqSpan { first, ..span }, at, why).bytes());
 }

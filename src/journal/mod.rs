@@ -18,7 +18,7 @@ pub use follow::Follower;
 pub use index::{
     Depth, EpochIndex, Index, Segment, SegmentName, SyncTrust, UnderWay, gap_of, list_segments,
 };
-pub use segment::{Base, Item, Scanner, Totals, base_of, last_line};
+pub use segment::{Base, Item, Scanner, Totals, base_of, gap_line, last_line};
 pub use thin::{shrink, summary, thin};
 pub use walk::{DamagedLines, Walked, walk};
 

@@ -6,9 +6,9 @@ use std::path::Path;
 use crate::error::{Context, Error, Result};
 use crate::files::disk::{self, File};
 use crate::json::{self, Field, object_fields};
-use crate::model::{Epoch, Id};
+use crate::model::{Epoch, Id, Wall};
 use crate::net::line::{LineEnd, LineReader};
-use crate::record::{self, GapWhy, LINE_BYTES_MAX, SeqSpan};
+use crate::record::{self, Body, GapWhy, LINE_BYTES_MAX, SeqSpan};
 
 /// What became of an epoch's numbers, up to some point. Sums never exceed the largest number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -134,6 +134,13 @@ pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
             Item::End => return Ok(last),
         }
     }
+}
+
+/// The line of a gap record for these numbers, newline included.
+pub fn gap_line(span: SeqSpan, at: Wall, why: GapWhy) -> String {
+    let mut line = String::new();
+    record::write_line(&mut line, span, at, &Body::Gap { first: span.first, why });
+    line
 }
 
 /// The next thing in a segment.

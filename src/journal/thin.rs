@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use super::index::{Segment, UnderWay};
-use super::segment::{Base, Item, Scanner};
+use super::segment::{Base, Item, Scanner, gap_line};
 use crate::error::{Context, Result};
 use crate::files::{self, disk};
 use crate::log;
@@ -55,9 +55,8 @@ fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result
         match scanner.item()? {
             Item::Line(span, line) => thinner.take(span, line),
             Item::Hole(span) => {
-                thinner.flush_at_edges();
-                thinner.before = span.seq;
-                thinner.window.kept.push(Piece::Hole(span));
+                let gap = gap_line(span, Wall(0), GapWhy::Damaged);
+                thinner.take(span, gap.trim_end().as_bytes());
             }
             Item::End => break,
         }
@@ -103,8 +102,6 @@ enum Piece {
     /// A line as it is.
     Line(String),
     Plain(SeqSpan),
-    /// Numbers whose lines are damaged.
-    Hole(SeqSpan),
 }
 
 impl<'u> Thinner<'u> {
@@ -114,14 +111,10 @@ impl<'u> Thinner<'u> {
         Thinner { out, under_way, before, singles, failing, window }
     }
 
-    fn flush_at_edges(&mut self) {
+    fn take(&mut self, span: SeqSpan, line: &[u8]) {
         if self.under_way.iter().any(|part| part.begins_or_ends_after(self.before)) {
             self.flush();
         }
-    }
-
-    fn take(&mut self, span: SeqSpan, line: &[u8]) {
-        self.flush_at_edges();
         self.before = span.seq;
         let stays = self.under_way.iter().any(|part| part.contains(span.seq));
         let kept = |line| Piece::Line(String::from_utf8_lossy(line).into_owned());
@@ -209,9 +202,6 @@ impl<'u> Thinner<'u> {
                     self.out.push_str(line);
                     self.out.push('\n');
                 }
-                Piece::Hole(span) => {
-                    self.write(*span, Wall(0), |first| Body::Gap { first, why: GapWhy::Damaged })
-                }
                 Piece::Plain(span) => {
                     let mut span = *span;
                     // There are at least as many numbers as targets, so all figures find a line.
@@ -228,11 +218,7 @@ impl<'u> Thinner<'u> {
 
     fn summary(&mut self, span: SeqSpan, at: Wall, of: Option<&[Sums]>) {
         let of = of.unwrap_or_default().to_vec();
-        self.write(span, at, |first| Body::Summary { first, of });
-    }
-
-    fn write(&mut self, span: SeqSpan, at: Wall, body: impl FnOnce(u64) -> Body) {
-        record::write_line(&mut self.out, span, at, &body(span.first));
+        record::write_line(&mut self.out, span, at, &Body::Summary { first: span.first, of });
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::RETRY_EVERY;
 use crate::clock;
 use crate::clock::planted_bug;
+use crate::journal::gap_line;
 use crate::model::{Mono, Wall};
 use crate::record::{self, Body, GapWhy, SeqSpan};
 
@@ -164,12 +165,10 @@ pub fn span_of(line: &str) -> SeqSpan {
 
 /// Lines that are to follow number `last`. If one between is missing, every manager has it: a gap comes first.
 fn following(last: u64, lines: &str) -> String {
-    let mut text = String::with_capacity(lines.len());
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {
         let span = SeqSpan { first: last + 1, seq: first - 1 };
-        let gap = Body::Gap { first: span.first, why: GapWhy::Deleted };
-        record::write_line(&mut text, span, clock::wall(), &gap);
+        return gap_line(span, clock::wall(), GapWhy::Deleted) + lines;
     }
-    text + lines
+    lines.to_string()
 }
