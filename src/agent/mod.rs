@@ -205,15 +205,13 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
 fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Agent>> {
     files::remove_leftovers(dir);
     let identity = files::own_identity(dir)?;
-    let bell = Arc::new(Bell::default());
-    let spool = Spool::open(dir, identity.id, options.spool, Arc::clone(&bell))?;
+    let spool = Spool::open(dir, identity.id, options.spool)?;
     let (settings, targets) = InForce::open(dir, options.reach.clone());
     let recorder = Arc::new(Recorder::new(spool));
     let version = env!("CARGO_PKG_VERSION").to_string();
     recorder.spool.push(clock::wall(), &Body::Start { version });
     recorder.clock(clock::wall(), clock::mono());
-    let ring = Arc::clone(&bell);
-    let prober = Prober::start(resolver, options.reach, Arc::clone(&recorder), ring)?;
+    let prober = Prober::start(resolver, options.reach, Arc::clone(&recorder))?;
     let mut managers = Managers::open(dir, recorder.spool.order)?;
     let runs = recorder.spool.runs();
     managers.keep_runs(&runs);
@@ -229,7 +227,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         keys: options.keys,
         name: options.name,
         instance: Id(clock::random()),
-        bell,
+        bell: Arc::clone(&recorder.spool.bell),
         recorder,
         prober,
         settings: Mutex::new(settings),

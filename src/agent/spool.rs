@@ -60,7 +60,8 @@ pub struct Spool {
     appender: Mutex<Appender>,
     runs: Mutex<OwnRuns>,
     room: Mutex<Room>,
-    bell: Arc<Bell>,
+    /// Rings when there are new records. Others ring it for whatever else is to be sent.
+    pub bell: Arc<Bell>,
     data: PathBuf,
     /// The current epoch, and its place among the agent's runs.
     pub epoch: Epoch,
@@ -79,14 +80,8 @@ pub struct RunPart {
 }
 
 impl Spool {
-    /// Opens the spool in the data directory `data` for a new epoch of `agent`. It rings `bell`
-    /// when there are new records.
-    pub fn open(
-        data: &Path,
-        agent: Id,
-        options: SpoolOptions,
-        bell: Arc<Bell>,
-    ) -> Result<Arc<Spool>> {
+    /// Opens the spool in the data directory `data` for a new epoch of `agent`.
+    pub fn open(data: &Path, agent: Id, options: SpoolOptions) -> Result<Arc<Spool>> {
         let dir = &dir_in(data);
         files::ensure_dir(dir)?;
         files::remove_leftovers(dir);
@@ -112,7 +107,7 @@ impl Spool {
             appender: Mutex::new(appender),
             runs: Mutex::new(runs),
             room: Mutex::new(room),
-            bell,
+            bell: Arc::default(),
             data: data.to_path_buf(),
             epoch: base.epoch,
             order: base.order,

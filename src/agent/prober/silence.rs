@@ -122,7 +122,8 @@ impl Prober {
             schedule.again(place, now);
         }
         if before != network.state() {
-            self.bell.ring();
+            // Senders wake up when it is not known whether the network works, and when it is.
+            self.recorder.spool.bell.ring();
         }
     }
 

@@ -6,7 +6,6 @@ use std::path::Path;
 use super::super::simulated::sample;
 use super::super::spool::{self, Spool};
 use super::*;
-use crate::bell::Bell;
 use crate::clock::simulated;
 use crate::model::{Id, Terms, Why};
 
@@ -35,10 +34,11 @@ fn every(name: &str, interval: Duration) -> Target {
 #[test]
 fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     let dir = tempfile::tempdir().unwrap();
-    let (recorder, bell) = recorder(dir.path());
+    let recorder = recorder(dir.path());
+    let bell = &recorder.spool.bell;
     let resolver = Resolver::with(|_| Err(io::Error::other("no such host")));
-    let (same, ring) = (Arc::clone(&recorder), Arc::clone(&bell));
-    let prober = Prober::start(resolver, Reach::default(), same, ring).unwrap();
+    let same = Arc::clone(&recorder);
+    let prober = Prober::start(resolver, Reach::default(), same).unwrap();
     let seldom = every("seldom", Duration::from_secs(3600));
     prober.replace(vec![seldom.clone()], false);
     let deadline = clock::mono().after(Duration::from_secs(20));
@@ -66,9 +66,9 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
 fn a_result_that_waits_outlives_the_agent() {
     let (_time, _disk) = (simulated::start(1), crate::files::simulated::start());
     let start = || {
-        let (recorder, bell) = recorder(Path::new("/a"));
+        let recorder = recorder(Path::new("/a"));
         let resolver = Resolver::default();
-        (Prober::start(resolver, Reach::default(), Arc::clone(&recorder), bell).unwrap(), recorder)
+        (Prober::start(resolver, Reach::default(), Arc::clone(&recorder)).unwrap(), recorder)
     };
     let target = |name: &str, address: &str| {
         let target = every(name, Duration::from_secs(3600));
@@ -90,14 +90,13 @@ fn a_result_that_waits_outlives_the_agent() {
     assert_eq!(start().1.spool.last(), 0, "it was recorded twice");
 }
 
-/// A recorder that writes to this directory, and the bell that it rings.
-fn recorder(dir: &Path) -> (Arc<Recorder>, Arc<Bell>) {
-    let bell = Arc::new(Bell::default());
+/// A recorder that writes to this directory.
+fn recorder(dir: &Path) -> Arc<Recorder> {
     let options = spool::SpoolOptions {
         limit: spool::LIMIT_MIN,
         flush: Duration::ZERO,
         sync_plain_every: spool::SYNC_PLAIN_EVERY,
     };
-    let spool = Spool::open(dir, Id(1), options, Arc::clone(&bell)).unwrap();
-    (Arc::new(Recorder::new(spool)), bell)
+    let spool = Spool::open(dir, Id(1), options).unwrap();
+    Arc::new(Recorder::new(spool))
 }

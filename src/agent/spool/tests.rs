@@ -139,7 +139,7 @@ fn records_in(text: &[u8]) -> Vec<Record> {
 
 fn open(limit: u64, flush: Duration) -> Arc<Spool> {
     let options = SpoolOptions { limit, flush, sync_plain_every: SYNC_PLAIN_EVERY };
-    Spool::open(Path::new(DIR), Id(1), options, Arc::default()).unwrap()
+    Spool::open(Path::new(DIR), Id(1), options).unwrap()
 }
 
 const MS: Duration = Duration::from_millis(1);
