@@ -65,30 +65,20 @@ impl InForce {
     /// can't be used is logged and kept; there are no targets then. What is offered
     /// later has to lie within `reach`.
     pub fn open(dir: &Path, reach: Reach) -> (InForce, Vec<Target>) {
-        let mut settings = InForce {
-            path: dir.join("config.jsonl"),
-            reach,
-            revision: None,
-            is_empty: true,
-            rejected: LogLimit::default(),
-        };
-        if files::stamp(&settings.path).is_none() {
-            return (settings, Vec::new());
-        }
-        match read(&settings.path) {
-            Ok((revision, targets)) => {
-                settings.revision = Some(revision);
-                settings.is_empty = targets.is_empty();
-                (settings, targets)
-            }
-            Err(text) => {
-                let path = settings.path.display();
+        let path = dir.join("config.jsonl");
+        let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {
+            None => (None, Vec::new()),
+            Some(Ok((revision, targets))) => (Some(revision), targets),
+            Some(Err(text)) => {
+                let path = path.display();
                 log::line(format_args!(
                     "last configuration {path}: {text}; nothing is probed until a manager connects"
                 ));
-                (settings, Vec::new())
+                (None, Vec::new())
             }
-        }
+        };
+        let is_empty = targets.is_empty();
+        (InForce { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
     }
 
     /// Checks an offered configuration. With `Ok(Some(targets))` it is kept on disk and
