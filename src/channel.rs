@@ -16,14 +16,14 @@ use crate::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
 use crate::net::line::{LineEnd, LineReader};
 use crate::net::stream::{TimedStream, timed_out};
-use crate::net::{self, resolve::Resolver};
+use crate::net::{dial::dial_once, resolve::Resolver};
 use crate::proto::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::proto::seal::{Direction, sealed_len};
 use crate::proto::{
     HELLO_BYTES_MAX, HELLO_WITHIN_S, Hello, LINE_BYTES_MAX, Message, Open, Role, SILENCE_MAX_S,
 };
 use crate::text;
-use crate::units::{Family, HostPort, Reach};
+use crate::units::HostPort;
 
 const DIAL_WITHIN: Duration = Duration::from_secs(5);
 
@@ -175,14 +175,7 @@ pub fn dial(
         Some(keys) => Some(keys[*turn % keys.len()].clone()),
     };
     let deadline = clock::mono().after(DIAL_WITHIN);
-    let dialled = net::dial::dial(
-        resolver,
-        &Reach::default(),
-        (address, Family::Any),
-        deadline,
-        0,
-        |_, _, _| {},
-    );
+    let dialled = dial_once(resolver, address, deadline);
     let stream = dialled.outcome.map_err(|f| Error::new(f.text))?;
     let strays = |addr: SocketAddr| !addr.ip().to_canonical().is_loopback();
     if key.is_none() && address.is_loopback() && dialled.addr.is_some_and(strays) {

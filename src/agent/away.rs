@@ -16,10 +16,10 @@ use crate::files;
 use crate::http::Retry;
 use crate::log;
 use crate::model::{Mono, Name, Wall};
-use crate::net::{dial::dial, listen, resolve::Resolver};
+use crate::net::{dial::dial_once, listen, resolve::Resolver};
 use crate::proto::TargetNow;
 use crate::threads::{self, STACK_BYTES, lock};
-use crate::units::{Family, HostPort, Reach, age_text};
+use crate::units::{HostPort, age_text};
 
 const AWAY_AFTER: Duration = Duration::from_secs(300);
 /// So long the network has to work before that. Managers and agents connect again within 40 s.
@@ -120,8 +120,7 @@ fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall)
     };
     match way {
         Way::Webhook { url, .. } if is_elsewhere(&url.address) => {
-            let address = (&url.address, Family::Any);
-            dial(resolver, &Reach::default(), address, deadline, 0, |_, _, _| {}).outcome.is_ok()
+            dial_once(resolver, &url.address, deadline).outcome.is_ok()
         }
         _ => {
             let is_heard = |target: &TargetNow| {

@@ -8,10 +8,10 @@ use super::reply::reason;
 use crate::clock;
 use crate::error::{Context, Error, Result, plain};
 use crate::model::Wall;
-use crate::net::dial::dial;
+use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
 use crate::probe::Connection;
-use crate::units::{Family, HttpUrl, Reach, duration_text, micros, parse_http_date, parse_seconds};
+use crate::units::{HttpUrl, duration_text, micros, parse_http_date, parse_seconds};
 
 /// How long the rest of an answer is waited for, once its status is known: it may ask for a pause.
 const REST_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -110,8 +110,7 @@ fn exchange(
     timeout: Duration,
 ) -> Result<Vec<u8>, String> {
     let deadline = clock::mono().after(timeout);
-    let address = (&url.address, Family::Any);
-    let dialled = dial(resolver, &Reach::default(), address, deadline, 0, |_, _, _| {});
+    let dialled = dial_once(resolver, &url.address, deadline);
     let mut line = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
     let broken = |error: io::Error| match error.kind() {
         io::ErrorKind::TimedOut => format!("timed out after {}", duration_text(timeout)),

@@ -74,19 +74,20 @@ pub fn dial(
     lose: Lose,
 ) -> Dialled {
     let start = clock::mono();
-    let mut resolved = match resolver.resolve(address, deadline) {
-        Ok(resolved) => resolved,
+    let mut addrs = match resolver.resolve(address, deadline) {
+        Ok(addrs) => addrs,
         Err(Failure { why, text }) => return Dialled::failed(why, text),
     };
-    resolved.retain(|addr| family.has(addr.ip()));
-    if resolved.is_empty() {
+    addrs.retain(|addr| family.has(addr.ip()));
+    if addrs.is_empty() {
         let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
         return Dialled::failed(Why::Dns, text);
     }
     let dns = address.literal().is_none().then(|| clock::mono().since(start));
-    let (addrs, refusals) = within(reach, resolved);
+    let refusals: Vec<String> = addrs.iter().filter_map(|addr| reach.refusal(addr.ip())).collect();
+    addrs.retain(|addr| reach.refusal(addr.ip()).is_none());
     if addrs.is_empty() {
-        let text = format!("connect to {address}: {refusals}");
+        let text = format!("connect to {address}: {}", refusals.join(", "));
         return Dialled { dns, ..Dialled::failed(Why::Local, text) };
     }
     let mut dialled = Dialled { dns, ..Dialled::failed(Why::Local, String::new()) };
@@ -104,22 +105,14 @@ pub fn dial(
         }
     }
     if let (Err(failure), false) = (&mut dialled.outcome, refusals.is_empty()) {
-        failure.text.push_str(&format!("; skipped: {refusals}"));
+        failure.text.push_str(&format!("; skipped: {}", refusals.join(", ")));
     }
     dialled
 }
 
-/// The addresses that are allowed, and why the others are not.
-fn within(reach: &Reach, mut addrs: Vec<SocketAddr>) -> (Vec<SocketAddr>, String) {
-    let mut refusals = Vec::new();
-    addrs.retain(|addr| match reach.refusal(addr.ip()) {
-        Some(refusal) => {
-            refusals.push(refusal);
-            false
-        }
-        None => true,
-    });
-    (addrs, refusals.join(", "))
+/// [`dial`] for a link or a request: to any address, in one round. Connections that come too late are closed.
+pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dialled {
+    dial(resolver, &Reach::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
 
 fn one_round(
