@@ -76,27 +76,22 @@ impl Call {
 mod local {
     use std::os::fd::OwnedFd;
     use std::os::unix::net::UnixStream;
-    use std::sync::{Arc, Mutex};
+    use std::sync::mpsc;
 
     use super::*;
-    use crate::bell::Bell;
-    use crate::threads::{Pool, lock};
+    use crate::clock;
+    use crate::threads::Pool;
 
     const STACK_BYTES: usize = 64 * 1024;
 
     /// On a thread of its own, as the system waits as long as the other side is busy. A stream is
     /// read and written like one of TCP.
     pub fn connect(path: &str, until: Mono) -> io::Result<TcpStream> {
-        let done = Arc::new((Bell::default(), Mutex::new(None)));
-        let (theirs, name) = (done.clone(), path.to_string());
-        let work = move || {
-            *lock(&theirs.1) = Some(UnixStream::connect(name));
-            theirs.0.ring();
-        };
+        let ((sender, done), path) = (mpsc::channel(), path.to_string());
+        let work = move || drop(sender.send(UnixStream::connect(path)));
         Pool::new("connect", STACK_BYTES, 1).run(work)?;
-        done.0.wait(0, until);
-        let connected = lock(&done.1).take();
-        Ok(OwnedFd::from(connected.ok_or(io::ErrorKind::TimedOut)??).into())
+        let connected = done.recv_timeout(until.since(clock::mono()));
+        Ok(OwnedFd::from(connected.map_err(|_| io::ErrorKind::TimedOut)??).into())
     }
 }
 
