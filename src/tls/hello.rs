@@ -1,5 +1,6 @@
 //! What client and server offer each other first.
 
+use std::io;
 use std::net::IpAddr;
 
 use super::bytes::{Bytes, put_sized};
@@ -141,13 +142,13 @@ impl Client<'_> {
         !self.name.is_empty() && self.name.parse::<IpAddr>().is_err()
     }
 
-    /// This side's share of a group; `None` if the client lacks that.
-    pub fn share(&self, group: usize) -> Option<Vec<u8>> {
+    /// This side's share of a group.
+    pub fn share(&self, group: usize) -> io::Result<Vec<u8>> {
         match group {
-            X25519 => Some(x25519_public(self.x25519_secret()).to_vec()),
-            SECP256R1 => Some(P256.public(&self.secret[..32])),
-            SECP384R1 => Some(P384.public(&self.secret)),
-            _ => None,
+            X25519 => Ok(x25519_public(self.x25519_secret()).to_vec()),
+            SECP256R1 => Ok(P256.public(&self.secret[..32])),
+            SECP384R1 => Ok(P384.public(&self.secret)),
+            _ => Err(super::unsupported("the server wants a curve that this client lacks")),
         }
     }
 

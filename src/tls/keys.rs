@@ -1,7 +1,7 @@
 //! The keys of a connection (section 7), and the encryption of its records (section 5.2), also of those
 //! of TLS 1.2 (RFC 5246, section 6.2.3.3).
 
-use super::bytes::clear;
+use super::bytes::{clear, put_sized};
 use crate::crypto::{Hash, gcm_open, gcm_seal, hkdf_expand, hmac, open, seal};
 
 /// As long as the hash's digest.
@@ -24,11 +24,8 @@ pub fn derive(hash: Hash, secret: &[u8], label: &str, context: &[u8]) -> Secret 
 /// HKDF-Expand-Label.
 fn expand(hash: Hash, secret: &[u8], label: &str, context: &[u8], out: &mut [u8]) {
     let mut info = (out.len() as u16).to_be_bytes().to_vec();
-    info.push((6 + label.len()) as u8);
-    info.extend_from_slice(b"tls13 ");
-    info.extend_from_slice(label.as_bytes());
-    info.push(context.len() as u8);
-    info.extend_from_slice(context);
+    put_sized(&mut info, 1, |out| out.extend(format!("tls13 {label}").bytes()));
+    put_sized(&mut info, 1, |out| out.extend(context));
     hkdf_expand(hash, secret, &info, out);
 }
 

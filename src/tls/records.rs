@@ -89,11 +89,8 @@ impl RecordLayer {
         let mut rest = Bytes(&self.messages);
         rest.take(1)?;
         rest.sized(3)?;
-        let rest = rest.0.to_vec();
-        let len = self.messages.len() - rest.len();
-        let mut message = std::mem::replace(&mut self.messages, rest);
-        message.truncate(len);
-        Some(message)
+        let rest = self.messages.split_off(self.messages.len() - rest.0.len());
+        Some(std::mem::replace(&mut self.messages, rest))
     }
 
     /// Uses other keys from here on. A message must not reach across.

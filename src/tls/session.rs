@@ -147,9 +147,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         };
         let hash = message(MESSAGE_HASH, &cipher.hash().digest(&hello));
         let (group, _) = retry.share();
-        let Some(share) = self.client.share(group) else {
-            return Err(unsupported("the server wants a curve that this client lacks"));
-        };
+        let share = self.client.share(group)?;
         let hello = self.client.hello((group, &share), retry.cookie);
         self.stream.write_all(&clear([HANDSHAKE, 3, 3], &hello))?;
         self.transcript = [hash, first, hello].concat();

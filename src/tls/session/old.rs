@@ -6,11 +6,11 @@ use std::io::{self, Read, Write};
 
 use super::{CERTIFICATE, CERTIFICATE_REQUEST, FINISHED, Handshake, TlsSession};
 use crate::crypto::{Hash, hmac, same};
+use crate::tls::bad;
 use crate::tls::bytes::{Bytes, clear, message, put_sized};
 use crate::tls::hello::ServerHello;
 use crate::tls::keys::{Cipher, TrafficKeys};
 use crate::tls::records::{CHANGE_CIPHER, HANDSHAKE};
-use crate::tls::{bad, unsupported};
 
 const SERVER_KEY_EXCHANGE: u8 = 12;
 const SERVER_HELLO_DONE: u8 = 14;
@@ -62,9 +62,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if next != [SERVER_HELLO_DONE, 0, 0, 0] {
             return Err(unexpected());
         }
-        let Some(ours) = self.client.share(group) else {
-            return Err(unsupported("the server wants a curve that this client lacks"));
-        };
+        let ours = self.client.share(group)?;
         let mut exchange = Vec::new();
         put_sized(&mut exchange, 1, |out| out.extend(ours));
         answer.extend(message(CLIENT_KEY_EXCHANGE, &exchange));
