@@ -49,7 +49,7 @@ impl Arrivals {
         histories.retain(|(name, ..)| fleet.agents.iter().any(|agent| agent.name == *name));
         let history = |(agent, id, dir)| {
             let state = AgentState::load(data, &agent)?;
-            let (clocks, away) = (Clocks::new(&state, id), state.away.unwrap_or_default());
+            let (clocks, away) = (Clocks::new(&state, id), state.away);
             Ok(AgentRecords { agent, dir, clocks, away })
         };
         let histories =
