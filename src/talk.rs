@@ -134,7 +134,7 @@ impl<'s> Talk<'s> {
         let rejected = reject_at(&self.heard, looked, self.mid_line, &expect.reject);
         if let Some(at) = rejected.filter(|at| found.is_none_or(|end| *at < end)) {
             let text = format!("got {}, which is rejected", shown(&self.heard[at..]));
-            return Err(failure(Why::Mismatch, text));
+            return Err(Failure { why: Why::Mismatch, text });
         }
         if let Some(end @ 1..) = found {
             self.mid_line = self.heard[end - 1] != b'\n';
@@ -152,7 +152,7 @@ impl<'s> Talk<'s> {
                 Some((wanted, status)) => format!("answered {}, not {wanted}", escape(status)),
                 None => format!("expected {}, {what}", wanted(expect)),
             };
-            Err(failure(why, text))
+            Err(Failure { why, text })
         };
         let got = || format!("got {}", shown(&self.heard));
         // More may follow that makes this an expected beginning, or has an expected text.
@@ -189,10 +189,6 @@ fn statuses(expect: &Expect) -> Option<String> {
     let all: Vec<String> = digits.map(status).collect();
     let is_all = expect.anywhere.is_empty() && expect.start.len() == 2 * all.len();
     (is_all && !all.is_empty()).then(|| all.join(" or "))
-}
-
-fn failure(why: Why, text: String) -> Failure {
-    Failure { why, text }
 }
 
 fn shown(bytes: &[u8]) -> String {

@@ -19,6 +19,8 @@ use crate::proto::handshake::UNAUTHENTIC;
 use crate::text::saved;
 use crate::units::HostPort;
 
+const KEY_FILE: &str = "manager.key";
+const ADDRESS_FILE: &str = "manager.address";
 /// Longest address in its file, in bytes. Other programs may write two for each letter.
 const ADDRESS_BYTES_MAX: usize = 1024;
 /// A pasted invitation may be in several parts, and have the command in front of it.
@@ -76,8 +78,8 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me);
     let channel = channel.map_err(|error| explained(error, dir, invitation))?;
     let key = Key::new(invitation.agent.clone(), channel.fresh);
-    files::replace(&key_path(dir), key.line().as_bytes())?;
-    files::replace(&address_path(dir), format!("{}\n", invitation.manager).as_bytes())
+    files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
+    files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
 
 fn explained(error: Error, dir: &Path, invitation: &Invitation) -> Error {
@@ -85,7 +87,7 @@ fn explained(error: Error, dir: &Path, invitation: &Invitation) -> Error {
         return error;
     }
     let Invitation { manager, agent, .. } = invitation;
-    let keys = files::read_keys(&key_path(dir)).unwrap_or_default();
+    let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();
     if keys.iter().any(|key| key.agent.as_ref() == Some(agent)) {
         let is_usual = files::data_dir("agent", None).is_ok_and(|usual| usual == *dir);
         let data = if is_usual { String::new() } else { format!(" --data {}", files::shown(dir)) };
@@ -98,14 +100,6 @@ fn explained(error: Error, dir: &Path, invitation: &Invitation) -> Error {
     ))
 }
 
-fn key_path(dir: &Path) -> PathBuf {
-    dir.join("manager.key")
-}
-
-fn address_path(dir: &Path) -> PathBuf {
-    dir.join("manager.address")
-}
-
 /// The manager that an agent has joined, and the file with its key.
 pub struct Joined {
     pub manager: HostPort,
@@ -114,7 +108,7 @@ pub struct Joined {
 
 /// What the last `join` has left in the data directory.
 pub fn joined(dir: &Path) -> Result<Option<Joined>> {
-    let path = address_path(dir);
+    let path = dir.join(ADDRESS_FILE);
     if !files::exists(&path) {
         return Ok(None);
     }
@@ -122,5 +116,5 @@ pub fn joined(dir: &Path) -> Result<Option<Joined>> {
     let address = saved::word(&text).parse().map_err(|problem: String| {
         Error::new(format!("read {}: {problem}; join again", path.display()))
     })?;
-    Ok(Some(Joined { manager: address, key_file: key_path(dir) }))
+    Ok(Some(Joined { manager: address, key_file: dir.join(KEY_FILE) }))
 }

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
 use super::join::Joined;
-use super::{outward, spool, web};
+use super::managers::MANAGERS_MAX;
+use super::{spool, web};
 use crate::alert::{AlertRule, Form, Way};
 use crate::cli::{self, Args, Fail, Program};
 use crate::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
@@ -192,8 +193,8 @@ fn addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
         }
         managers.push(address);
     }
-    if managers.len() > outward::DIALS_MAX {
-        Err(Fail::Usage(format!("--manager: at most {} are possible", outward::DIALS_MAX)))
+    if managers.len() > MANAGERS_MAX {
+        Err(Fail::Usage(format!("--manager: at most {MANAGERS_MAX} are possible")))
     } else {
         Ok(managers)
     }

@@ -16,8 +16,6 @@ use crate::proto::handshake::UNAUTHENTIC;
 use crate::threads::{self, STACK_BYTES};
 use crate::units::HostPort;
 
-pub const DIALS_MAX: usize = super::managers::MANAGERS_MAX;
-
 /// Keeps a session with the manager at `address` from now on.
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Result<()> {
     let agent = Arc::clone(agent);

@@ -62,7 +62,8 @@ pub struct Spool {
     room: Mutex<Room>,
     /// Rings when there are new records. Others ring it for whatever else is to be sent.
     pub bell: Arc<Bell>,
-    data: PathBuf,
+    /// The data directory.
+    pub data: PathBuf,
     /// The current epoch, and its place among the agent's runs.
     pub epoch: Epoch,
     pub order: u64,
@@ -82,7 +83,7 @@ pub struct RunPart {
 impl Spool {
     /// Opens the spool in the data directory `data` for a new epoch of `agent`.
     pub fn open(data: &Path, agent: Id, options: SpoolOptions) -> Result<Arc<Spool>> {
-        let dir = &dir_in(data);
+        let dir = &data.join("spool");
         files::ensure_dir(dir)?;
         files::remove_leftovers(dir);
         let (mut index, mut notes) = Index::open(dir, Depth::Everything)?;
@@ -200,11 +201,6 @@ impl Spool {
             }
         }
         Ok(())
-    }
-
-    /// A file in the same data directory.
-    pub fn beside(&self, name: &str) -> PathBuf {
-        self.data.join(name)
     }
 
     /// The bytes that it takes on disk.
@@ -397,10 +393,6 @@ impl Spool {
             self.make_way(&appender.durable);
         }
     }
-}
-
-fn dir_in(data: &Path) -> PathBuf {
-    data.join("spool")
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! All calls to the file system. Tests have `simulated.rs` in its place, whose disk fails, forgets
 //! and fills up.
 
-pub use std::fs::File;
 use std::fs::{self, OpenOptions};
+pub use std::fs::{File, remove_file as remove, rename};
 use std::io::{self, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -118,14 +118,6 @@ pub fn names(dir: &Path) -> io::Result<Vec<String>> {
         names.extend(entry?.file_name().into_string());
     }
     Ok(names)
-}
-
-pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to)
-}
-
-pub fn remove(path: &Path) -> io::Result<()> {
-    fs::remove_file(path)
 }
 
 /// Writes over the beginning of a file that is there, durably. So it takes no room that it does not have.

@@ -74,7 +74,7 @@ impl Cipher {
 /// Encrypts or decrypts what one side sends.
 #[derive(Debug)]
 pub struct TrafficKeys {
-    cipher: Cipher,
+    pub cipher: Cipher,
     /// What the next keys are made from; empty in TLS 1.2, which keeps its keys.
     secret: Secret,
     /// AES-128 uses its first half.
@@ -100,10 +100,6 @@ impl TrafficKeys {
         keys.key[..key.len()].copy_from_slice(key);
         keys.iv[..salt.len()].copy_from_slice(salt);
         keys
-    }
-
-    pub fn hash(&self) -> Hash {
-        self.cipher.hash()
     }
 
     pub fn are_old(&self) -> bool {

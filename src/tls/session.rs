@@ -169,7 +169,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
             match next[0] {
                 CERTIFICATE => self.see_certificate(&next, true),
                 CERTIFICATE_VERIFY => {
-                    let hash = keys.hash().digest(&self.transcript[..before]);
+                    let hash = keys.cipher.hash().digest(&self.transcript[..before]);
                     let about = [&[b' '; 64][..], PROVES, &[0], &hash].concat();
                     self.see_proof(&about, Bytes(&next[4..]), true)?;
                 }

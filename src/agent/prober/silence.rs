@@ -30,7 +30,7 @@ impl WaitingCopy {
     /// Records what waited when the agent was killed. Nobody can say any more why nothing answered. If the host
     /// has lost power since, the file may be an old one, and times are those of another clock.
     pub fn restore(recorder: &Recorder) -> WaitingCopy {
-        let path = recorder.spool.beside("waiting");
+        let path = recorder.spool.data.join("waiting");
         let lines = files::read_bounded(&path, KEPT_BYTES_MAX).unwrap_or_default();
         let mut records = lines.split_inclusive(|byte| *byte == b'\n').flat_map(Record::parse);
         let now = up(clock::mono()).boot;

@@ -113,11 +113,6 @@ impl Queue {
         (part, is_urgent)
     }
 
-    /// All lines, to follow number `last`.
-    pub fn all(&self, last: u64) -> String {
-        following(last, &self.lines)
-    }
-
     /// A write or sync has failed: what is not durable is to be written again.
     pub fn write_again(&mut self) {
         (self.written, self.written_bytes, self.is_urgent) = (self.durable, 0, true);
@@ -164,7 +159,7 @@ pub fn span_of(line: &str) -> SeqSpan {
 }
 
 /// Lines that are to follow number `last`. If one between is missing, every manager has it: a gap comes first.
-fn following(last: u64, lines: &str) -> String {
+pub fn following(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {
         let span = SeqSpan { first: last + 1, seq: first - 1 };

@@ -8,7 +8,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::queue::QUEUE_MAX;
+use super::queue::{QUEUE_MAX, following};
 use super::{Spool, UnderWay, lock};
 use crate::clock::{self, planted_bug};
 use crate::error::{Error, Result};
@@ -122,7 +122,7 @@ impl Spool {
     fn reserve_waiting(&self, room: &mut Room, durable: &Base) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
-            (queue.all(durable.last), queue.last)
+            (following(durable.last, &queue.lines), queue.last)
         };
         if lines.is_empty() {
             return true;

@@ -612,7 +612,7 @@ fn records_deleted_by_others_become_a_gap_and_the_rest_is_sent() {
     // These are written, and stay in memory until they are durable.
     rig.push(10);
     rig.pass(50 * MS);
-    disk::with(|disk| disk.wipe(&dir_in(Path::new(DIR))));
+    disk::with(|disk| disk.wipe(&Path::new(DIR).join("spool")));
     rig.fill_disk(true);
     rig.push(10);
     rig.pass(SYNC_EVERY + RETRY_EVERY);
@@ -635,7 +635,7 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
     rig.push(10);
     rig.pass(50 * MS + SYNC_EVERY);
     let run = *rig.spool.ranges().last().unwrap();
-    let file = dir_in(Path::new(DIR)).join(format!("00000001-{}-{:020}.jsonl", run.epoch, 1));
+    let file = Path::new(DIR).join("spool").join(format!("00000001-{}-{:020}.jsonl", run.epoch, 1));
     let bytes = files::read_bounded(&file, 1 << 20).unwrap();
     for (kept, expected) in [
         (&bytes[..], vec![]),
