@@ -80,11 +80,6 @@ impl Histogram {
         self.count
     }
 
-    /// The largest latency, exact.
-    pub fn max(&self) -> Option<u64> {
-        (self.count > 0).then_some(self.ends[0])
-    }
-
     /// The latency that a fraction `q` (0 to 1) of all do not exceed: the middle of
     /// its bucket, exact at both ends. `None` when nothing was counted.
     pub fn quantile(&self, q: f64) -> Option<u64> {

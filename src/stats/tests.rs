@@ -29,7 +29,7 @@ fn bucket_middles_are_within_a_64th_of_each_value() {
 #[test]
 fn quantiles_are_close_and_minimum_and_maximum_are_exact() {
     assert_eq!(Histogram::default().quantile(0.5), None);
-    assert_eq!(Histogram::default().max(), None);
+    assert_eq!(Histogram::default().quantile(1.0), None);
     let one = histogram([777_777]);
     for q in [0.0, 0.5, 1.0, 9.0, f64::NAN] {
         assert_eq!(one.quantile(q), Some(777_777), "{q}");
@@ -37,7 +37,7 @@ fn quantiles_are_close_and_minimum_and_maximum_are_exact() {
     // No quantile lies outside, even if all share a bucket.
     assert_eq!(histogram([600_452, 600_540, 600_600]).quantile(0.5), Some(600_452));
     let h = histogram((1..=100_000).rev());
-    assert_eq!((h.count(), h.max()), (100_000, Some(100_000)));
+    assert_eq!((h.count(), h.quantile(1.0)), (100_000, Some(100_000)));
     for (q, exact) in [(0.0, 1), (0.5, 50_000), (0.95, 95_000), (0.99, 99_000)] {
         let got = h.quantile(q).unwrap();
         assert!(got.abs_diff(exact) * 64 <= exact, "{q}: {got}");

@@ -75,7 +75,7 @@ impl Counted {
     /// The 50th, 95th and 99th percentile and the largest latency.
     fn quantiles(&self) -> [Option<u64>; 4] {
         let l = &self.latencies;
-        [l.quantile(0.50), l.quantile(0.95), l.quantile(0.99), l.max()]
+        [l.quantile(0.50), l.quantile(0.95), l.quantile(0.99), l.quantile(1.0)]
     }
 }
 
