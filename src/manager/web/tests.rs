@@ -105,7 +105,8 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
         }
         board.settle(NOW, &Muted::never());
     });
-    for text in ["All 3 targets are up", "<b class=\"slow\">the path from far</b>"] {
+    let heading = "<title>All 3 targets are up, but not from every place";
+    for text in [heading, "class=\"v slow\"", "<b class=\"slow\">the path from far</b>"] {
         assert!(page.contains(text), "{text}: {page}");
     }
 }
