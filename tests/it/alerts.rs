@@ -114,6 +114,8 @@ fn the_status_of_a_target_says_who_heard_what_last() {
     db.stop();
     noted(&site, 1);
     assert_eq!(heard("db"), ["ops down"]);
+    let narrow = site.reading(&["status", "db", "--columns", "50"]);
+    assert!(narrow.contains(&format!("connect to {}: refused\n", db.addr)), "{narrow}");
     db.back();
     noted(&site, 2);
     manager.kill();

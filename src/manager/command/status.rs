@@ -130,7 +130,13 @@ fn of_target(core: &Core, now: &Snapshot, target: &TargetStatus<'_>, columns: us
     let receivers = receivers.iter().map(|of| notified(of, target, &fleet, now.now)).collect();
     let own = fleet.target(target.name).map(|target| settings(&fleet.in_force(target)));
     let rules = own.unwrap_or_default().into_iter().filter(|[_, value, _]| value != "-");
+    let failing = target.rows.iter().filter(|row| row.why.is_some()).map(|row| {
+        let lasts =
+            row.since.filter(|_| row.state == State::Down).map(|at| age_text(now.now.since(at)));
+        [row.agent.to_string(), lasts.unwrap_or_else(|| "-".to_string()), row.text.to_string()]
+    });
     targets_table(now, std::slice::from_ref(target), columns)
+        + &below(["FAILS FROM", "FOR", "WHY"], failing.collect())
         + &below(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
         + &below(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
         + &below(["SETTING", "VALUE", "MEANING"], rules.collect())

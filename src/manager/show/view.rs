@@ -119,6 +119,7 @@ fn header(s: &Snapshot) -> StyledLine {
 /// The names of targets that have no line here, in two; a blank one if there are none.
 fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     let name = |of: &TargetStatus<'_>| match of.state {
+        _ if of.is_apart && of.is_wrong() => format!("{} partly up", of.name),
         state if of.is_wrong() => format!("{} {state}", of.name),
         _ => of.name.to_string(),
     };

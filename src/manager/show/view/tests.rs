@@ -423,6 +423,13 @@ fn without_colours(frame: &str) -> String {
 }
 
 #[test]
+fn a_narrow_frame_has_a_column_for_a_place_that_differs() {
+    let frame = seen(&draw(&troubled(), NOW, Size { columns: 50, rows: 24 }, 0, Colour::Off));
+    let titles = frame.lines().nth(2).unwrap();
+    assert!(titles.contains("2 others") && !titles.contains("places"), "{frame}");
+}
+
+#[test]
 fn frames_fit_any_terminal_size() {
     for board in [home(), troubled(), long_names(), many(), doubts(), Board::default()] {
         for columns in [0, 1, 2, 7, 16, 39, 40, 61, 79, 80, 99, 100, 121, 250] {
