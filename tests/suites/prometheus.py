@@ -87,7 +87,8 @@ def firing():
 def panels():
     """The queries of the dashboard, by title."""
     with open(DOCS + "grafana.json") as file:
-        for panel in json.load(file)["panels"]:
+        top = json.load(file)["panels"]
+        for panel in top + [folded for row in top for folded in row.get("panels", [])]:
             for target in panel.get("targets", []):
                 text = target["expr"]
                 for name, value in [("$target", ".*"), ("$agent", ".*"), ("$__rate_interval", "10s"), ("$__range", "60s")]:
@@ -177,7 +178,7 @@ def compare():
     done = subprocess.run([BIN + "/tcpmon-manager", "report", "--json", "--data", DIR + "/manager"], capture_output=True, text=True)
     report = {target["name"]: target for target in json.loads(done.stdout)["targets"]}
     shown = {title: query(text) for title, text in panels()}
-    for title, key in [("Median, by target", "p50_us"), ("95th percentile, by target", "p95_us")]:
+    for title, key in [("Median, by target", "p50_us"), ("95th percentile, by target", "p95_us"), ("Median, by target and agent", "p50_us")]:
         value = next(float(row["value"][1]) for row in shown[title] if row["metric"]["target"] == "web")
         due = report["web"][key] / 1e6
         # The report has all results, the panel the latest.
