@@ -49,7 +49,7 @@ pub use presence::{check_own, stay};
 pub use process::{boot_id, files_max, up_ms, write_process};
 pub use secret::{Holder, KeyFile, read_keys, secret, write_keys};
 pub use temporary::TempDir;
-pub use token::{TokenFile, read_url};
+pub use token::{read_token, read_url};
 
 /// Reads a whole file of at most `max` bytes. A larger one is an error and
 /// costs no more memory than `max`.

@@ -1,7 +1,7 @@
 //! A token in a file of its owner alone: one line that whoever asks has to show. The file is read
 //! each time, so a token can be replaced while the program runs. The same for a URL with a key in it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::secret::read_private;
 use crate::error::{Context, Error, Result};
@@ -12,34 +12,21 @@ use crate::units::{HttpUrl, URL_LEN_MAX};
 const TOKEN_LEN_MIN: usize = 16;
 const TOKEN_LEN_MAX: usize = 256;
 
-#[derive(Debug)]
-pub struct TokenFile(PathBuf);
-
-impl TokenFile {
-    /// Makes sure that there is a token.
-    pub fn open(path: PathBuf) -> Result<TokenFile> {
-        let file = TokenFile(path);
-        file.token().map(|_| file)
+/// The token that a file holds now. Errors: it cannot be read, others may read it, or it holds no token.
+pub fn read_token(path: &Path) -> Result<String> {
+    let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
+    let token = saved::word(&bytes);
+    let visible = token.bytes().all(|b| b.is_ascii_graphic());
+    if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
+        return Ok(token);
     }
-
-    /// The token that the file holds now. Errors: it cannot be read, others may read it, or it
-    /// holds no token.
-    pub fn token(&self) -> Result<String> {
-        let bytes = read_private(&self.0, "token file", 2 * TOKEN_LEN_MAX + 6)?;
-        let token = saved::word(&bytes);
-        let visible = token.bytes().all(|b| b.is_ascii_graphic());
-        if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
-            Ok(token)
-        } else {
-            Err(Error::new(format!(
-                "token file {}: expected one line of {TOKEN_LEN_MIN} to {TOKEN_LEN_MAX} letters, digits or signs",
-                self.0.display()
-            )))
-        }
-    }
+    Err(Error::new(format!(
+        "token file {}: expected one line of {TOKEN_LEN_MIN} to {TOKEN_LEN_MAX} letters, digits or signs",
+        path.display()
+    )))
 }
 
-/// The URL that a file holds now. Errors: as of [`TokenFile::token`], without the URL.
+/// The URL that a file holds now. Errors: as of [`read_token`], without the URL.
 pub fn read_url(path: &Path) -> Result<HttpUrl> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
     saved::word(&bytes).parse::<HttpUrl>().context(|| format!("webhook file {}", path.display()))
@@ -60,18 +47,17 @@ mod tests {
     fn a_token_is_read_again_when_its_file_changes() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
-        assert!(TokenFile::open(path.clone()).is_err());
+        assert!(read_token(&path).is_err());
         write(&path, "0123456789abcdef\n", 0o600);
-        let file = TokenFile::open(path.clone()).unwrap();
-        assert_eq!(file.token().unwrap(), "0123456789abcdef");
+        assert_eq!(read_token(&path).unwrap(), "0123456789abcdef");
         write(&path, "another-0123456789", 0o600);
-        assert_eq!(file.token().unwrap(), "another-0123456789");
+        assert_eq!(read_token(&path).unwrap(), "another-0123456789");
         for text in ["", "short", "0123456789 abcdef", &"x".repeat(300)] {
             write(&path, text, 0o600);
-            assert!(file.token().is_err(), "{text:?}");
+            assert!(read_token(&path).is_err(), "{text:?}");
         }
         std::fs::remove_file(&path).unwrap();
-        assert!(file.token().is_err());
+        assert!(read_token(&path).is_err());
     }
 
     #[test]
@@ -94,7 +80,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
         write(&path, "0123456789abcdef", 0o640);
-        let error = TokenFile::open(path).unwrap_err().to_string();
+        let error = read_token(&path).unwrap_err().to_string();
         assert!(error.contains("others may read it (mode 640): chmod 600 "), "{error}");
     }
 }

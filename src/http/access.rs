@@ -6,14 +6,14 @@
 //! rebinding). Tokens are compared in constant time.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::reply::Reply;
 use super::request::Request;
 use crate::cli::{Args, Fail};
 use crate::crypto::{base64_decode, same};
-use crate::files::TokenFile;
+use crate::files::read_token;
 use crate::model::Name;
 use crate::net::listen;
 use crate::units::HostPort;
@@ -27,7 +27,7 @@ pub const TOKEN_FILE: &str = "--http-token-file FILE  require the token in this 
 #[derive(Debug)]
 pub struct Access {
     pub listen: SocketAddr,
-    token: Option<TokenFile>,
+    token_file: Option<PathBuf>,
     pub is_public: bool,
 }
 
@@ -43,19 +43,20 @@ impl Access {
     /// What the command line says; `None` without `--http`.
     pub fn read(args: &Args) -> Result<Option<Arc<Access>>, Fail> {
         let is_public = args.flag("--http-public");
-        let token = args.get("--http-token-file");
+        let token_file = args.get("--http-token-file").map(PathBuf::from);
         let Some(listen) = args.parsed("--http", listen::address)? else {
             let stray = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
             let refusal = |stray| Err(Fail::Usage(format!("{stray}: goes with --http")));
             return stray.map_or(Ok(None), refusal);
         };
-        if !listen.ip().is_loopback() && token.is_none() && !is_public {
+        if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(Fail::Usage(format!(
                 "--http {listen}: beyond loopback everyone could read it: give --http-token-file, or --http-public for a status page"
             )));
         }
-        let token = token.map(|path| TokenFile::open(PathBuf::from(path)));
-        Ok(Some(Arc::new(Access { listen, token: token.transpose()?, is_public })))
+        // A bad file stops the start, not only each request.
+        token_file.as_deref().map(read_token).transpose()?;
+        Ok(Some(Arc::new(Access { listen, token_file, is_public })))
     }
 
     /// What this request may see, or what it is told instead.
@@ -66,7 +67,7 @@ impl Access {
             return self.is_public.then_some(Grant::Public).ok_or_else(none);
         }
         let shown = request.header("authorization");
-        match &self.token {
+        match &self.token_file {
             Some(file) if shown.is_some() || !self.is_public => {
                 match check(file, shown.and_then(token_in), BASIC) {
                     // A proxy in front may have a password of its own, and hand it on.
@@ -88,20 +89,20 @@ impl Access {
     pub fn may_change(&self, request: &Request) -> Result<(), Reply> {
         let none = || Reply::text(403, "nothing can be changed without --http-token-file");
         let shown = request.header("authorization").and_then(bearer_in);
-        check(self.token.as_ref().ok_or_else(none)?, shown.map(str::to_string), BEARER)
+        check(self.token_file.as_ref().ok_or_else(none)?, shown.map(str::to_string), BEARER)
     }
 
     pub fn has_token(&self, request: &Request) -> bool {
-        self.token.as_ref().is_some_and(|file| shows(request, file))
+        self.token_file.as_ref().is_some_and(|file| shows(request, file))
     }
 
     pub fn takes_changes(&self) -> bool {
-        self.token.is_some()
+        self.token_file.is_some()
     }
 
     /// Whether there is a token that shows more than everyone sees.
     pub fn has_login(&self) -> bool {
-        self.is_public && self.token.is_some()
+        self.is_public && self.token_file.is_some()
     }
 }
 
@@ -114,7 +115,7 @@ pub fn login(grant: &Grant) -> Reply {
 }
 
 /// Whether a request comes with the token in this file.
-pub fn shows(request: &Request, file: &TokenFile) -> bool {
+pub fn shows(request: &Request, file: &Path) -> bool {
     let shown = request.header("authorization").and_then(token_in);
     shown.is_some() && check(file, shown, BASIC).is_ok()
 }
@@ -124,8 +125,8 @@ const BASIC: &str = "Basic realm=\"tcpmon\", charset=\"UTF-8\"";
 const BEARER: &str = "Bearer realm=\"tcpmon\"";
 
 /// Whether the token was shown; else what the client is told.
-fn check(file: &TokenFile, shown: Option<String>, how: &str) -> Result<(), Reply> {
-    let token = file.token().map_err(|error| Reply::failure(503, &error))?;
+fn check(file: &Path, shown: Option<String>, how: &str) -> Result<(), Reply> {
+    let token = read_token(file).map_err(|error| Reply::failure(503, &error))?;
     let is_right = shown.is_some_and(|shown| same(shown.as_bytes(), token.as_bytes()));
     if is_right { Ok(()) } else { Err(unauthorized(how)) }
 }
@@ -171,7 +172,7 @@ mod tests {
     impl Access {
         /// Without a token, so only for requests to this host.
         pub fn of_test() -> Access {
-            Access { listen: ([127, 0, 0, 1], 0).into(), token: None, is_public: false }
+            Access { listen: ([127, 0, 0, 1], 0).into(), token_file: None, is_public: false }
         }
 
         /// Shows everyone the public page.
@@ -193,7 +194,7 @@ mod tests {
     fn access(dir: &std::path::Path, is_public: bool) -> Access {
         let path = dir.join("token");
         files::replace(&path, b"0123456789abcdef\n").unwrap();
-        Access { token: Some(TokenFile::open(path).unwrap()), is_public, ..Access::of_test() }
+        Access { token_file: Some(path), is_public, ..Access::of_test() }
     }
 
     #[test]

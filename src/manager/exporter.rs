@@ -14,7 +14,7 @@ use std::time::Duration;
 use crate::clock;
 use crate::config::Part;
 use crate::error::{Error, Result};
-use crate::files::{self, TokenFile};
+use crate::files;
 use crate::http::{self, Failed, Refusals, Retry};
 use crate::influx::ExportRule;
 use crate::json::object_fields;
@@ -217,9 +217,9 @@ impl Export {
     /// again.
     fn deliver(&self, manager: &Shared, reader: &mut Outbox) -> Result<(), Failed> {
         let ExportRule { url, token_file, timeout, .. } = &self.rule;
-        let open = |file: &String| TokenFile::open(manager.fleet().base.join(file))?.token();
+        let read = |file: &String| files::read_token(&manager.fleet().base.join(file));
         let token =
-            token_file.as_ref().map(open).transpose()?.map(|token| format!("Token {token}"));
+            token_file.as_ref().map(read).transpose()?.map(|token| format!("Token {token}"));
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
         headers.extend(token.as_deref().map(|token| ("Authorization", token)));
         while !reader.text.is_empty() {

@@ -26,7 +26,7 @@ use self::shown::{Ranked, ShownNames};
 use crate::clock;
 use crate::config::{Fleet, FleetTarget};
 use crate::error::{self, Error};
-use crate::files::TokenFile;
+use crate::files::read_token;
 use crate::http::access::{self, Access, Grant};
 use crate::http::reply::Reply;
 use crate::http::request::Request;
@@ -112,10 +112,10 @@ impl Web {
         let fleet = self.core.fleet();
         let mut groups = fleet.groups.iter().filter(|_| request.header("authorization").is_some());
         let group = groups.find(|group| {
-            let file = group.token_file.as_ref().map(|file| fleet.base.join(file));
-            let file = file.map(TokenFile::open).transpose();
-            let file = file.map_err(|error| self.core.failed(error.to_string())).ok().flatten();
-            file.is_some_and(|file| access::shows(request, &file))
+            let Some(file) = &group.token_file else { return false };
+            let file = fleet.base.join(file);
+            let read = read_token(&file).map_err(|error| self.core.failed(error.to_string()));
+            read.is_ok() && access::shows(request, &file)
         });
         let group = group.filter(|_| !request.is_for_another_site());
         group.map_or_else(|| self.access.grant(request), |of| Ok(Grant::Group(of.name.clone())))
