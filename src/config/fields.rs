@@ -158,20 +158,12 @@ impl<'v> Spot<'_, 'v> {
     ) -> Option<T> {
         let none = || Err(format!("expected {expected}"));
         let parsed = self.value.str().map_or_else(none, |text| parse(&text));
-        parsed.map_err(|text| self.unexpected(&text)).ok()
+        self.or_report(parsed)
     }
 
-    pub fn bool(&mut self) -> Option<bool> {
-        let value = self.value.bool();
-        if value.is_none() {
-            self.unexpected("expected true or false");
-        }
-        value
-    }
-
-    /// This whole number, if it passes `check`, which gets `None` for anything else.
-    pub fn number<T>(&mut self, check: impl FnOnce(Option<u64>) -> Result<T, String>) -> Option<T> {
-        check(self.value.u64()).map_err(|text| self.unexpected(&text)).ok()
+    /// What was read of this value. If that has failed, reports what was expected and what is there instead.
+    pub fn or_report<T>(&mut self, read: Result<T, impl AsRef<str>>) -> Option<T> {
+        read.map_err(|expected| self.unexpected(expected.as_ref())).ok()
     }
 }
 

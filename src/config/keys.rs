@@ -184,7 +184,9 @@ impl<'v> Keys<'_, 'v> {
     }
 
     pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
-        self.key(name, slot, |spot| spot.bool(), bool::to_string);
+        let expected = "expected true or false";
+        let read = |spot: &mut Spot<'_, '_>| spot.or_report(spot.value.bool().ok_or(expected));
+        self.key(name, slot, read, bool::to_string);
     }
 
     pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
@@ -193,7 +195,7 @@ impl<'v> Keys<'_, 'v> {
         slot: &mut impl KeyField<T>,
         range: RangeInclusive<T>,
     ) {
-        self.key(name, slot, |spot| spot.number(|n| whole(n, range)), T::to_string);
+        self.key(name, slot, |spot| spot.or_report(whole(spot.value.u64(), range)), T::to_string);
     }
 
     pub fn duration(
@@ -220,7 +222,7 @@ impl<'v> Keys<'_, 'v> {
             None => Err("expected whole milliseconds".to_string()),
         };
         let write = |value: &Duration| value.as_millis().to_string();
-        self.key(name, slot, |spot| spot.number(parse), write);
+        self.key(name, slot, |spot| spot.or_report(parse(spot.value.u64())), write);
     }
 
     pub fn texts<T: FromStr<Err: Display> + Display>(

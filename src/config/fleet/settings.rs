@@ -130,10 +130,7 @@ fn read_down_when(spot: &mut Spot<'_, '_>) -> Option<DownWhen> {
     let word = WORDS.iter().find(|(word, _)| value.str().as_deref() == Some(word));
     let count = value.u64().filter(|count| (1..=AGENTS_MAX as u64).contains(count));
     let found = word.map(|(_, rule)| *rule).or(count.map(|n| DownWhen::AtLeast(n as u32)));
-    if found.is_none() {
-        spot.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
-    }
-    found
+    spot.or_report(found.ok_or("expected \"all\", \"majority\", \"any\" or a number of agents"))
 }
 
 fn write_down_when(value: &DownWhen) -> String {
