@@ -207,7 +207,7 @@ impl Fleet {
                 family: target.family,
                 want: target.want,
                 script,
-                recheck: self.recheck_of(target, interval),
+                recheck: self.recheck_of(target),
                 ..Terms::every(interval, timeout.min(interval))
             },
         )

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::{Fleet, FleetTarget, Settings};
-use crate::config::INTERVAL_DEFAULT;
 use crate::model::{CERT_DAYS_USUAL, Name, Recheck, Rules, Want, Watched};
 
 /// The time between probes while a change is not decided, where none is given: a quarter
@@ -55,11 +54,11 @@ impl Fleet {
 
     /// How its agents probe it while a change is not decided: as often as its rules may
     /// need results for that, but no more often than its interval says anyway.
-    pub(super) fn recheck_of(&self, target: &FleetTarget, interval: Duration) -> Recheck {
+    pub(super) fn recheck_of(&self, target: &FleetTarget) -> Recheck {
         let rules = self.rules_of(target);
-        let usual = RECHECK_INTERVAL_MIN.max(interval / RECHECKS_IN_INTERVAL);
+        let usual = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_IN_INTERVAL);
         match self.settings_of(target).retry_interval.unwrap_or(usual) {
-            after if after >= interval => Recheck::default(),
+            after if after >= rules.interval => Recheck::default(),
             after => Recheck { after, times: rules.down_after.max(rules.up_after) - 1 },
         }
     }
@@ -67,9 +66,8 @@ impl Fleet {
     /// What came so long before a time may decide what was so then.
     pub fn looks_back(&self) -> Duration {
         let decides = |target| {
-            let (rules, interval) = (self.rules_of(target), self.settings_of(target).interval);
-            let results = rules.down_after.max(rules.up_after) + 1;
-            interval.unwrap_or(INTERVAL_DEFAULT) * results
+            let rules = self.rules_of(target);
+            rules.interval * (rules.down_after.max(rules.up_after) + 1)
         };
         self.targets.iter().map(decides).max().unwrap_or_default().max(LOOKS_BACK_MIN)
     }
