@@ -26,7 +26,7 @@ use crate::muted::Pattern;
 use crate::net::back_off::back_off;
 use crate::record::Record;
 use crate::text::cut;
-use crate::threads;
+use crate::threads::{self, STACK_BYTES};
 use crate::units::age_text;
 
 /// How often new results are looked for, and how often the place is saved at most.
@@ -36,7 +36,6 @@ const SAVE_EVERY: Duration = Duration::from_secs(10);
 const BATCH_RECORDS: usize = 5_000;
 /// And at most about this many bytes, as a summary has thousands of results.
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
-const STACK_BYTES: usize = 256 * 1024;
 /// InfluxDB answers so to lines that it can't take ("Write data", about responses).
 const REFUSALS: Refusals = Refusals { content: &[400, 422], everything: &[] };
 

@@ -26,7 +26,7 @@ use crate::muted::Pattern;
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::proto::{self, Message, Role};
-use crate::threads::Pool;
+use crate::threads::{Pool, STACK_BYTES};
 use crate::units::HostPort;
 
 /// Least room for all histories together. Less would delete nearly everything: somebody has forgotten
@@ -43,7 +43,6 @@ const FAILING_MAX: usize = 100;
 const FIRST_BEAT_WITHIN: Duration = Duration::from_secs(2);
 /// Most histories that are synced at once.
 const SYNCS_MAX: usize = 1000;
-const STACK_BYTES: usize = 256 * 1024;
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {

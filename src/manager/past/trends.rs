@@ -27,7 +27,7 @@ use crate::model::{Mono, Name, NamesSeen, Wall};
 use crate::muted::Span;
 use crate::record::{Body, Record, SeqSpan};
 use crate::stats::charts::{Charts, Probes, Series};
-use crate::threads;
+use crate::threads::{self, STACK_BYTES};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const SAVE_EVERY: Duration = Duration::from_secs(3600);
@@ -38,7 +38,6 @@ const LOT: usize = 2_000;
 const LOTS: usize = 5 * LOT;
 /// Changes that are kept of a row. An agent could make up any number.
 const CHANGES_MAX: usize = 1_000;
-const STACK_BYTES: usize = 256 * 1024;
 const DAY: Duration = Duration::from_secs(86_400);
 const COUNTERS: &str = "counters.json";
 /// The windows whose uptime is shown, with their days.

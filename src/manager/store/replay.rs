@@ -19,11 +19,11 @@ use crate::manager::store::runs;
 use crate::manager::store::state::{self, AgentState};
 use crate::model::{Epoch, Id, Name, NamesSeen, Wall};
 use crate::record::{Body, Record};
+use crate::threads::STACK_BYTES;
 
 /// Records are passed on in lots of so many.
 const LOT: usize = 512;
 const LOTS_AHEAD: usize = 8;
-const STACK_BYTES: usize = 256 * 1024;
 /// A record may be this much later than the first one of the next segment: probes take a while, and
 /// small offsets of clocks are not corrected.
 const SLACK: Duration = Duration::from_secs(600);
