@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::clock;
@@ -26,7 +26,7 @@ use crate::muted::Pattern;
 use crate::net::back_off::back_off;
 use crate::record::Record;
 use crate::text::cut;
-use crate::threads::{self, STACK_BYTES};
+use crate::threads::{self, STACK_BYTES, lock};
 use crate::units::age_text;
 
 /// How often new results are looked for, and how often the place is saved at most.
@@ -74,10 +74,10 @@ impl Exports {
     /// Follows a new fleet. A changed export goes on from what is on disk, a removed one is forgotten.
     /// Returns lines for the log.
     pub fn set_rules(&self, manager: &Arc<Shared>, rules: &[ExportRule]) -> Result<Vec<String>> {
-        let mut exports = self.0.lock().expect("exports");
+        let mut exports = lock(&self.0);
         exports.retain(|_, export| {
             let stays = rules.contains(&export.rule);
-            *export.stopped() = !stays;
+            *lock(&export.stopped) = !stays;
             stays
         });
         let has = |name: &str| rules.iter().any(|rule| rule.name.as_str() == name);
@@ -91,8 +91,8 @@ impl Exports {
     }
 
     pub fn rows(&self) -> Vec<ExportRow> {
-        let row = |export: &Arc<Export>| (export.rule.clone(), export.progress().clone());
-        self.0.lock().expect("exports").values().map(row).collect()
+        let row = |export: &Arc<Export>| (export.rule.clone(), lock(&export.progress).clone());
+        lock(&self.0).values().map(row).collect()
     }
 }
 
@@ -127,18 +127,10 @@ impl Export {
         Ok(export)
     }
 
-    fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().expect("export")
-    }
-
-    fn stopped(&self) -> MutexGuard<'_, bool> {
-        self.stopped.lock().expect("stopped")
-    }
-
     /// The thread of an export. It ends when the fleet file does not have it any more.
     fn run(&self, manager: &Shared) {
         let (mut reader, mut failures, mut save_at) = (None, 0u32, Mono(0));
-        while !*self.stopped() {
+        while !*lock(&self.stopped) {
             let rest = match self.turn(manager, &mut reader) {
                 Ok(has_more) => {
                     failures = 0;
@@ -174,7 +166,7 @@ impl Export {
     /// Where to continue. A new export begins as configured.
     fn begin(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
-        let known = self.progress().places.clone();
+        let known = lock(&self.progress).places.clone();
         let places = known.map_or_else(|| positions(manager.data(), since), Ok)?;
         let (tail, names) = (Tail::new(manager.data(), places), NamesSeen::default());
         let (clocks, text) = (AllClocks::default(), String::new());
@@ -247,7 +239,7 @@ impl Export {
         let delivered = std::mem::take(&mut reader.results) - refused;
         let missed = std::mem::take(&mut reader.missed);
         let now = manager.now();
-        let mut progress = self.progress();
+        let mut progress = lock(&self.progress);
         let failing = progress.failing.take().filter(|_| refusal.is_none());
         progress.places = Some(reader.tail.places().clone());
         progress.missed += missed;
@@ -270,7 +262,7 @@ impl Export {
     }
 
     fn failed(&self, manager: &Shared, error: String) {
-        let mut progress = self.progress();
+        let mut progress = lock(&self.progress);
         let since = progress.failing.as_ref().map(|(since, _)| *since);
         progress.failing = Some((since.unwrap_or(manager.now()), error.clone()));
         drop(progress);
@@ -280,8 +272,8 @@ impl Export {
     }
 
     fn save(&self, manager: &Shared) {
-        let progress = self.progress().clone();
-        let stopped = self.stopped();
+        let progress = lock(&self.progress).clone();
+        let stopped = lock(&self.stopped);
         if *stopped {
             return;
         }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::receiver::{Receiver, ReceiverState};
@@ -53,7 +53,7 @@ impl Receivers {
         for rule in &fleet.alerts {
             let part = fleet.part(&rule.targets);
             if let Some(running) = known.get(&rule.name) {
-                running.receiver().set_rule(rule, part);
+                lock(&running.receiver).set_rule(rule, part);
                 running.bell.ring();
                 continue;
             }
@@ -69,19 +69,19 @@ impl Receivers {
     }
 
     pub fn all(&self) -> Vec<Receiver> {
-        self.running().values().map(|running| running.receiver().clone()).collect()
+        self.running().values().map(|running| lock(&running.receiver).clone()).collect()
     }
 
     /// What [`Receiver::fact`] says of each.
     pub fn facts(&self) -> BTreeMap<Name, (Option<Fact>, String)> {
         let all = self.running().into_iter();
-        all.map(|(name, running)| (name, running.receiver().fact())).collect()
+        all.map(|(name, running)| (name, lock(&running.receiver).fact())).collect()
     }
 
     /// Moves all times by as much as the manager's clock was set.
     pub fn move_times(&self, by_ms: i64) {
         for running in self.running().values() {
-            running.receiver().move_times(by_ms);
+            lock(&running.receiver).move_times(by_ms);
             running.bell.ring();
         }
     }
@@ -91,7 +91,7 @@ impl Receivers {
     pub fn observe(&self, manager: &Name, look: &Look<'_>) -> Option<Wall> {
         let all = self.running();
         let next_at = all.values().filter_map(|running| {
-            let mut receiver = running.receiver();
+            let mut receiver = lock(&running.receiver);
             let fresh_id = || format!("{:016x}", clock::random());
             receiver.observe(look, manager, look.now, fresh_id);
             if receiver.next_at(look.now).is_some_and(|at| at <= look.now) {
@@ -115,10 +115,6 @@ impl Running {
         Ok(running)
     }
 
-    fn receiver(&self) -> MutexGuard<'_, Receiver> {
-        lock(&self.receiver)
-    }
-
     /// The thread of a receiver. It ends when the fleet file does not have it any more.
     fn run(&self, manager: &Shared) {
         let send = |rule: &AlertRule, message: &Notification| {
@@ -140,7 +136,7 @@ impl Running {
         send: impl FnOnce(&AlertRule, &Notification) -> std::result::Result<(), Failed>,
     ) -> Option<Mono> {
         let now = manager.now();
-        let mut receiver = self.receiver();
+        let mut receiver = lock(&self.receiver);
         if let Some(kept) = receiver.to_save(now) {
             drop(receiver);
             // First the board's file: a restart that has forgotten a past outage would give its number to
@@ -156,7 +152,7 @@ impl Running {
         };
         drop(receiver);
         let result = send(&rule, &message);
-        let notice = self.receiver().tried(result, manager.now());
+        let notice = lock(&self.receiver).tried(result, manager.now());
         notice.into_iter().for_each(|notice| manager.notice(notice));
         None
     }
@@ -168,7 +164,7 @@ impl Running {
         }
         let kept = files::keep_surely(&self.path, kept);
         if kept != Ok(true) {
-            self.receiver().not_saved(manager.now());
+            lock(&self.receiver).not_saved(manager.now());
             manager.not_stored();
         }
         kept.err().into_iter().for_each(|error| manager.failed(error.to_string()));

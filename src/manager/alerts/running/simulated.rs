@@ -56,7 +56,7 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     let running =
         Running::start(&manager, rule("ops", "http://127.0.0.1:9/"), Part::default()).unwrap();
     manager.notice("something new".to_string());
-    running.receiver().move_times(0);
+    lock(&running.receiver).move_times(0);
     // The first turn writes the receiver's file. The manager may be killed after it.
     running.turn(&manager, |_, _| Ok(()));
     assert!(files::exists(&running.path));
