@@ -95,7 +95,7 @@ impl Base {
                 .u64("last", self.last)
                 .fields_of(&self.totals);
             if self.thinned {
-                o.bool("thinned", true);
+                o.field("thinned", &true);
             }
         });
         record::add_checksum(&mut line, 0);

@@ -86,7 +86,8 @@ impl Object<'_> {
     /// All fields of another object.
     pub fn fields_of(&mut self, object: &impl Field) -> &mut Self {
         let json = object.json();
-        self.members(&json[1..json.len() - 1])
+        self.next().push_str(&json[1..json.len() - 1]);
+        self
     }
 
     /// A field that is `null` where there is no value.

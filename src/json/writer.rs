@@ -100,10 +100,6 @@ impl Object<'_> {
         self
     }
 
-    pub fn bool(&mut self, key: &str, value: bool) -> &mut Self {
-        self.raw(key, if value { "true" } else { "false" })
-    }
-
     pub fn object(&mut self, key: &str, fill: impl FnOnce(&mut Object<'_>)) -> &mut Self {
         object(self.key(key), fill);
         self
@@ -115,11 +111,6 @@ impl Object<'_> {
         self
     }
 
-    pub(super) fn members(&mut self, json: &str) -> &mut Self {
-        self.next().push_str(json);
-        self
-    }
-
     pub(super) fn key(&mut self, key: &str) -> &mut String {
         let out = self.next();
         string(out, key);
@@ -128,7 +119,7 @@ impl Object<'_> {
     }
 
     /// Puts a comma before all but the first member.
-    fn next(&mut self) -> &mut String {
+    pub(super) fn next(&mut self) -> &mut String {
         if !std::mem::take(&mut self.empty) {
             self.out.push(',');
         }

@@ -7,7 +7,7 @@ fn objects_and_arrays_are_compact_and_in_order() {
     let mut out = "before ".to_string();
     object(&mut out, |o| {
         o.str("s", "x").u64("u", u64::MAX).f64("f", 0.5);
-        o.bool("t", true).bool("n", false).raw("0", "null");
+        o.field("t", &true).field("n", &false).raw("0", "null");
         o.object("o", |_| {}).raw("r", "{\"k\":1}");
         array(o.key("a"), ["y", "z"], string);
         array(o.key("e"), [], string);
