@@ -44,12 +44,6 @@ impl fmt::Display for SyntaxError {
     }
 }
 
-/// Where the first byte stands that does not stand for itself within a string (RFC 8259, section
-/// 7).
-fn first_special(bytes: &[u8]) -> Option<usize> {
-    bytes.iter().position(|byte| *byte < b' ' || matches!(byte, b'"' | b'\\'))
-}
-
 /// Line and column of byte `at`, both from 1. Lines end with a line feed; a column
 /// is a character, in invalid UTF-8 a byte that does not continue one. An offset
 /// beyond the end means the end.

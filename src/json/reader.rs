@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::{DEPTH_MAX, SyntaxError, first_special};
+use super::{DEPTH_MAX, SyntaxError};
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
@@ -27,14 +27,11 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(text: &'a str) -> Reader<'a> {
-        let mut reader = Reader::within(text, 0);
+    /// Begins with the first token from `pos` on.
+    pub fn new(text: &'a str, pos: usize) -> Reader<'a> {
+        let mut reader = Reader { text, pos, depth: 0 };
         reader.skip_space();
         reader
-    }
-
-    pub fn within(text: &'a str, pos: usize) -> Reader<'a> {
-        Reader { text, pos, depth: 0 }
     }
 
     fn error(&self, text: impl Into<Cow<'static, str>>) -> SyntaxError {
@@ -132,7 +129,9 @@ impl<'a> Reader<'a> {
         let mut string = Cow::Borrowed("");
         loop {
             let rest = &self.text[self.pos..];
-            let Some(len) = first_special(rest.as_bytes()) else {
+            // Any other byte stands for itself (RFC 8259, section 7).
+            let is_special = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
+            let Some(len) = rest.bytes().position(is_special) else {
                 return Err(SyntaxError { at: open, text: "unterminated string".into() });
             };
             string += &rest[..len];

@@ -35,7 +35,7 @@ pub struct Member<'a> {
 pub fn parse(text: &[u8]) -> Result<Value<'_>, SyntaxError> {
     let not_utf8 =
         |error: Utf8Error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() };
-    let mut reader = Reader::new(std::str::from_utf8(text).map_err(not_utf8)?);
+    let mut reader = Reader::new(std::str::from_utf8(text).map_err(not_utf8)?, 0);
     let value = Value::next_of(&mut reader)?;
     reader.end()?;
     Ok(value)
@@ -49,7 +49,7 @@ impl<'a> Value<'a> {
     }
 
     pub fn kind(self) -> Kind<'a> {
-        Reader::within(self.text, self.at).kind().unwrap_or(Kind::Null)
+        Reader::new(self.text, self.at).kind().unwrap_or(Kind::Null)
     }
 
     /// The value of `key`, of the last one when it occurs more than once; `None` when it is absent or this
@@ -104,12 +104,12 @@ impl<'a> Value<'a> {
     /// Passes each item of an array to `each`. There may be more than fit in memory.
     pub fn each_item(self, mut each: impl FnMut(Value<'a>)) {
         // Anything else has no items.
-        let _ = Reader::within(self.text, self.at)
-            .array(|reader| Value::next_of(reader).map(&mut each));
+        let _ =
+            Reader::new(self.text, self.at).array(|reader| Value::next_of(reader).map(&mut each));
     }
 
     pub fn each_member(self, mut each: impl FnMut(Member<'a>)) {
-        let _ = Reader::within(self.text, self.at).object(|reader, key, at| {
+        let _ = Reader::new(self.text, self.at).object(|reader, key, at| {
             Value::next_of(reader).map(|value| each(Member { at, key, value }))
         });
     }

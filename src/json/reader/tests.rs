@@ -63,7 +63,7 @@ fn an_error_has_the_position_of_invalid_utf8() {
 
 #[test]
 fn only_strings_with_escapes_are_copied() {
-    let strings = |text: &'static str| Reader::new(text).string().unwrap();
+    let strings = |text: &'static str| Reader::new(text, 0).string().unwrap();
     assert!(matches!(strings("\"水 plain\""), Cow::Borrowed("水 plain")));
     let escaped = strings(r#""\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00\u0000.""#);
     assert!(matches!(escaped, Cow::Owned(_)));
@@ -82,7 +82,7 @@ fn surrogates_are_paired_only_within_their_ranges() {
         (r#""\udbff\ue000""#, "\u{fffd}\u{e000}"),
         (r#""\udc00\udc00""#, "\u{fffd}\u{fffd}"),
     ] {
-        assert_eq!(Reader::new(text).string().unwrap(), expected);
+        assert_eq!(Reader::new(text, 0).string().unwrap(), expected);
     }
 }
 
@@ -90,7 +90,7 @@ fn surrogates_are_paired_only_within_their_ranges() {
 fn nesting_is_limited_and_closed_lists_do_not_count() {
     let nested = |n: usize| format!("[{}{}, {{}}, [[]]]", "[".repeat(n - 1), "]".repeat(n - 1));
     let ok = nested(DEPTH_MAX);
-    assert!(Reader::new(&ok).skip().is_ok());
+    assert!(Reader::new(&ok, 0).skip().is_ok());
     assert_eq!(
         error_of(nested(DEPTH_MAX + 1).as_bytes()),
         (DEPTH_MAX, "nested deeper than 32".to_string())
