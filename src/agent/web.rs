@@ -140,7 +140,7 @@ fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
 
 fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
     let (family, want, script) = (module.family, module.want, module.exchange.expand(&address));
-    let terms = Terms { family, want, script, ..Terms::every(timeout, timeout) };
+    let terms = Terms { interval: timeout, timeout, family, want, script, ..Terms::default() };
     Target::new(module.name.clone(), address, terms)
 }
 

@@ -199,6 +199,8 @@ impl Fleet {
             target.name.clone(),
             target.address.clone(),
             Terms {
+                interval,
+                timeout: timeout.min(interval),
                 // A port that is to stay shut gains nothing by being tried again.
                 retries: match target.want {
                     Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
@@ -208,7 +210,6 @@ impl Fleet {
                 want: target.want,
                 script,
                 recheck: self.recheck_of(target),
-                ..Terms::every(interval, timeout.min(interval))
             },
         )
     }

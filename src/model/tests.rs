@@ -2,6 +2,26 @@
 
 use super::*;
 
+impl Terms {
+    /// Expects an open port, without a script.
+    pub fn every(interval: Duration, timeout: Duration) -> Terms {
+        Terms { interval, timeout, ..Terms::default() }
+    }
+}
+
+impl std::ops::DerefMut for Target {
+    fn deref_mut(&mut self) -> &mut Terms {
+        Arc::make_mut(&mut self.terms)
+    }
+}
+
+impl<T> From<T> for Timed<T> {
+    /// It has always held.
+    fn from(now: T) -> Timed<T> {
+        Timed::new(now, Vec::new())
+    }
+}
+
 #[test]
 fn names_are_checked() {
     for good in ["a", "web-1", "db.example_7", &"x".repeat(128)] {

@@ -28,7 +28,9 @@ impl Guest {
         let steps = preset.map(|preset| preset.steps(&address)).unwrap_or_default();
         let terms = Terms {
             script: Script { steps },
-            ..Terms::every(Duration::from_millis(200), Duration::from_millis(200))
+            interval: Duration::from_millis(200),
+            timeout: Duration::from_millis(200),
+            ..Terms::default()
         };
         let target = Target::new("host".parse().unwrap(), address, terms);
         let dir = tempfile::tempdir().unwrap();

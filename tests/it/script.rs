@@ -27,7 +27,9 @@ fn target(name: &str, addr: SocketAddr, want: Want, steps: Vec<Step>) -> Target 
         Terms {
             want,
             script: Script { steps },
-            ..Terms::every(Duration::from_secs(1), Duration::from_millis(500))
+            interval: Duration::from_secs(1),
+            timeout: Duration::from_millis(500),
+            ..Terms::default()
         },
     )
 }
