@@ -115,7 +115,8 @@ impl Core {
         let (mut file, before) = (lock(&self.file), self.fleet());
         let mut changes = Vec::new();
         if file.path.is_some() {
-            fleet_file::follow(&mut fleet, &before, self.now());
+            let edits = fleet.edits_since(&before, self.now());
+            fleet_file::set_edits(&mut fleet, edits);
             changes = fleet.changes_since(&before);
         } else {
             fleet_file::remember(&mut fleet, &bytes, self.data(), self.now());

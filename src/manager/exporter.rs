@@ -186,7 +186,7 @@ impl Export {
         // Whoever gets only groups hears of no other agents.
         let groups_alone = self.rule.targets.iter().all(Pattern::is_group);
         let part = if groups_alone { fleet.part(&self.rule.targets) } else { Part::default() };
-        let each = (BATCH_RECORDS / tail.places().len().max(1)).max(10);
+        let each = (BATCH_RECORDS / tail.places.len().max(1)).max(10);
         tail.poll(each, |heard| {
             let record = heard.line.map(|line| Record::parse_checked(line, names));
             // Lines that can't be read count as missed, too.
@@ -241,7 +241,7 @@ impl Export {
         let now = manager.now();
         let mut progress = lock(&self.progress);
         let failing = progress.failing.take().filter(|_| refusal.is_none());
-        progress.places = Some(reader.tail.places().clone());
+        progress.places = Some(reader.tail.places.clone());
         progress.missed += missed;
         progress.refused += refused;
         progress.delivered += delivered;

@@ -115,15 +115,10 @@ pub fn remember(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
     match before.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok()) {
         Some(mut before) => {
             before.edits = Edits::read(text, &before, now).into();
-            follow(fleet, &before, now);
+            set_edits(fleet, fleet.edits_since(&before, now));
         }
         None => set_edits(fleet, Edits::read(text, fleet, now)),
     }
-}
-
-/// Has a fleet that comes into force after another one remember how that was.
-pub fn follow(fleet: &mut Fleet, before: &Fleet, now: Wall) {
-    set_edits(fleet, fleet.edits_since(before, now));
 }
 
 pub fn set_edits(fleet: &mut Fleet, mut edits: Edits) {

@@ -35,7 +35,7 @@ mod web;
 
 pub mod command;
 
-pub use command::{main, programs};
+pub use command::{COMMANDS, main};
 
 #[cfg(test)]
 pub mod simulated;

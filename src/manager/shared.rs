@@ -181,11 +181,6 @@ impl Shared {
         self.time.lock().expect("time").now(clock::mono())
     }
 
-    /// The manager's time at an earlier moment.
-    pub fn time_at(&self, mono: Mono) -> Wall {
-        self.time.lock().expect("time").at(mono)
-    }
-
     pub fn fleet(&self) -> Arc<Fleet> {
         Arc::clone(&self.fleet.lock().expect("fleet"))
     }

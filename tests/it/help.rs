@@ -13,7 +13,8 @@ use crate::support::{program, run};
 
 /// The three programs, each with its commands.
 fn all() -> [Vec<&'static Program>; 3] {
-    [server::PROGRAMS.to_vec(), agent::PROGRAMS.to_vec(), manager::programs()]
+    let manager = manager::COMMANDS.iter().map(|(program, _)| *program).collect();
+    [server::PROGRAMS.to_vec(), agent::PROGRAMS.to_vec(), manager]
 }
 
 fn root() -> &'static Path {

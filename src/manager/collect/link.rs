@@ -319,7 +319,7 @@ impl Link {
 
     /// One session, and why it ended.
     fn session(self: &Arc<Link>, mut channel: Channel) -> Result<Infallible> {
-        let at = [channel.asked, channel.heard].map(|mono| self.manager.time_at(mono));
+        let at = [channel.asked, channel.heard].map(|mono| lock(&self.manager.time).at(mono));
         let cutter =
             channel.writer.stream.try_clone().context(|| format!("serve {}", self.name))?;
         if let Err(error) = self.take_hello(&channel.peer, channel.key.as_ref(), at, Some(cutter)) {

@@ -29,11 +29,11 @@ use crate::files;
 use crate::text;
 
 /// Does the work of a command, and returns what it prints.
-type Command = fn(&Args) -> Result<String, Fail>;
+pub type Command = fn(&Args) -> Result<String, Fail>;
 
 /// The menu comes first. It starts without a command. What works with the files of the data directory
 /// itself does so as their owner: see [`owner::owned`].
-const COMMANDS: &[(&Program, Command)] = &[
+pub const COMMANDS: &[(&Program, Command)] = &[
     (&run::MENU, run::menu),
     (&run::SERVE, |args| owner::owned(args, run::serve)),
     (&watch::PROGRAM, watch::command),
@@ -52,11 +52,6 @@ const COMMANDS: &[(&Program, Command)] = &[
     (&validate::PROGRAM, validate::command),
     (&keygen::PROGRAM, keygen::command),
 ];
-
-/// The program and its commands, for manuals and completions.
-pub fn programs() -> Vec<&'static Program> {
-    COMMANDS.iter().map(|(program, _)| *program).collect()
-}
 
 /// Runs the program with its arguments (without its own name).
 pub fn main(mut args: Vec<OsString>) -> ExitCode {

@@ -80,7 +80,7 @@ pub struct Appended<'a> {
 #[derive(Debug)]
 pub struct Tail {
     data: PathBuf,
-    places: Positions,
+    pub places: Positions,
     /// The segment that each epoch was read from last.
     open: HashMap<RunId, SegmentRead>,
     /// The history to begin with next time.
@@ -100,10 +100,6 @@ impl Tail {
     /// Follows the histories in `data` from these places on, and other epochs from their beginning.
     pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), places, open: HashMap::new(), turn: 0 }
-    }
-
-    pub fn places(&self) -> &Positions {
-        &self.places
     }
 
     /// Passes on what is new since the last call: at most `most` lines of an epoch, then those of the
@@ -265,13 +261,13 @@ mod tests {
         store(data, E, 1, 3);
         let mut tail = Tail::new(data, positions(data, Wall::LAST).unwrap());
         assert_eq!(heard(&mut tail, 9), (vec![], false));
-        assert_eq!(*tail.places(), Positions::from([((ID, E), 3)]));
+        assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
         store(data, E, 4, 5);
         store(data, E, 6, 6);
         store(data, F, 1, 1);
         let (part, more) = heard(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:4 e:5".to_string(), true));
-        assert_eq!(tail.places()[&(ID, E)], 5);
+        assert_eq!(tail.places[&(ID, E)], 5);
         let (part, more) = heard(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:6 f:1".to_string(), false));
         assert_eq!(heard(&mut tail, 2), (vec![], false));
@@ -357,7 +353,7 @@ mod tests {
         for (tail, expected) in [(&mut now, "hole e:9-12"), (&mut kept, "f:1 f:2 hole e:6-12")] {
             assert_eq!(heard(tail, 9).0.join(" "), expected);
             assert_eq!(heard(tail, 9), (vec![], false));
-            assert_eq!(*tail.places(), Positions::from([((ID, F), 2)]));
+            assert_eq!(tail.places, Positions::from([((ID, F), 2)]));
         }
     }
 
@@ -376,10 +372,10 @@ mod tests {
         let kept = Positions::from([((ID, E), 2)]);
         let mut tail = Tail::new(data, kept.clone());
         assert_eq!(heard(&mut tail, 9), (vec![], false));
-        assert_eq!(*tail.places(), kept);
+        assert_eq!(tail.places, kept);
         std::fs::remove_file(&path).unwrap();
         std::fs::rename(&aside, &path).unwrap();
         assert_eq!(heard(&mut tail, 9), (vec!["e:3".to_string()], false));
-        assert_eq!(*tail.places(), Positions::from([((ID, E), 3)]));
+        assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
     }
 }
