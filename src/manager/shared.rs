@@ -43,6 +43,7 @@ const FAILING_MAX: usize = 100;
 const FIRST_BEAT_WITHIN: Duration = Duration::from_secs(2);
 /// Most histories that are synced at once.
 const SYNCS_MAX: usize = 1000;
+const EVENTS: &str = "events.json";
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {
@@ -103,7 +104,7 @@ impl Shared {
     /// Goes on from what is in the data directory.
     pub fn load(options: ManagerOptions) -> Result<Shared> {
         let data = &options.data;
-        let announced = files::load_surely(&state::events_path(data), "a list of events")?;
+        let announced = files::load_surely(&data.join(EVENTS), "a list of events")?;
         let board = announced.map_or_else(Board::default, Board::after);
         Ok(Shared {
             identity: files::own_identity(data)?,
@@ -310,7 +311,7 @@ impl Shared {
         }
         let announced = board.announced();
         drop(board);
-        match files::keep_surely(&state::events_path(self.data()), &announced) {
+        match files::keep_surely(&self.data().join(EVENTS), &announced) {
             Ok(_) => *saved = last,
             Err(error) => self.failed(error.to_string()),
         }

@@ -4,7 +4,7 @@
 //!
 //! Pure but for loading and saving: time is an argument.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::slice::from_ref;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use crate::text;
 use crate::units::{HostPort, spoken_duration, utc_text};
 use crate::words::words;
 
+const FILE: &str = "silences.json";
 /// Most silences kept. Beyond that, the oldest ones that are over are deleted.
 pub const SILENCES_MAX: usize = 1_000;
 const LASTING_MIN: Duration = Duration::from_secs(1);
@@ -99,11 +100,11 @@ impl Silences {
     /// Reads the file in a data directory. Without a file there are none. A damaged one is renamed,
     /// so that a new one can be written.
     pub fn load(data: &Path) -> Result<Silences> {
-        Ok(files::load_own(&path(data), "a list of silences")?.unwrap_or_default())
+        Ok(files::load_own(&data.join(FILE), "a list of silences")?.unwrap_or_default())
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::keep(&path(data), self)
+        files::keep(&data.join(FILE), self)
     }
 
     /// Calls targets as they are called now. Returns whether there is something to save.
@@ -275,10 +276,6 @@ pub fn part(texts: &[String], fleet: &Fleet) -> Result<Part> {
         None if patterns.is_empty() => Ok(Part::default()),
         None => Ok(fleet.part(&patterns)),
     }
-}
-
-fn path(data: &Path) -> PathBuf {
-    data.join("silences.json")
 }
 
 #[cfg(test)]

@@ -190,9 +190,9 @@ fn a_damaged_silences_file_is_renamed() {
     let one = r#"{"cause":"silence","targets":["a"],"from":1,"until":2,"note":""}"#;
     let fine = format!(r#"{{"silences":[{one}]}}"#);
     for (text, count) in [("", 0), ("{}", 0), (&fine.replace("\"a\"", "\"a b\""), 0), (&fine, 1)] {
-        std::fs::write(path(dir.path()), text).unwrap();
+        std::fs::write(dir.path().join(FILE), text).unwrap();
         assert_eq!(Silences::load(dir.path()).unwrap().silences.len(), count, "{text}");
-        assert_eq!(path(dir.path()).exists(), count == 1, "{text}");
+        assert_eq!(dir.path().join(FILE).exists(), count == 1, "{text}");
     }
 }
 
