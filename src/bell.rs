@@ -2,7 +2,6 @@
 //! seen last.
 
 use std::sync::{Condvar, Mutex};
-use std::time::Duration;
 
 use crate::clock;
 use crate::model::Mono;
@@ -28,13 +27,8 @@ impl Bell {
 
     /// Waits until there were more than `heard` rings, or until `deadline`.
     pub fn wait(&self, heard: u64, deadline: Mono) {
-        let mut rings = self.rings.lock().expect("bell");
-        while *rings == heard {
-            let left: Duration = deadline.since(clock::mono());
-            if left.is_zero() {
-                return;
-            }
-            rings = self.rung.wait_timeout(rings, left).expect("bell").0;
-        }
+        let rings = self.rings.lock().expect("bell");
+        let left = deadline.since(clock::mono());
+        drop(self.rung.wait_timeout_while(rings, left, |rings| *rings == heard).expect("bell"));
     }
 }
