@@ -87,8 +87,9 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
             Some(b't') => b'\t',
             Some(b'\\') => b'\\',
             Some(b'x') => {
-                let mut digit = || rest.next().and_then(hex_digit).ok_or_else(expected);
-                digit()? << 4 | digit()?
+                let mut digit = || char::from(rest.next()?).to_digit(16);
+                let (high, low) = digit().zip(digit()).ok_or_else(expected)?;
+                (high * 16 + low) as u8
             }
             _ => return Err(expected()),
         });
@@ -119,12 +120,9 @@ fn push_hex(text: &mut String, bytes: &[u8]) {
     }
 }
 
-fn hex_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).map(|digit| digit as u8)
-}
-
 #[cfg(test)]
 pub fn unhex(text: &str) -> Result<Vec<u8>, String> {
+    let hex_digit = |byte| char::from(byte).to_digit(16).map(|digit| digit as u8);
     let digits: Option<Vec<u8>> = text.bytes().filter(|b| *b != b' ').map(hex_digit).collect();
     let digits = digits.ok_or("expected hex digits")?;
     Ok(digits.chunks_exact(2).map(|p| p[0] << 4 | p[1]).collect())

@@ -180,7 +180,7 @@ impl LiveRow {
     /// The records have caught up with the agent's latest results.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
-            if self.timeline.last().is_none() {
+            if self.timeline.last.is_none() {
                 self.timeline = *present;
             }
             self.timeline.changed = true;

@@ -117,7 +117,7 @@ impl<C: Counts> PastRow<C> {
         if let Some((State::Down, since)) = self.timeline.decided() {
             let mut own = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
             // If the agent's network is back, the target may still fail, for another reason.
-            let at = if own.peek().is_some() { self.timeline.last() } else { Some(since) };
+            let at = if own.peek().is_some() { self.timeline.last } else { Some(since) };
             let is_new = own.all(|(_, known)| known.why != failure.why);
             self.causes.extend(at.filter(|_| is_new).map(|at| (at, failure.clone())));
             self.causes.drain(..self.causes.len().saturating_sub(most));
@@ -126,7 +126,7 @@ impl<C: Counts> PastRow<C> {
 
     /// Whether its timeline has changed since the last call.
     pub fn take_changed(&mut self, now: Wall) -> bool {
-        let age = self.timeline.last().map(|last| now.since(last));
+        let age = self.timeline.last.map(|last| now.since(last));
         let is_stale = age.is_none_or(|age| age > stale_after(self.timeline.interval));
         let has_changed = std::mem::take(&mut self.timeline.changed);
         std::mem::replace(&mut self.is_stale, is_stale) != is_stale || has_changed

@@ -115,7 +115,8 @@ impl AgentRecords {
         let mut last = read.from;
         let mut came = move |(epoch, record): (Epoch, Record)| {
             let made = self.clocks.manager_time(epoch, record.seq, record.at);
-            let ended = made.after(Duration::from_micros(took(&record)));
+            let took_us = if let Body::Result(sample) = &record.body { sample.us } else { 0 };
+            let ended = made.after(Duration::from_micros(took_us));
             // What was made before it came before it.
             last = last.max(self.came(ended));
             let ahead_ms = record.at.0 as i64 - made.0 as i64;
@@ -125,9 +126,4 @@ impl AgentRecords {
         let found = replay::read_ahead(scope, &self.dir, &self.clocks, read.from)?;
         Ok(found.filter_map(move |found| found.map(&mut came).transpose()))
     }
-}
-
-/// How long after its time a record was made, in microseconds.
-fn took(record: &Record) -> u64 {
-    if let Body::Result(sample) = &record.body { sample.us } else { 0 }
 }
