@@ -107,10 +107,10 @@ impl Access {
 }
 
 /// Makes a browser ask its user for a token, and then leads it to the status page.
-pub fn login(grant: &Grant) -> Reply {
+pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
-        Grant::Public => unauthorized(BASIC),
-        _ => Reply::text(303, "see /").with("Location", "./"),
+        Grant::Public => Err(unauthorized(BASIC)),
+        _ => Ok(Reply::text(303, "see /").with("Location", "./")),
     }
 }
 

@@ -230,7 +230,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
         "healthz" => return Ok(Reply::text(200, "ok").into()),
         "readyz" => return Ok(api::ready(web).into()),
         "login" if web.access.has_login() => {
-            return Ok(access::login(&web.grant(request)?).into());
+            return access::login(&web.grant(request)?).map(Answer::from);
         }
         _ => {}
     }

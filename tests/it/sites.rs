@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use super::support::{Sink, Site, own_loopback, until};
+use super::support::{Sink, Site, own_loopback, program, run, until};
 
 #[test]
 fn an_invited_agent_alone_probes_what_is_added_to_its_group() {
@@ -12,7 +12,9 @@ fn an_invited_agent_alone_probes_what_is_added_to_its_group() {
     let mut manager = site.serve(&["--listen", "127.0.0.1:0"]);
     manager.stderr.line("monitoring");
     for (agent, group) in [("pi", "c3"), ("spare", "c3"), ("pi", "c3"), ("box", "c7")] {
-        site.reading(&["invite", agent, "--group", group]);
+        let mut invite = program("tcpmon-manager");
+        invite.args(["invite", agent, "--group", group, "--data"]).arg(site.path("manager"));
+        run(&mut invite).code(0);
     }
     site.reading(&["add", &format!("nas={}", site.ports[0]), "--group", "c3"]);
     let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();

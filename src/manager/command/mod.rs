@@ -32,7 +32,7 @@ use crate::text;
 pub type Command = fn(&Args) -> Result<String, Fail>;
 
 /// The menu comes first. It starts without a command. What works with the files of the data directory
-/// itself does so as their owner: see [`owner::owned`].
+/// itself does so as their owner: see `owner::owned`.
 pub const COMMANDS: &[(&Program, Command)] = &[
     (&run::MENU, run::menu),
     (&run::SERVE, |args| owner::owned(args, run::serve)),
