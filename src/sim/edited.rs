@@ -26,6 +26,7 @@ use crate::stats::percent;
 const LASTS: Duration = Duration::from_secs(1_000);
 /// Results decide what was before them, but no longer ago than this.
 const DECIDED_WITHIN: Duration = Duration::from_secs(180);
+const LOADED_WITHIN: Duration = Duration::from_secs(3);
 
 type Found = Result<(), String>;
 
@@ -88,17 +89,29 @@ impl Run {
             }
             2 => fleet.stop_manager(m, later, false),
             3 => fleet.break_fleet(),
-            4..7 => fleet.change_fleet(),
+            4..7 => self.edit(now),
             7..9 => {
                 fleet.operator.edit_exceptions(&mut fleet.dice, now);
                 fleet.save_fleet();
                 // A single window that is loaded after its time changes the past, as it should.
-                fleet.live(clock::mono().after(Duration::from_secs(3)))?;
+                fleet.live(clock::mono().after(LOADED_WITHIN))?;
             }
             9 => self.silence(m, now.after(away)),
             _ => self.flip_target()?,
         }
         Ok(())
+    }
+
+    /// The first manager configures the agents. Until a second one has loaded the edit, too, results under a new name
+    /// mean nothing to it: they count later, like those of an agent that was cut off.
+    fn edit(&mut self, now: Wall) {
+        let names =
+            |fleet: &Fleet| (0..TARGETS).map(|t| fleet.operator.name(t)).collect::<Vec<_>>();
+        let before = names(&self.fleet);
+        self.fleet.change_fleet();
+        if names(&self.fleet) != before {
+            self.cuts.push((1, Span { from: now, until: now.after(LOADED_WITHIN) }));
+        }
     }
 
     /// Silences a target, or lifts all silences.
