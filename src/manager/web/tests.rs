@@ -194,6 +194,7 @@ fn without_results_the_heading_has_the_cause() {
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
+        assert_eq!(page.contains("Seen from 0 of 1 place: attic"), failing == all, "{page}");
         let counts = page.contains(">4 without results</a>");
         assert_eq!(counts, failing == all, "{heading}: {page}");
     }
