@@ -156,6 +156,8 @@ pub struct Added {
     left: Vec<String>,
     /// How much of that can't be read.
     unclear: usize,
+    /// The groups that have agents, if a new target belongs to none of them.
+    sites: Vec<Name>,
 }
 
 impl Added {
@@ -173,6 +175,10 @@ impl fmt::Display for Added {
         }
         if !self.added.is_empty() {
             write!(f, "\nnew: {}", listed(&self.added, NAMED_MAX))?;
+        }
+        if !self.sites.is_empty() {
+            let sites = listed(&self.sites, NAMED_MAX);
+            write!(f, "\nprobed from every site: for one alone, --group takes {sites}")?;
         }
         Ok(())
     }
@@ -202,6 +208,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
             }
         }
     }
+    let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
+    let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
+    let is_of_site = |row: &Service| row.group.as_ref().is_some_and(|group| sites.contains(group));
+    if !outcome.added.is_empty() && !rows.iter().all(is_of_site) {
+        outcome.sites = sites;
+    }
     outcome
 }
 
@@ -223,7 +235,13 @@ fn new_target(
     known: &TargetIndex,
 ) -> Result<Option<FleetTarget>, Lack> {
     let (address, exchange) = row.found.clone()?;
-    let names = names_for(row, &address);
+    let mut names = names_for(row, &address);
+    // Many sites have a device of this name.
+    let mut others = known.get(&names[0]).into_iter().flatten().map(|at| &fleet.targets[*at].group);
+    let is_taken = others.any(|other| *other != row.group && (other.is_some() || !row.is_named));
+    if let (Some(group), true) = (&row.group, is_taken) {
+        names.iter_mut().for_each(|name| *name = format!("{group}-{name}"));
+    }
     let key = match &row.group {
         _ if row.is_named => names[0].clone(),
         Some(group) => format!("{} {group}", address.to_string().to_lowercase()),

@@ -133,6 +133,24 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
 }
 
 #[test]
+fn sites_may_have_devices_with_one_name_and_address() {
+    let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
+    let mut fleet = crate::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let everywhere = "\nprobed from every site: for one alone, --group takes c3, c7";
+    for (group, is_named, expected) in [
+        ("c3", false, "1 added, 0 there already\nnew: nas".to_string()),
+        ("c7", true, "1 added, 0 there already\nnew: c7-nas".to_string()),
+        ("c7", true, "0 added, 1 there already".to_string()),
+        ("c7", false, "0 added, 1 there already".to_string()),
+        ("c8", false, format!("1 added, 0 there already\nnew: c8-nas{everywhere}")),
+    ] {
+        let mut rows = rows("nas 192.168.1.10:445");
+        (rows[0].group, rows[0].is_named) = (group.parse().ok(), is_named);
+        assert_eq!(add_rows(&mut fleet, &rows).to_string(), expected, "{group}");
+    }
+}
+
+#[test]
 fn typed_names_are_kept_or_refused() {
     let mut fleet = Fleet::default();
     for (typed, expected) in [
@@ -206,7 +224,7 @@ fn each_site_has_its_own_addresses() {
         (outcome.added.join(" "), outcome.known)
     };
     assert_eq!(add("c1"), ("nas camera".to_string(), 0));
-    assert_eq!(add("c2"), ("nas-445 camera-80".to_string(), 0));
+    assert_eq!(add("c2"), ("c2-nas c2-camera".to_string(), 0));
     assert_eq!(
         [add("c1"), add("c2"), add("")],
         [(String::new(), 2), (String::new(), 2), (String::new(), 2)]
