@@ -127,6 +127,9 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 /// The same as people say it: `1 hour`, `90 min`.
 pub fn spoken_duration(text: &str) -> Result<Duration, String> {
     let mut short = text.replace(' ', "");
+    if let Some(weeks) = short.trim_end_matches('s').strip_suffix("week") {
+        return parse_duration(&format!("{weeks}d")).map(|days| days.saturating_mul(7));
+    }
     for unit in ["day", "hour", "minute", "min", "second", "sec"] {
         short = short.replace(&format!("{unit}s"), unit).replace(unit, &unit[..1]);
     }

@@ -159,6 +159,10 @@ impl Fleet {
 
     /// That a pattern means nothing, and what may have been meant.
     pub fn unknown(&self, pattern: &str) -> String {
+        if self.targets.iter().any(|of| of.group.as_ref().is_some_and(|of| of.as_str() == pattern))
+        {
+            return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
+        }
         let groups: Vec<String> =
             self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
         let targets = self.targets.iter().map(|target| target.name.as_str());
@@ -232,6 +236,12 @@ mod tests {
             let part = fleet.part(&[pattern.parse().unwrap()]);
             assert_eq!(part.has_agent(&"c5".parse().unwrap()), belongs, "{pattern}");
         }
+    }
+
+    #[test]
+    fn who_names_a_group_as_a_target_is_told_how_to_write_it() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(fleet.unknown("own"), "no target is named own: did you mean group:own?");
     }
 
     #[test]

@@ -150,6 +150,8 @@ fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
         fleet.agents.push(FleetAgent::new(name.parse()?, contact));
         return Ok(());
     }
+    // People type the command, too. `add 10.0.0.7:80` is no target of that name.
+    let text = text.strip_prefix("add ").unwrap_or(text);
     add::add_rows(fleet, &add::typed(&[text.to_string()])).whole().map(drop)
 }
 

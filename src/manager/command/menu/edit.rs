@@ -164,6 +164,7 @@ impl Menu<'_> {
         }
         let item = |word: &str| view.named(fleet, word, "");
         let said = match words[..] {
+            ["add", _, ..] if item("add").is_err() => return add_line(fleet, text).map(|()| None),
             ["agent", _, _] => return add_line(fleet, text).map(|()| None),
             ["alert", name, url, ref form @ ..] if url.contains("://") => {
                 let body =

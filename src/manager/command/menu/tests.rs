@@ -139,3 +139,14 @@ fn a_closed_output_ends_the_menu() {
     let error = menu(&core, dir.path(), "", &mut Console::new(&input, &mut Gone)).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::BrokenPipe);
 }
+
+#[test]
+fn the_word_add_is_no_part_of_a_name() {
+    let (_, written) = transcript(
+        "1\nDIR/new.json\nadd web=127.0.0.1:1\n\n\n2\nadd db=127.0.0.1:2\nadd nas 127.0.0.1:3\n",
+        "",
+    );
+    let fleet = crate::config::parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap();
+    let names: Vec<&str> = fleet.targets.iter().map(|target| target.name.as_str()).collect();
+    assert_eq!(names, ["web", "db", "nas"]);
+}
