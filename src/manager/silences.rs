@@ -147,7 +147,8 @@ impl Silences {
             let (until_up, note) = (None, String::new());
             Some(Muting { cause: Cause::Maintenance, targets, from, until, until_up, note })
         });
-        let silences = self.silences.iter().filter(|silence| silence.until > now).cloned();
+        // One that was lifted before it began ends when it begins.
+        let silences = self.silences.iter().filter(|of| of.until > now.max(of.from)).cloned();
         let mut entries: Vec<Muting> = windows.chain(silences).collect();
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries

@@ -1,6 +1,7 @@
 //! `tcpmon-manager status`: what the running manager knows now.
 
 use std::io::{self, IsTerminal};
+use std::time::Duration;
 
 use crate::alert::Subject;
 use crate::cli::{Args, Fail, Program};
@@ -21,6 +22,7 @@ use crate::units::{age_text, counted, utc_text};
 
 /// Outages of one target.
 const OUTAGES_MAX: usize = 10;
+const SECOND: Duration = Duration::from_secs(1);
 /// Targets in the menu's summary, and the width of their table.
 const WRONG_MAX: usize = 8;
 const WRONG_COLUMNS: usize = 80;
@@ -152,7 +154,7 @@ fn notified(of: &Receiver, target: &TargetStatus<'_>, fleet: &Fleet, now: Wall) 
     let held = match (target.muted, of.waits_until()) {
         (Some(cause), _) => format!("muted by {cause}"),
         _ if target.state == State::Unreachable => format!("behind {}", parents.join(", ")),
-        (_, Some(at)) => format!("waits {} for others", age_text(at.since(now))),
+        (_, Some(at)) => format!("waits {} for others", age_text(at.since(now).max(SECOND))),
         _ => of.kept.failing.clone().map(|(_, why)| why).unwrap_or_default(),
     };
     [of.rule.name.to_string(), heard.unwrap_or_else(|| "-".to_string()), held]

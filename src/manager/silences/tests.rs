@@ -131,6 +131,18 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
 }
 
 #[test]
+fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
+    let (fleet, mut silences) = (Fleet::default(), Silences::default());
+    let (targets, note) = (vec![Pattern::any()], String::new());
+    let later =
+        Ask::Silence { targets, from: Some(Wall(20)), until: Wall(30), until_up: false, note };
+    for (ask, listed) in [(later, 1), (Ask::Unsilence(None), 0)] {
+        silences.change(&ask, &fleet, Wall(10)).unwrap();
+        assert_eq!(silences.entries(&fleet, Wall(11)).len(), listed, "{ask:?}");
+    }
+}
+
+#[test]
 fn silences_that_are_over_make_room_for_new_ones() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
     let all: Vec<String> = (0..SILENCES_MAX).map(|n| format!("x{n}")).collect();
