@@ -123,10 +123,8 @@ fn arrivals(data: &Path, long: Duration) -> Vec<u64> {
         let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_micros() as u64);
         let lines = text.rsplit(|b| *b == b'\n').take(256);
         for record in lines.filter_map(|line| Record::parse(line).ok()) {
-            if let Body::Result(sample) = &record.body
-                && seen.insert(record.seq)
-                && !first
-            {
+            let Body::Result(sample) = &record.body else { continue };
+            if seen.insert(record.seq) && !first {
                 late_us.push(now.saturating_sub(record.at.0 * 1_000 + sample.us));
             }
         }
