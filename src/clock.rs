@@ -45,24 +45,5 @@ pub fn random() -> u64 {
     RandomState::new().hash_one(0u8)
 }
 
-/// A bug that simulations have to find when a test switches it on: what is done instead, or another value.
-macro_rules! planted_bug {
-    ($bug:ident, let $name:ident = $value:expr) => {
-        #[cfg(test)]
-        let $name = if $crate::clock::simulated::is_broken($crate::clock::simulated::Broken::$bug) {
-            $value
-        } else {
-            $name
-        };
-    };
-    ($bug:ident, $instead:expr) => {
-        #[cfg(test)]
-        if $crate::clock::simulated::is_broken($crate::clock::simulated::Broken::$bug) {
-            $instead;
-        }
-    };
-}
-pub(crate) use planted_bug;
-
 #[cfg(test)]
 pub mod simulated;

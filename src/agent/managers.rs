@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 
 use super::forks;
 use super::spool::RunPart;
-use crate::clock::planted_bug;
 use crate::error::{Error, Result};
 use crate::files;
 use crate::journal::UnderWay;
@@ -223,7 +222,6 @@ impl Managers {
         if let Some(known) = self.known.iter_mut().find(|k| k.is_in(serial)) {
             let cursor = known.cursors.get(&epoch);
             let said = cursor.filter(|cursor| cursor.serial == serial);
-            planted_bug!(KeepOldCursors, let said = cursor);
             let mut under_way = said.map(|cursor| cursor.under_way).unwrap_or_default();
             change(&mut under_way);
             known.cursors.insert(epoch, Fetched { serial, under_way });
@@ -395,7 +393,6 @@ impl KnownManager {
     fn cursor(&self, epoch: Epoch) -> Option<u64> {
         let cursor = self.cursors.get(&epoch);
         let said = cursor.filter(|cursor| cursor.serial == self.latest);
-        planted_bug!(KeepOldCursors, let said = cursor);
         said.map(|cursor| cursor.under_way.acknowledged)
     }
 

@@ -12,7 +12,7 @@ use super::lock;
 use super::managers::Managers;
 use super::session::Session;
 use super::spool::FLUSH_DEFAULT;
-use crate::clock::{self, planted_bug};
+use crate::clock;
 use crate::journal::Follower;
 use crate::log;
 use crate::model::{Epoch, Mono};
@@ -239,10 +239,6 @@ impl Sender {
         lock(&self.session.shared).sent.insert(epoch, through);
         let serial = self.session.serial;
         self.session.agent.progress(epoch, |m: &mut Managers| m.sent(serial, epoch, through));
-        planted_bug!(
-            DeleteBeforeAck,
-            self.session.agent.recorder.spool.delete_through(epoch, through)
-        );
     }
 }
 

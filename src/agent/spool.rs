@@ -18,7 +18,7 @@ use room::Room;
 
 use super::own_runs::OwnRuns;
 use crate::bell::Bell;
-use crate::clock::{self, planted_bug};
+use crate::clock;
 use crate::error::{Error, Result};
 use crate::files;
 use crate::journal::{Appender, Base, Depth, Follower, Index, SyncJob, UnderWay, gap_of};
@@ -152,7 +152,6 @@ impl Spool {
             all.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
         };
         for ended in others {
-            planted_bug!(ForgetRuns, continue);
             match find(&all, ended.order, ended.epoch) {
                 Ok(held) => all[held].range.last = all[held].range.last.max(ended.last),
                 Err(place) => {

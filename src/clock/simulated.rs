@@ -1,7 +1,5 @@
 //! A simulated clock and random numbers for one thread of the tests. The time changes only when a
 //! test sets it, and the numbers depend only on a seed. So the same seed repeats a run.
-//!
-//! Here tests also switch on bugs in the programs, to see whether the simulation finds them.
 
 use std::cell::RefCell;
 
@@ -18,74 +16,6 @@ struct Clock {
     dice: Dice,
     /// The lines logged since the last call of [`logged`].
     log: Vec<String>,
-    broken: Option<Broken>,
-}
-
-/// A bug that a test can switch on. The simulation has to find each of them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Broken {
-    /// A manager stores records again that it has already.
-    NoDedupe,
-    /// A manager acknowledges records before they are durable.
-    AckBeforeSync,
-    /// An agent no longer reports runs whose records are gone.
-    ForgetRuns,
-    /// A program does not notice that the file to which it appends was removed or changed.
-    TrustNames,
-    /// An agent deletes records when they are sent, not when they are acknowledged.
-    DeleteBeforeAck,
-    /// An agent tries again and again to read a file that is gone.
-    LookForLostFiles,
-    /// An agent summarises records that are being sent to a manager.
-    SumWhatIsUnderWay,
-    /// An agent deletes a file of records before another one has its summary. The spool's tests find it.
-    DeleteBeforeJoined,
-    /// An agent makes room as soon as it has more than 20 runs, although there is room.
-    CountRuns,
-    /// While an agent's disk makes records durable, the agent writes no others.
-    WaitForSync,
-    /// While its disk fails, an agent does not send what it cannot write.
-    HoldWhatIsRefused,
-    /// An agent still believes what a manager had before it was restored from a backup.
-    KeepOldCursors,
-    /// A manager gives up an alert, but counts it as delivered.
-    TrustLostMessages,
-    /// A manager takes an agent's clock to have been always as far off as now.
-    ForgetClocks,
-    /// A manager takes the times of a boot without a clock as they are.
-    BelieveAnyClock,
-    /// An agent that was put back goes on with its run, although a manager has other records of it.
-    KeepRun,
-    /// An agent that was put back sends all again that was not acknowledged.
-    SkipSearch,
-    /// The rules of now judge what was measured before an edit. Found in the runs with an operator alone.
-    JudgeByLatestRules,
-    /// The same with the anchors of now.
-    JudgeByLatestAnchors,
-    /// What was stored of a target counts only under the name that it has now. Found there, too.
-    ForgetNames,
-}
-
-impl Broken {
-    /// The first ones are found in most runs, the last ones only in one of hundreds.
-    pub const ALL: [Broken; 16] = [
-        Broken::NoDedupe,
-        Broken::AckBeforeSync,
-        Broken::ForgetClocks,
-        Broken::BelieveAnyClock,
-        Broken::ForgetRuns,
-        Broken::TrustNames,
-        Broken::DeleteBeforeAck,
-        Broken::LookForLostFiles,
-        Broken::KeepRun,
-        Broken::SkipSearch,
-        Broken::SumWhatIsUnderWay,
-        Broken::CountRuns,
-        Broken::WaitForSync,
-        Broken::HoldWhatIsRefused,
-        Broken::KeepOldCursors,
-        Broken::TrustLostMessages,
-    ];
 }
 
 /// Pseudo-random numbers (SplitMix64, Steele, Lea and Flood 2014).
@@ -190,16 +120,6 @@ pub(super) fn wall() -> Option<Wall> {
 
 pub(super) fn random() -> Option<u64> {
     with(|clock| clock.dice.throw())
-}
-
-/// Switches on a bug for this thread; with `None`, there is none.
-pub fn break_on_purpose(broken: Option<Broken>) {
-    with(|clock| clock.broken = broken);
-}
-
-/// Whether this bug is switched on.
-pub fn is_broken(broken: Broken) -> bool {
-    with(|clock| clock.broken == Some(broken)).unwrap_or(false)
 }
 
 /// Adds a line to the simulated log. Returns false if this thread has none.

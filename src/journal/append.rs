@@ -13,7 +13,6 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use crate::clock::planted_bug;
 use crate::error::{Context, Error, Result};
 use crate::files::disk::{self, File};
 use crate::journal::index::Segment;
@@ -57,7 +56,6 @@ impl SyncJob {
     }
 
     fn sync(&self) -> Result<()> {
-        planted_bug!(AckBeforeSync, return Ok(()));
         for (file, path, _) in &self.files {
             file.sync_data().context(|| format!("sync {}", path.display()))?;
         }
@@ -71,7 +69,6 @@ impl SyncJob {
 impl OpenSegment {
     /// Whether the file still has its name and its length.
     fn check(&self) -> Result<()> {
-        planted_bug!(TrustNames, return Ok(()));
         let doing = || format!("write {}", self.path.display());
         let named = disk::look(&self.path).context(doing)?;
         let own = disk::look_at_open(&self.file).context(doing)?;

@@ -4,7 +4,6 @@
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-use crate::clock::planted_bug;
 use crate::error::Result;
 use crate::files;
 use crate::journal::index::Index;
@@ -143,7 +142,6 @@ impl Follower {
             match Scanner::open(&path, self.next.max(before + 1)) {
                 Ok(scanner) => break (path, before, scanner),
                 Err(error) => {
-                    planted_bug!(LookForLostFiles, return Err(error));
                     if files::exists(&path) {
                         return Err(error);
                     }

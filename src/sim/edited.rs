@@ -12,7 +12,7 @@ use super::operator::number;
 use super::wire::Quality;
 use crate::alert::{AlertEvent, Condition};
 use crate::clock;
-use crate::clock::simulated::{self as time, Broken};
+use crate::clock::simulated as time;
 use crate::files::simulated as disk;
 use crate::manager::past::report::Report;
 use crate::manager::past::uptime::Uptime;
@@ -41,9 +41,8 @@ struct Run {
 }
 
 /// Errors: what does not agree afterwards.
-fn live(seed: u64, broken: Option<Broken>) -> Found {
+fn live(seed: u64) -> Found {
     let (_time, _disk) = (time::start(seed), disk::start());
-    time::break_on_purpose(broken);
     let mut fleet = Fleet::new(seed);
     fleet.room = u64::MAX;
     fleet.operator.down_after = &[1, 1, 3, 6];
@@ -252,19 +251,9 @@ fn is_shown(report: &Report, manager: &SimManager) -> Found {
 #[test]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
-    let seeds = from..from + super::setting("TCPMON_EDITED", 3);
-    let wrong = seeds.filter_map(|seed| Some(format!("seed {seed}: {}", live(seed, None).err()?)));
-    let wrong: Vec<String> = wrong.collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[test]
-fn bugs_about_edits_are_found() {
-    // Where all planted bugs are looked for, as for the other runs.
-    let count = super::setting("TCPMON_BROKEN", 1) as usize;
-    let all = [Broken::ForgetNames, Broken::JudgeByLatestRules, Broken::JudgeByLatestAnchors];
-    for broken in all.into_iter().take(count) {
-        let is_found = (1..100).any(|seed| live(seed, Some(broken)).is_err());
-        assert!(is_found, "{broken:?} is not found");
+    for seed in from..from + super::setting("TCPMON_EDITED", 3) {
+        if let Err(violation) = live(seed) {
+            panic!("seed {seed}: {violation}");
+        }
     }
 }

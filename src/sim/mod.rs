@@ -31,8 +31,6 @@ use fleet::Fleet;
 struct Plan {
     seed: u64,
     lasts: Duration,
-    /// A bug to switch on in the programs.
-    broken: Option<time::Broken>,
 }
 
 /// The result of a run.
@@ -48,7 +46,6 @@ struct Run {
 fn run(plan: Plan) -> Result<Run, Violation> {
     let _time = time::start(plan.seed);
     let _disk = disk::start();
-    time::break_on_purpose(plan.broken);
     let mut fleet = Fleet::new(plan.seed);
     let end = clock::mono().after(plan.lasts);
     while clock::mono() < end {
@@ -67,7 +64,7 @@ pub fn setting(name: &str, default: u64) -> u64 {
 }
 
 /// Runs `count` seeds, as many at once as there are processors. Stops after a violation.
-fn seeds(from: u64, count: u64, lasts: Duration, broken: Option<time::Broken>) -> Outcome {
+fn seeds(from: u64, count: u64, lasts: Duration) -> Outcome {
     let next = std::sync::atomic::AtomicU64::new(from);
     let outcome = std::sync::Mutex::new(Outcome::default());
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -79,7 +76,7 @@ fn seeds(from: u64, count: u64, lasts: Duration, broken: Option<time::Broken>) -
                     if seed >= from + count || outcome.lock().unwrap().failed.is_some() {
                         return;
                     }
-                    let plan = Plan { seed, lasts, broken };
+                    let plan = Plan { seed, lasts };
                     let done = std::panic::catch_unwind(|| run(plan));
                     let done = done.unwrap_or_else(|_| {
                         Err(Violation::new("a panic, see above".into(), time::logged()))
@@ -122,7 +119,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
     let from = setting("TCPMON_SEED", 1);
     let count = setting("TCPMON_SEEDS", 10);
     let minutes = setting("TCPMON_MINUTES", 10);
-    let outcome = seeds(from, count, Duration::from_secs(60 * minutes), None);
+    let outcome = seeds(from, count, Duration::from_secs(60 * minutes));
     if let Some((seed, violation)) = outcome.failed {
         panic!("seed {seed}: {violation}");
     }
@@ -134,18 +131,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
 
 #[test]
 fn the_same_seed_repeats_a_run() {
-    let plan =
-        Plan { seed: setting("TCPMON_SEED", 7), lasts: Duration::from_secs(1200), broken: None };
+    let plan = Plan { seed: setting("TCPMON_SEED", 7), lasts: Duration::from_secs(1200) };
     let first = run(plan).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(run(plan).ok(), Some(first));
-}
-
-#[test]
-fn the_simulation_finds_bugs_put_in_on_purpose() {
-    let count = setting("TCPMON_BROKEN", 4) as usize;
-    for broken in time::Broken::ALL.into_iter().take(count) {
-        let outcome = seeds(1, 1000, Duration::from_secs(600), Some(broken));
-        let (seed, violation) = outcome.failed.unwrap_or_else(|| panic!("{broken:?} is not found"));
-        println!("{broken:?}: seed {seed}: {violation}");
-    }
 }

@@ -4,6 +4,7 @@
 mod account;
 mod agent;
 mod alerts;
+mod bugs;
 mod check;
 mod first;
 mod fleet;

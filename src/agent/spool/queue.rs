@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::RETRY_EVERY;
 use crate::clock;
-use crate::clock::planted_bug;
 use crate::journal::gap_line;
 use crate::model::{Mono, Wall};
 use crate::record::{self, Body, GapWhy, SeqSpan};
@@ -90,7 +89,6 @@ impl Queue {
     /// The last number that can be sent. While the disk fails, that is the last one here.
     pub fn ready(&mut self) -> u64 {
         let is_held = self.trouble.is_none();
-        planted_bug!(HoldWhatIsRefused, let is_held = true);
         self.ready = self.ready.max(if is_held { self.written } else { self.last });
         self.ready
     }

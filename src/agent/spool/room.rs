@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::queue::{QUEUE_MAX, following};
 use super::{Spool, UnderWay, lock};
-use crate::clock::{self, planted_bug};
+use crate::clock;
 use crate::error::{Error, Result};
 use crate::files::{self, disk};
 use crate::journal::{Base, EpochIndex, Index, Segment, Totals, base_of, shrink, summary, thin};
@@ -159,7 +159,6 @@ impl Spool {
         };
         let mut joined = files::read_bounded(&before.path, JOINED_BYTES_MAX)?;
         joined.extend_from_slice(text.as_bytes());
-        planted_bug!(DeleteBeforeJoined, files::remove(&segment.path)?);
         files::replace(&before.path, &joined)?;
         lock(&self.index).note_joined(&before.path, segment, joined.len())
     }
@@ -168,9 +167,7 @@ impl Spool {
     /// if none is. The one that is being written stays. Returns whether there may be more to do.
     fn make_room(&self, durable: u64, limit: u64) -> Result<bool> {
         let mut index = lock(&self.index);
-        let fits = index.bytes() <= limit;
-        planted_bug!(CountRuns, let fits = fits && index.epochs().len() <= 20);
-        if fits {
+        if index.bytes() <= limit {
             return Ok(false);
         }
         match index.oldest_whole(Some(self.epoch)).cloned() {
@@ -207,7 +204,6 @@ impl Spool {
     fn summarise(&self, segment: &Segment, edges: Vec<UnderWay>) -> Result<()> {
         let mut stays = edges;
         stays.extend(lock(&self.runs).under_way(segment.base.epoch));
-        planted_bug!(SumWhatIsUnderWay, stays.clear());
         // With no `singles`: the exact ends of single failures would take room.
         let text = thin(segment, &stays, 0);
         if let Some(text) = &text {

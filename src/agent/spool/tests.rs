@@ -52,9 +52,6 @@ impl Spool {
                 threads.syncing.iter().for_each(|job| _ = job.run());
             }
             threads.syncer_until = now.after(disk::took());
-            if time::is_broken(time::Broken::WaitForSync) {
-                threads.writer_until = threads.syncer_until;
-            }
         }
         let write_at = lock(&self.queue).write_at(self.options.flush);
         if write_at.is_some_and(|at| at.max(threads.writer_until) <= now) {

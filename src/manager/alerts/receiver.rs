@@ -13,7 +13,6 @@ use std::time::Duration;
 use crate::alert::{
     AlertEvent, AlertRule, Change, Condition, Fact, Notification, On, Subject, Way,
 };
-use crate::clock::planted_bug;
 use crate::config::{Edits, Part};
 use crate::http::{Failed, Retry};
 use crate::json::object_fields;
@@ -397,7 +396,6 @@ impl Receiver {
     /// Gives up the message in flight. It may or may not have arrived, so the receiver may believe the worse of what
     /// that says and what it knew.
     fn give_up(&mut self, now: Wall) {
-        planted_bug!(TrustLostMessages, return self.arrived());
         let message = self.kept.in_flight.take();
         for (subject, said) in message.map_or(Vec::new(), |message| self.said(&message)) {
             if said.condition != self.known(&subject) {

@@ -4,7 +4,6 @@ use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock::planted_bug;
 use crate::config::{Edits, Fleet, FleetTarget};
 use crate::error::{Error, Result};
 use crate::manager::judge::sorter::host_no;
@@ -52,7 +51,6 @@ impl Scope {
 
     /// The target that was called so `then`, by its name of now.
     pub fn target(&self, name: &Name, then: Wall) -> Option<(&Name, &ScopeTarget)> {
-        planted_bug!(ForgetNames, return self.targets.get_key_value(name));
         self.targets.get_key_value(self.edits.names.now(name, then))
     }
 }

@@ -6,7 +6,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::clock::planted_bug;
 use crate::error::{Error, Result};
 use crate::files;
 use crate::journal::{
@@ -158,7 +157,6 @@ impl History {
     /// its numbers is new.
     pub fn take(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
         let (span, cursor) = (record.span(), self.cursor(epoch));
-        planted_bug!(NoDedupe, let cursor = cursor.min(span.first - 1));
         if span.seq <= cursor {
             return Ok(false);
         }

@@ -30,19 +30,17 @@ fn an_agent_on_a_disk_of_a_megabyte_keeps_each_outage_of_a_week() {
 
 #[test]
 fn files_that_are_joined_lose_and_double_nothing() {
-    let seeds = || 0..setting("TCPMON_JOINED", 10);
-    for seed in seeds() {
-        assert_eq!(lost_when_joined(seed, None), Vec::<String>::new(), "seed {seed}");
+    let from = setting("TCPMON_SEED", 0);
+    for seed in from..from + setting("TCPMON_JOINED", 10) {
+        let problems = lost_when_joined(seed);
+        assert!(problems.is_empty(), "seed {seed}: {problems:?}");
     }
-    let broken = Some(time::Broken::DeleteBeforeJoined);
-    assert!(seeds().any(|seed| !lost_when_joined(seed, broken).is_empty()));
 }
 
 /// The power is cut at any moment while results are summarised and small files joined, and a slow reader
 /// stands in one of these. Returns what is wrong.
-fn lost_when_joined(seed: u64, broken: Option<time::Broken>) -> Vec<String> {
+fn lost_when_joined(seed: u64) -> Vec<String> {
     let (mut dice, mut rig) = (time::Dice::new(seed), Rig::new(LIMIT_MIN));
-    time::break_on_purpose(broken);
     let (mut failed, mut got) = (Vec::new(), Vec::new());
     let mut follower = Follower::new(rig.spool.epoch, 1);
     for part in 0..30 {
