@@ -1,5 +1,6 @@
-//! What travels to an agent: its targets with every default filled in. The agent
-//! trusts none of it and checks the whole again.
+//! The configuration that a manager sends to an agent: its targets, with all defaults filled in.
+//!
+//! The agent treats the configuration as untrusted input and validates it again.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -30,46 +31,56 @@ impl Entry for Target {
     fn check(&self, object: &mut Spot<'_, '_>) {
         check_port(&self.address, self.family, self.want, object);
         if self.timeout > self.interval {
-            let (timeout, interval) = (duration_text(self.timeout), duration_text(self.interval));
+            let timeout = duration_text(self.timeout);
+            let interval = duration_text(self.interval);
             let text = format!("{timeout} is longer than the interval of {interval}");
             object.problem_of("timeout_ms", &text);
         }
     }
 }
 
-/// The configuration of an agent with these targets, in the order given: compact
-/// JSON, the same text for the same targets.
+/// Serializes an agent's configuration as compact JSON. The output is deterministic and preserves
+/// the order of `targets`.
 pub fn agent_config_json(targets: &[Target]) -> String {
     format!("{{\"targets\":{}}}", compact(targets.iter().cloned()))
 }
 
-/// Reads what [`agent_config_json`] writes, checking all of it; an address that stands
-/// there as an IP address must lie within `reach`. Errors: the problems, as of a fleet file.
+/// Parses and validates the output of [`agent_config_json`].
+///
+/// # Errors
+///
+/// Returns the problems found. In addition to invalid values, these include duplicate target names
+/// and literal IP addresses that `reach` does not allow.
 pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec<Problem>> {
     let targets = parse(text, read_targets)?;
-    let (mut names, mut problems) = (HashSet::new(), Problems::default());
+
+    let mut names = HashSet::new();
+    let mut problems = Problems::default();
     for target in &targets {
-        let literal = target.address.literal();
-        let refusal = literal.and_then(|addr| reach.refusal(addr.ip()));
-        let twice = !names.insert(target.name.clone());
-        let twice = twice.then(|| "another target has this name already".to_string());
-        refusal.into_iter().chain(twice).for_each(|text| problems.report(&target.name, || text));
+        if let Some(refusal) = target.address.literal().and_then(|addr| reach.refusal(addr.ip())) {
+            problems.report(&target.name, || refusal);
+        }
+        if !names.insert(&target.name) {
+            problems.report(&target.name, || "another target has this name already".to_string());
+        }
     }
     if problems.is_empty() { Ok(targets) } else { Err(problems.listed(None)) }
 }
 
-/// Targets share their terms as soon as they are read: those of all would take much memory.
+/// Reads the `targets` list, interning each target's settings right away to limit peak memory use.
 fn read_targets(config: &mut Spot<'_, '_>) -> Vec<Target> {
-    let (mut terms, mut keys) = (TermsSeen::default(), 0);
-    config.value.each_member(|_| keys += 1);
-    let Some(list) = config.value.get("targets").filter(|_| keys == 1) else {
+    let mut key_count = 0;
+    config.value.each_member(|_| key_count += 1);
+    let (Some(list), 1) = (config.value.get("targets"), key_count) else {
         config.problem("expected the key \"targets\", once");
         return Vec::new();
     };
-    let targets = config.below("targets", list).list(TARGETS_MAX, |spot| {
-        let mut target = spot.entry();
-        terms.share(&mut target);
-        Some(target).filter(|_| spot.problems.is_empty())
+
+    let mut interner = TermsSeen::default();
+    let targets = config.below("targets", list).list(TARGETS_MAX, |cx| {
+        let mut target = cx.entry();
+        interner.share(&mut target);
+        if cx.problems.is_empty() { Some(target) } else { None }
     });
     targets.unwrap_or_default()
 }

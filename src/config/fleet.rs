@@ -1,6 +1,8 @@
-//! The fleet file and its model. What a person may write, key by key, with each key's reading beside
-//! its writing; the rules that join keys are in `check`. Whatever [`parse_fleet`] returns is valid; a
-//! model built by hand is checked by writing it and reading it again.
+//! The fleet file, which describes what is monitored, from where, and who is alerted.
+//!
+//! [`parse_fleet`] first parses the individual keys and then validates the rules that span several
+//! entries, so every [`Fleet`] that it returns is valid. To validate a fleet that was built or
+//! modified in code, serialize it with [`Fleet::to_json`] and parse the result.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -38,13 +40,13 @@ pub use settings::{Defaults, PageSettings, Settings};
 pub use targets::FleetTarget;
 pub use written::name_of;
 
-/// All that is monitored, and from where.
+/// The contents of a fleet file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fleet {
     pub comment: Option<String>,
-    /// The built-in agent stands last, unless the file has it elsewhere.
+    /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
     pub agents: Vec<FleetAgent>,
-    /// Agents that were invited and have not joined yet. Until then they count nowhere.
+    /// Agents that were invited but have not joined yet. They take no part in monitoring.
     pub invited: Vec<FleetAgent>,
     pub defaults: Defaults,
     pub groups: Vec<FleetGroup>,
@@ -53,13 +55,14 @@ pub struct Fleet {
     pub alerts: Vec<AlertRule>,
     pub export: Vec<ExportRule>,
     pub page: PageSettings,
-    /// Where the file's relative paths start.
+    /// The directory against which relative paths in the file are resolved.
     pub base: PathBuf,
+    /// The history of edits, which is needed to evaluate old results under the rules of their time.
     pub edits: Arc<Edits>,
 }
 
 impl Default for Fleet {
-    /// What an empty file says: the built-in agent, and nothing to probe.
+    /// Returns the equivalent of an empty fleet file: the built-in agent and no targets.
     fn default() -> Fleet {
         Fleet {
             comment: None,
@@ -82,7 +85,7 @@ impl Entry for Fleet {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.always(&["targets"]);
         keys.comment(&mut self.comment);
-        self.agents(keys);
+        self.visit_agent_keys(keys);
         keys.means("settings for all targets and agents without their own");
         keys.object("defaults", &mut self.defaults);
         keys.means("what belongs together: the agents of groups of targets");
@@ -100,46 +103,59 @@ impl Entry for Fleet {
     }
 }
 
-/// Reads a fleet file. Errors: all problems of single keys, else those of rules that join keys. `rule`
-/// says whether an agent beyond loopback without a key is one of them.
+/// Parses and validates a fleet file. `rule` determines whether agents on non-loopback addresses
+/// must have a key.
+///
+/// # Errors
+///
+/// Returns the problems with individual keys or, if there are none, the violations of rules that
+/// span several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
-    let mut fleet: Fleet = parse(text, |spot| spot.entry())?;
-    fleet.join_groups();
-    let found = problems::problems(&fleet, rule);
-    if found.is_empty() { Ok(fleet) } else { Err(problems_at(text, found)) }
+    let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
+    fleet.inherit_group_agents();
+    let problems = problems::validate(&fleet, rule);
+    if problems.is_empty() { Ok(fleet) } else { Err(problems_at(text, problems)) }
 }
 
 impl Fleet {
-    /// The agents. The built-in one probes when there is no list, and beside the others when `"local"`
-    /// says so. It has an entry only if that says more.
-    fn agents(&mut self, keys: &mut Keys<'_, '_>) {
+    /// Visits the `agents` and `local` keys, which together determine [`Fleet::agents`].
+    ///
+    /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
+    /// only written to the list if it has settings of its own.
+    fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        // Split the field into the two keys, for serialization.
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
-        let (has_others, is_local) = (!self.agents.is_empty(), self.agents.len() < count);
-        let mut others = (has_others || !is_local).then(|| std::mem::take(&mut self.agents));
-        let mut local = (has_others && is_local).then_some(true);
+        let has_built_in = self.agents.len() < count;
+        let (mut listed, mut local) = match (has_built_in, self.agents.is_empty()) {
+            (true, true) => (None, None),
+            (true, false) => (Some(std::mem::take(&mut self.agents)), Some(true)),
+            (false, _) => (Some(std::mem::take(&mut self.agents)), None),
+        };
+
         keys.means("where to probe from. Without it, only the manager probes, as `local`");
-        keys.entries("agents", &mut others, AGENTS_MAX);
+        keys.entries("agents", &mut listed, AGENTS_MAX);
         keys.means("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
-        let is_local = local.unwrap_or(others.is_none());
-        self.agents = others.unwrap_or_default();
-        if is_local && !self.agents.iter().any(FleetAgent::is_built_in) {
+
+        // Rebuild the field from the two keys, for parsing.
+        let wants_built_in = local.unwrap_or(listed.is_none());
+        self.agents = listed.unwrap_or_default();
+        if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
             self.agents.push(FleetAgent::built_in());
         }
     }
 
-    /// The fleet file for this model: one agent or target per line, a newline at the
-    /// end, the same text for the same model; [`parse_fleet`] reads it back as equal.
+    /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
+    /// deterministic and round-trips through [`parse_fleet`].
     pub fn to_json(&self) -> String {
-        let member = |(name, json): (&str, String)| {
-            let name = format!("  {:<11} ", format!("\"{name}\":"));
-            // Strings hold no line ends, so these are the ones between the items.
-            let next = format!("\n{:1$}", "", name.len() + 2);
-            name + &json.replace('\n', &next)
-        };
-        let members = explicit(std::iter::once(self.clone())).flatten();
-        let members: Vec<String> = members.map(member).collect();
+        let mut members = Vec::new();
+        for (name, json) in explicit(std::iter::once(self.clone())).flatten() {
+            let label = format!("  {:<11} ", format!("\"{name}\":"));
+            // Newlines inside strings are escaped, so every raw newline separates two list items.
+            let indented_newline = format!("\n{:1$}", "", label.len() + 2);
+            members.push(label + &json.replace('\n', &indented_newline));
+        }
         format!("{{\n{}\n}}\n", members.join(",\n"))
     }
 
@@ -147,32 +163,38 @@ impl Fleet {
         self.targets.iter().find(|target| target.name == *name)
     }
 
-    /// Sorts the agents into those that take part and those that have not joined yet.
+    /// Repartitions all agents into [`Fleet::invited`] and [`Fleet::agents`].
     pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
         self.agents.append(&mut self.invited);
         self.agents.sort_by_key(FleetAgent::is_built_in);
         (self.invited, self.agents) = self.agents.drain(..).partition(is_invited);
     }
 
-    /// Removes an agent, also from the lists of targets and groups. Without any other, the built-in one probes.
-    /// Returns whether there was such an agent. Errors: what nobody would probe then.
+    /// Removes an agent and all references to it from targets and groups, and returns whether it
+    /// existed. If no agent remains, the built-in agent takes over.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
+    /// there is no other.
     pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
-        let is_alone = |names: &[Name]| names == [name.clone()];
-        let targets = self.targets.iter().filter(|of| of.agents.as_deref().is_some_and(is_alone));
-        let groups = self.groups.iter().filter(|group| is_alone(&group.agents));
-        let alone = targets.map(|target| target.name.to_string());
-        let alone: Vec<_> = alone.chain(groups.map(|of| format!("{GROUP}{}", of.name))).collect();
-        if !alone.is_empty() {
-            let alone = alone.join(", ");
-            return Err(format!("only {name} probes {alone}: change \"agents\" there first"));
+        let orphans = self.probed_only_by(name);
+        if !orphans.is_empty() {
+            let orphans = orphans.join(", ");
+            return Err(format!("only {name} probes {orphans}: change \"agents\" there first"));
         }
-        let lists = self.targets.iter_mut().filter_map(|target| target.agents.as_mut());
-        let lists = lists.chain(self.groups.iter_mut().map(|group| &mut group.agents));
-        lists.for_each(|names| names.retain(|other| other != name));
+
+        for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
+            agents.retain(|agent| agent != name);
+        }
+        for group in &mut self.groups {
+            group.agents.retain(|agent| agent != name);
+        }
+
         let count = self.agents.len();
         self.agents.retain(|agent| agent.name != *name);
-        let is_known = self.agents.len() < count;
-        if is_known && self.agents.is_empty() {
+        let existed = self.agents.len() < count;
+        if existed && self.agents.is_empty() {
             if name.as_str() == BUILT_IN {
                 return Err(format!(
                     "{name} is the only agent: let another one join first, with tcpmon-manager invite NAME"
@@ -180,28 +202,46 @@ impl Fleet {
             }
             self.agents.push(FleetAgent::built_in());
         }
-        Ok(is_known)
+        Ok(existed)
     }
 
+    /// Returns the targets and groups (as `group:NAME`) that list `agent` as their only agent.
+    fn probed_only_by(&self, agent: &Name) -> Vec<String> {
+        let only_agent = std::slice::from_ref(agent);
+        let mut names = Vec::new();
+        for target in &self.targets {
+            if target.agents.as_deref() == Some(only_agent) {
+                names.push(target.name.to_string());
+            }
+        }
+        for group in &self.groups {
+            if group.agents == only_agent {
+                names.push(format!("{GROUP}{}", group.name));
+            }
+        }
+        names
+    }
+
+    /// Returns the target's settings, falling back to the fleet's `defaults`.
     fn settings_of(&self, target: &FleetTarget) -> Settings {
         target.settings.or(self.defaults.settings)
     }
 
-    /// What an agent is told about a target: the defaults filled in, an inherited
-    /// timeout cut to the target's interval.
+    /// Converts a target to the form that is sent to agents. All defaults are filled in, and an
+    /// inherited timeout is capped at the target's interval.
     pub fn resolved(&self, target: &FleetTarget) -> Target {
         let settings = self.settings_of(target);
         let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
         let script = target.exchange.expand(&target.address);
-        let usual = if script.steps.is_empty() { TIMEOUT_DEFAULT } else { PATIENCE };
-        let timeout = settings.timeout.unwrap_or(usual);
+        let default_timeout = if script.steps.is_empty() { TIMEOUT_DEFAULT } else { PATIENCE };
+        let timeout = settings.timeout.unwrap_or(default_timeout);
         Target::new(
             target.name.clone(),
             target.address.clone(),
             Terms {
                 interval,
                 timeout: timeout.min(interval),
-                // A port that is to stay shut gains nothing by being tried again.
+                // Retrying is pointless for a port that is expected to be closed.
                 retries: match target.want {
                     Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
                     Want::Refused | Want::Closed => 0,
@@ -214,29 +254,37 @@ impl Fleet {
         )
     }
 
+    /// Returns the resolved targets that make up the configuration of `agent`.
     pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
-        let mut seen = TermsSeen::default();
-        let shared = |target| {
-            let mut target = self.resolved(target);
-            seen.share(&mut target);
-            target
-        };
-        self.probed_by(agent).map(shared).collect()
+        let mut interner = TermsSeen::default();
+        let mut targets = Vec::new();
+        for entry in self.probed_by(agent) {
+            let mut target = self.resolved(entry);
+            interner.share(&mut target);
+            targets.push(target);
+        }
+        targets
     }
 
+    /// Returns the targets that `agent` probes, in file order.
     pub fn probed_by(&self, agent: &Name) -> impl Iterator<Item = &FleetTarget> {
         self.targets.iter().filter(|target| target.probed_by(agent))
     }
 
-    /// The file with the key of the link to this agent, as written: its own, else the
-    /// one in the defaults.
+    /// Returns the path of the agent's key file as written in the fleet file, falling back to the
+    /// one in `defaults`. The built-in agent has no key.
     pub fn key_file_of<'a>(&'a self, agent: &'a FleetAgent) -> Option<&'a str> {
-        let own = agent.key_file.as_deref();
-        own.or(self.defaults.key_file.as_deref()).filter(|_| !agent.is_built_in())
+        if agent.is_built_in() {
+            return None;
+        }
+        agent.key_file.as_deref().or(self.defaults.key_file.as_deref())
     }
 
+    /// Returns a warning if the fleet has targets but no agent to probe them.
     pub fn unprobed(&self) -> Option<String> {
-        let is_unprobed = self.agents.is_empty() && !self.targets.is_empty();
-        is_unprobed.then(|| "there is no agent to probe the targets".to_string())
+        if self.agents.is_empty() && !self.targets.is_empty() {
+            return Some("there is no agent to probe the targets".to_string());
+        }
+        None
     }
 }

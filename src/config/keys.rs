@@ -1,6 +1,10 @@
-//! The keys of a configuration's objects. Each kind of object has one list of them: a
-//! function that calls a method of [`Keys`] for each key, with the field that it fills. The
-//! same calls read an object, write it, and say which keys there are.
+//! Declarative mapping between configuration structs and JSON objects.
+//!
+//! A struct implements [`Entry::keys`] by calling one method of the [`Keys`] visitor per key,
+//! passing a mutable reference to the corresponding field. When parsing, the visitor fills the
+//! field from the JSON object. When serializing, it reads the field and collects its JSON. In both
+//! modes it records the key's name and description, which are used to detect unknown keys and to
+//! generate documentation. Parser, serializer and reference therefore always agree.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
@@ -8,39 +12,42 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::fields::{KeyPath, Spot, parse, quoted};
-use super::{Problem, whole, within};
+use super::{Problem, duration_in_range, integer_in_range};
 use crate::json::{self, Field, Kind, Value, quote};
 use crate::model::Name;
 use crate::text::nearest;
 use crate::units::{HostPort, HttpUrl, duration_text, parse_duration};
 
-/// An object. Its default has placeholders for required keys. They never get out: without these keys,
-/// reading fails.
+/// A configuration struct that maps to a JSON object.
+///
+/// The `Default` value has placeholders for required keys. Parsing never returns them, because it
+/// fails if a required key is missing.
 pub trait Entry: Clone + Default {
-    /// Every key once, in the order of the file.
+    /// Visits each key once, in the order in which keys are serialized.
     fn keys(&mut self, keys: &mut Keys<'_, '_>);
 
-    /// Reads a text that stands for the object; false where there is none.
-    fn short(&mut self, _spot: &mut Spot<'_, '_>) -> bool {
+    /// Parses a shorthand form of the object, such as a plain string. Returns `false` if the value
+    /// is not a shorthand and should be parsed as an object.
+    fn short(&mut self, _cx: &mut Spot<'_, '_>) -> bool {
         false
     }
 
-    /// Reports what keys must not be together.
+    /// Reports invalid combinations of keys. Called after all keys have been read.
     fn check(&self, _object: &mut Spot<'_, '_>) {}
 }
 
-/// The field of a key, which may be there or not.
+/// A struct field that stores the value of a key, as either `T` or `Option<T>`.
 pub trait KeyField<T> {
-    /// Whether a value is written even if it is the default.
+    /// Whether the field is an `Option`, in which case any `Some` value is serialized.
     const OPTIONAL: bool;
-    fn put(&mut self, value: T);
+    fn set(&mut self, value: T);
     fn value(&self) -> Option<&T>;
 }
 
 impl<T> KeyField<T> for T {
     const OPTIONAL: bool = false;
 
-    fn put(&mut self, value: T) {
+    fn set(&mut self, value: T) {
         *self = value;
     }
 
@@ -52,7 +59,7 @@ impl<T> KeyField<T> for T {
 impl<T> KeyField<T> for Option<T> {
     const OPTIONAL: bool = true;
 
-    fn put(&mut self, value: T) {
+    fn set(&mut self, value: T) {
         *self = Some(value);
     }
 
@@ -61,62 +68,73 @@ impl<T> KeyField<T> for Option<T> {
     }
 }
 
-/// An object that is read or written, key by key.
+/// A visitor that parses or serializes an [`Entry`] one key at a time.
 #[derive(Default)]
 pub struct Keys<'s, 'v> {
+    /// The names of the keys visited so far.
     names: Vec<&'static str>,
-    /// What each of them means, for people.
-    meanings: Vec<&'static str>,
-    meaning: &'static str,
+    /// The user-facing description of each key in `names`.
+    descriptions: Vec<&'static str>,
+    next_description: &'static str,
+    /// Keys that are serialized even if they have their default value.
     always: &'static [&'static str],
-    /// What is read; `None` when it is written.
+    /// The object being parsed, or `None` when serializing.
     object: Option<Spot<'s, 'v>>,
-    /// Its first members.
+    /// The first [`MEMBERS_MAX`] members of `object`.
     members: Vec<json::Member<'v>>,
+    /// The output when serializing.
     written: Vec<WrittenKey>,
 }
 
+/// A key and its serialized value.
 #[derive(PartialEq)]
 struct WrittenKey {
     name: &'static str,
     json: String,
-    /// Whether it is written even if it is the default.
+    /// Whether to include the key even if it has its default value.
     always: bool,
 }
 
-/// No object has so many keys. Of one that has more, the others are only checked, as it is rejected anyway.
+/// Maximum number of members read from one object. No valid object has this many, so beyond the
+/// limit only the key names are checked.
 const MEMBERS_MAX: usize = 64;
 
 impl<'v> Keys<'_, 'v> {
-    /// The value of a key in the object that is read.
+    /// Returns the value of a key in the object being parsed. Always `None` when serializing.
     pub fn given(&self, name: &str) -> Option<Value<'v>> {
         let found = self.members.iter().rev().find(|member| member.key == name);
         found.map(|member| member.value)
     }
 
-    /// What the next key means: for the menu and the manual.
-    pub fn means(&mut self, meaning: &'static str) {
-        self.meaning = meaning;
+    /// Sets the description of the next key, which is shown in the menu and the reference.
+    pub fn means(&mut self, description: &'static str) {
+        self.next_description = description;
     }
 
-    /// Writes these keys even if they have their defaults. Call it before them.
+    /// Marks keys to be serialized even if they have their default values. Must be called before
+    /// those keys are visited.
     pub fn always(&mut self, names: &'static [&'static str]) {
         self.always = names;
     }
 
-    /// These keys are required. Call it before them.
+    /// Marks keys as required and reports any that are missing. Must be called before those keys
+    /// are visited.
     pub fn require(&mut self, names: &'static [&'static str]) {
         self.always(names);
         for name in names {
-            let is_there = self.given(name).is_some();
-            if let Some(object) = self.object.as_mut().filter(|_| !is_there) {
-                let text = || format!("\"{name}\" is missing");
-                object.problems.add(object.value.at, object.path, text);
+            if self.given(name).is_some() {
+                continue;
+            }
+            if let Some(object) = &mut self.object {
+                object
+                    .problems
+                    .add(object.value.at, object.path, || format!("\"{name}\" is missing"));
             }
         }
     }
 
-    /// A key of any type: `read` reports what is wrong with a value, `write` gives its JSON.
+    /// Visits a key of any type. `read` parses a value and reports its problems, and `write`
+    /// serializes a value as JSON.
     pub fn key<T, S: KeyField<T>>(
         &mut self,
         name: &'static str,
@@ -125,11 +143,12 @@ impl<'v> Keys<'_, 'v> {
         write: impl FnOnce(&T) -> String,
     ) {
         self.names.push(name);
-        self.meanings.push(std::mem::take(&mut self.meaning));
-        let value = self.given(name);
+        self.descriptions.push(std::mem::take(&mut self.next_description));
+
+        let given = self.given(name);
         if let Some(object) = &mut self.object {
-            if let Some(value) = value.and_then(|value| read(&mut object.below(name, value))) {
-                S::put(slot, value);
+            if let Some(value) = given.and_then(|value| read(&mut object.below(name, value))) {
+                S::set(slot, value);
             }
         } else if let Some(value) = S::value(slot) {
             let always = S::OPTIONAL || self.always.contains(&name);
@@ -137,26 +156,23 @@ impl<'v> Keys<'_, 'v> {
         }
     }
 
-    /// A text that is a `T`; what is `expected` is said of values that are no text.
+    /// Visits a string that is parsed with [`FromStr`]. `expected` describes a valid value in the
+    /// error for any other JSON type.
     pub fn text<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<T>,
         expected: &str,
     ) {
-        self.key(name, slot, |spot| spot.string(expected, parsed::<T>), quoted_text);
+        self.key(name, slot, |cx| cx.string(expected, parsed::<T>), quoted_text);
     }
 
-    /// A URL. As it may hold a secret, problems do not repeat it.
+    /// Visits a URL. Errors do not quote the value, because it may contain a secret.
     pub fn url(&mut self, name: &'static str, slot: &mut impl KeyField<HttpUrl>) {
-        let read = |spot: &mut Spot<'_, '_>| match spot.value.str() {
-            Some(text) => text.parse().map_err(|expected: String| spot.problem(expected)).ok(),
-            None => spot.string("a URL in quotes", str::parse),
-        };
-        self.key(name, slot, read, quoted_text);
+        self.key(name, slot, read_url, quoted_text);
     }
 
-    /// What a person notes for others: kept, and used for nothing.
+    /// Visits the `comment` key, which is preserved but has no effect.
     pub fn comment(&mut self, slot: &mut Option<String>) {
         self.text::<String>("comment", slot, "a text in quotes");
     }
@@ -173,6 +189,7 @@ impl<'v> Keys<'_, 'v> {
         self.text::<String>(name, slot, "a path in quotes");
     }
 
+    /// Visits a string that is validated by `check`.
     pub fn checked(
         &mut self,
         name: &'static str,
@@ -180,13 +197,12 @@ impl<'v> Keys<'_, 'v> {
         expected: &str,
         check: impl FnOnce(&str) -> Result<String, String>,
     ) {
-        self.key(name, slot, |spot| spot.string(expected, check), |text| quote(text));
+        self.key(name, slot, |cx| cx.string(expected, check), |text| quote(text));
     }
 
     pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
         let expected = "expected true or false";
-        let read = |spot: &mut Spot<'_, '_>| spot.or_report(spot.value.bool().ok_or(expected));
-        self.key(name, slot, read, bool::to_string);
+        self.key(name, slot, |cx| cx.or_report(cx.value.bool().ok_or(expected)), bool::to_string);
     }
 
     pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
@@ -195,9 +211,15 @@ impl<'v> Keys<'_, 'v> {
         slot: &mut impl KeyField<T>,
         range: RangeInclusive<T>,
     ) {
-        self.key(name, slot, |spot| spot.or_report(whole(spot.value.u64(), range)), T::to_string);
+        self.key(
+            name,
+            slot,
+            |cx| cx.or_report(integer_in_range(cx.value.u64(), range)),
+            T::to_string,
+        );
     }
 
+    /// Visits a duration that is written with a unit, such as `"10s"`.
     pub fn duration(
         &mut self,
         name: &'static str,
@@ -205,26 +227,25 @@ impl<'v> Keys<'_, 'v> {
         range: RangeInclusive<Duration>,
     ) {
         let expected = "a duration such as \"10s\"";
-        let parse = |text: &str| within(parse_duration(text)?, range);
-        let write = |value: &Duration| quote(&duration_text(*value));
-        self.key(name, slot, |spot| spot.string(expected, parse), write);
+        self.key(
+            name,
+            slot,
+            |cx| cx.string(expected, |text| duration_in_range(parse_duration(text)?, range)),
+            |value| quote(&duration_text(*value)),
+        );
     }
 
-    /// A duration as programs write it for each other: a number of milliseconds.
+    /// Visits a duration that is written as a number of milliseconds, as in the wire format.
     pub fn millis(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<Duration>,
         range: RangeInclusive<Duration>,
     ) {
-        let parse = |ms: Option<u64>| match ms {
-            Some(ms) => within(Duration::from_millis(ms), range),
-            None => Err("expected whole milliseconds".to_string()),
-        };
-        let write = |value: &Duration| value.as_millis().to_string();
-        self.key(name, slot, |spot| spot.or_report(parse(spot.value.u64())), write);
+        self.key(name, slot, |cx| read_millis(cx, range), |value| value.as_millis().to_string());
     }
 
+    /// Visits a list of at most `len_max` strings, each of which is parsed with [`FromStr`].
     pub fn texts<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
@@ -232,33 +253,58 @@ impl<'v> Keys<'_, 'v> {
         len_max: usize,
         expected: &str,
     ) {
-        let read =
-            |spot: &mut Spot<'_, '_>| spot.list(len_max, |spot| spot.string(expected, parsed::<T>));
-        self.key(name, slot, read, |items| {
-            format!("[{}]", items.iter().map(quoted_text).collect::<Vec<_>>().join(", "))
-        });
+        self.key(
+            name,
+            slot,
+            |cx| cx.list(len_max, |item| item.string(expected, parsed::<T>)),
+            |items| format!("[{}]", items.iter().map(quoted_text).collect::<Vec<_>>().join(", ")),
+        );
     }
 
     pub fn object<T: Entry>(&mut self, name: &'static str, slot: &mut T) {
-        self.key(name, slot, |spot| Some(spot.entry()), line);
+        self.key(name, slot, |cx| Some(cx.entry()), line);
     }
 
-    /// A list of objects, one a line.
+    /// Visits a list of at most `len_max` objects, which are serialized one per line.
     pub fn entries<T: Entry>(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<Vec<T>>,
         len_max: usize,
     ) {
-        // After a problem nothing is kept, as the whole text is rejected.
-        let entry =
-            |spot: &mut Spot<'_, '_>| Some(spot.entry()).filter(|_| spot.problems.is_empty());
-        let read = |spot: &mut Spot<'_, '_>| spot.list(len_max, entry);
-        self.key(name, slot, read, |items| match &lines(items)[..] {
-            [] => "[]".to_string(),
-            lines => format!("[ {} ]", lines.join(",\n")),
-        });
+        self.key(name, slot, |cx| read_entries(cx, len_max), |items| write_entries(items));
     }
+}
+
+fn read_url(cx: &mut Spot<'_, '_>) -> Option<HttpUrl> {
+    let Some(text) = cx.value.str() else {
+        cx.unexpected("expected a URL in quotes");
+        return None;
+    };
+    text.parse().map_err(|expected: String| cx.problem(expected)).ok()
+}
+
+fn read_millis(cx: &mut Spot<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
+    let duration = match cx.value.u64() {
+        Some(millis) => duration_in_range(Duration::from_millis(millis), range),
+        None => Err("expected whole milliseconds".to_string()),
+    };
+    cx.or_report(duration)
+}
+
+fn read_entries<T: Entry>(cx: &mut Spot<'_, '_>, len_max: usize) -> Option<Vec<T>> {
+    cx.list(len_max, |item| {
+        let entry = item.entry();
+        // One problem rejects the whole configuration, so further entries need not be stored.
+        if item.problems.is_empty() { Some(entry) } else { None }
+    })
+}
+
+fn write_entries<T: Entry>(items: &[T]) -> String {
+    if items.is_empty() {
+        return "[]".to_string();
+    }
+    format!("[ {} ]", to_json_lines(items).join(",\n"))
 }
 
 fn parsed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
@@ -270,6 +316,7 @@ fn quoted_text(value: &impl Display) -> String {
 }
 
 impl<'v> Spot<'_, 'v> {
+    /// Parses this value as a `T`. If any problem is reported, the result may contain placeholders.
     pub fn entry<T: Entry>(&mut self) -> T {
         let mut item = T::default();
         if item.short(self) {
@@ -279,6 +326,7 @@ impl<'v> Spot<'_, 'v> {
             self.unexpected("expected an object");
             return item;
         }
+
         let mut members = Vec::new();
         self.value.each_member(|member| {
             if members.len() < MEMBERS_MAX {
@@ -288,29 +336,30 @@ impl<'v> Spot<'_, 'v> {
         let object = Spot { value: self.value, path: self.path, problems: self.problems };
         let mut keys = Keys { object: Some(object), members, ..Keys::default() };
         item.keys(&mut keys);
+
         let names = keys.names;
         self.check_members(&names);
         item.check(self);
         item
     }
 
-    /// Reports keys that are unknown or given twice.
+    /// Reports unknown and duplicate keys.
     fn check_members(&mut self, names: &[&str]) {
         let mut seen = vec![false; names.len()];
         self.value.each_member(|json::Member { at, key, .. }| {
             match names.iter().position(|name| *name == key) {
-                None => self.problems.add(at, self.path, || unknown(&key, names)),
-                Some(place) if std::mem::replace(&mut seen[place], true) => {
-                    let text = || "this key is given twice; remove one".to_string();
-                    self.problems.add(at, KeyPath::Key(&self.path, &key), text);
+                None => self.problems.add(at, self.path, || unknown_key_message(&key, names)),
+                Some(index) if seen[index] => {
+                    let path = KeyPath::Key(&self.path, &key);
+                    self.problems.add(at, path, || "this key is given twice; remove one".into());
                 }
-                Some(_) => {}
+                Some(index) => seen[index] = true,
             }
         });
     }
 }
 
-fn unknown(key: &str, names: &[&str]) -> String {
+fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let found = quoted(key);
     match nearest(key, names.iter().copied()) {
         Some(name) => format!("unknown key {found}: did you mean \"{name}\"?"),
@@ -321,104 +370,148 @@ fn unknown(key: &str, names: &[&str]) -> String {
     }
 }
 
-pub fn written<T: Entry>(mut item: T) -> Keys<'static, 'static> {
+/// Serializes `item` and returns the visitor that holds the output.
+fn serialize<T: Entry>(mut item: T) -> Keys<'static, 'static> {
     let mut keys = Keys::default();
     item.keys(&mut keys);
     keys
 }
 
-/// The keys of each object that differ from their defaults, with their JSON.
+/// Serializes each item as pairs of key and JSON value, omitting keys that have their default value.
 pub fn explicit<T: Entry>(
     items: impl Iterator<Item = T>,
 ) -> impl Iterator<Item = Vec<(&'static str, String)>> {
-    let mut usual = None;
+    let mut defaults = None;
     items.map(move |item| {
-        let members = written(item).written.into_iter();
-        let usual = usual.get_or_insert_with(|| written(T::default()).written);
-        let explicit = members.filter(|member| member.always || !usual.contains(member));
-        explicit.map(|member| (member.name, member.json)).collect()
+        let defaults = defaults.get_or_insert_with(|| serialize(T::default()).written);
+        serialize(item)
+            .written
+            .into_iter()
+            .filter(|member| member.always || !defaults.contains(member))
+            .map(|member| (member.name, member.json))
+            .collect()
     })
 }
 
-/// Each object on one line, with room to breathe.
-fn lines<T: Entry>(items: &[T]) -> Vec<String> {
-    let line = |members: Vec<(&str, String)>| {
-        let members = members.iter().map(|(name, json)| format!("\"{name}\": {json}"));
-        format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
-    };
-    explicit(items.iter().cloned()).map(line).collect()
+/// Serializes each item as a single line of JSON, with spaces for readability.
+fn to_json_lines<T: Entry>(items: &[T]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for members in explicit(items.iter().cloned()) {
+        let members: Vec<_> =
+            members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
+        lines.push(format!("{{ {} }}", members.join(", ")));
+    }
+    lines
 }
 
+/// Serializes `item` as a single line of JSON, with spaces for readability.
 pub fn line<T: Entry>(item: &T) -> String {
-    lines(std::slice::from_ref(item)).concat()
+    to_json_lines(std::slice::from_ref(item)).concat()
 }
 
-/// Every key of an object but its comment, with its value and its meaning, for people.
+/// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
+/// users. A missing or empty value is shown as `-`.
 pub fn settings<T: Entry>(item: &T) -> Vec<[String; 3]> {
-    let Keys { names, meanings, written, .. } = written(item.clone());
-    let value = |name: &str| written.iter().find(|member| member.name == name);
-    let setting = |(name, meaning): (&str, &str)| {
-        let value = value(name).map(|member| typed(&member.json)).filter(|text| !text.is_empty());
-        [name.to_string(), value.unwrap_or_else(|| "-".to_string()), meaning.to_string()]
-    };
-    let keys = names.into_iter().zip(meanings);
-    keys.filter(|(name, _)| *name != "comment").map(setting).collect()
+    let Keys { names, descriptions, written, .. } = serialize(item.clone());
+    let mut rows = Vec::new();
+    for (name, description) in names.into_iter().zip(descriptions) {
+        if name == "comment" {
+            continue;
+        }
+        let member = written.iter().find(|member| member.name == name);
+        let value = member.map(|member| display_value(&member.json)).unwrap_or_default();
+        let value = if value.is_empty() { "-".to_string() } else { value };
+        rows.push([name.to_string(), value, description.to_string()]);
+    }
+    rows
 }
 
-/// A value as a person types it: texts and lists of them without quotes.
-fn typed(json: &str) -> String {
+/// Formats a JSON value the way a user would type it: strings and lists of strings lose their
+/// quotes and brackets.
+fn display_value(json: &str) -> String {
     let Ok(value) = json::parse(json.as_bytes()) else { return json.to_string() };
-    let texts = Vec::<String>::read(&value).map(|texts| texts.join(", "));
-    texts.or_else(|_| String::read(&value)).unwrap_or_else(|_| json.to_string())
+    if let Ok(strings) = Vec::<String>::read(&value) {
+        return strings.join(", ");
+    }
+    String::read(&value).unwrap_or_else(|_| json.to_string())
 }
 
-/// `item` with a key changed to a value as a person types it, such as `30s`, `30` for seconds or
-/// `attic, cellar`; `-` takes the key out. Whether names of others exist is not checked.
+/// Returns a copy of `item` with `key` set to a value that a user typed.
+///
+/// Quotes and brackets are optional, so `30s`, `30` (seconds) and `attic, cellar` are all accepted.
+/// An empty value or `-` removes the key. References to other targets or agents are not validated.
+///
+/// # Errors
+///
+/// Fails if the key is unknown or no interpretation of the value is valid.
 pub fn changed<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
-    let names = written(T::default()).names;
+    let names = serialize(T::default()).names;
     if !names.contains(&key) {
-        return Err(unknown(key, &names));
+        return Err(unknown_key_message(key, &names));
     }
-    let others = explicit(std::iter::once(item.clone())).flatten().filter(|(name, _)| *name != key);
-    let others = others.map(|(name, json)| format!("{}:{json}", quote(name)));
-    let others: Vec<String> = others.collect();
-    let with = |json: &str| {
-        let mut members = others.clone();
-        members.extend((!json.is_empty()).then(|| format!("{}:{json}", quote(key))));
-        read(&format!("{{{}}}", members.join(",")), key)
-    };
+
+    let other_members: Vec<String> = explicit(std::iter::once(item.clone()))
+        .flatten()
+        .filter(|(name, _)| *name != key)
+        .map(|(name, json)| format!("{}:{json}", quote(name)))
+        .collect();
     if matches!(value, "" | "-") {
-        return with("");
+        return parse_members(&other_members, key);
     }
-    // A person need not type the file's quotes and brackets, nor seconds, but `slow` means others.
-    let words = value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote);
-    let list = format!("[{}]", words.collect::<Vec<_>>().join(","));
-    let mut forms = vec![value.to_string(), quote(value), list];
-    let seconds = value.parse::<u32>().ok().filter(|_| key != "slow");
-    forms.extend(seconds.map(|seconds| quote(&format!("{seconds}s"))));
-    let mut problems = Vec::new();
-    for json in &forms {
-        match with(json) {
+
+    let mut errors = Vec::new();
+    for json in json_interpretations(key, value) {
+        let mut members = other_members.clone();
+        members.push(format!("{}:{json}", quote(key)));
+        match parse_members(&members, key) {
             Ok(item) => return Ok(item),
-            Err(problem) => problems.push(problem),
+            Err(error) => errors.push(error),
         }
     }
-    // A value that was understood, and breaks a rule, says more than one that was not.
-    let broken = problems.iter().skip(1).find(|problem| !problem.starts_with("expected"));
-    Err(broken.unwrap_or(&problems[1]).clone())
+
+    // Skip the error for raw JSON, which is usually a syntax error. Among the others, a violated
+    // rule is more informative than a type mismatch ("expected ...").
+    let errors = &errors[1..];
+    let violation = errors.iter().find(|error| !error.starts_with("expected"));
+    Err(violation.unwrap_or(&errors[0]).clone())
 }
 
-/// Reads an object. Problems of keys other than `key` start with their own.
-fn read<T: Entry>(text: &str, key: &str) -> Result<T, String> {
-    let line = |Problem { path, text, .. }: Problem| match &*path {
-        path if path.is_empty() || path.starts_with(key) => text,
-        path => format!("{path}: {text}"),
+/// Returns the JSON values that a user's input could mean, in the order in which to try them: raw
+/// JSON, a string, a list of strings, and a number of seconds.
+fn json_interpretations(key: &str, value: &str) -> Vec<String> {
+    let words: Vec<_> =
+        value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote).collect();
+    let mut candidates = vec![value.to_string(), quote(value), format!("[{}]", words.join(","))];
+    // For `slow`, a bare number more likely means milliseconds, so the unit is required.
+    if key != "slow" {
+        if let Ok(seconds) = value.parse::<u32>() {
+            candidates.push(quote(&format!("{seconds}s")));
+        }
+    }
+    candidates
+}
+
+/// Parses an object from its `"key":value` members. In the error, problems with any key other than
+/// `edited_key` are prefixed with their path.
+fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, String> {
+    let json = format!("{{{}}}", members.join(","));
+    let problems = match parse(json.as_bytes(), |cx| cx.entry()) {
+        Ok(item) => return Ok(item),
+        Err(problems) => problems,
     };
-    let read = parse(text.as_bytes(), |spot| spot.entry());
-    read.map_err(|problems| problems.into_iter().map(line).collect::<Vec<_>>().join("; "))
+
+    let mut messages = Vec::new();
+    for Problem { path, text, .. } in problems {
+        if path.is_empty() || path.starts_with(edited_key) {
+            messages.push(text);
+        } else {
+            messages.push(format!("{path}: {text}"));
+        }
+    }
+    Err(messages.join("; "))
 }
 
-/// A list of objects without any white space.
+/// Serializes `items` as a JSON array without whitespace.
 pub fn compact<T: Entry>(items: impl Iterator<Item = T>) -> String {
     let mut out = String::new();
     json::array(&mut out, explicit(items), |out, members| {

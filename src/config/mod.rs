@@ -1,8 +1,12 @@
-//! Configurations as text and as a model: the fleet file that a person writes ([`Fleet`]), and the
-//! targets that travel to an agent. Nothing here touches files.
+//! Parsing, validation and serialization of configurations.
 //!
-//! Reading lists every problem with its position, so that a value that came from text is valid. Each
-//! object's keys stand in one list (`keys::Entry`) that reads and writes them.
+//! There are three formats: the fleet file that users write ([`Fleet`]), the list of targets that a
+//! manager sends to an agent ([`parse_agent_config`]), and the modules of an agent's probe endpoint
+//! ([`ProbeModule`]). This module performs no I/O.
+//!
+//! Parsing reports every problem with its line and column, and only ever returns a valid
+//! configuration. Each type declares its keys once, in [`Entry::keys`], which drives parsing,
+//! serialization and the reference documentation.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
@@ -31,31 +35,31 @@ pub use modules::{
 pub use script::{Draft, Exchange, script_json};
 
 pub const AGENTS_MAX: usize = 1_000;
-/// Most targets of a fleet, and of one agent.
+/// Maximum number of targets, both per fleet and per agent.
 pub const TARGETS_MAX: usize = 100_000;
-/// Largest fleet file, in bytes; whoever reads the file checks it.
+/// Maximum size of a fleet file, in bytes. The caller that reads the file must enforce it.
 pub const FLEET_BYTES_MAX: usize = 16 << 20;
-/// Most problems listed for one text; one more line says how many there are beyond.
+/// Maximum number of problems listed per configuration. Any others are only counted.
 pub const PROBLEMS_MAX: usize = 20;
 
 pub const AGENT_CONFIG_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 pub use crate::model::{INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN};
-/// Shortest timeout; the longest is the target's interval.
+/// Minimum probe timeout. The maximum is the target's interval.
 pub const TIMEOUT_MIN: Duration = Duration::from_millis(10);
-/// Shortest limit beyond which an answer is slow.
+/// Minimum value of the `slow` threshold.
 pub const SLOW_MIN: Duration = Duration::from_millis(1);
 
-/// The timeout where none is given, unless the interval is shorter.
+/// Default timeout of a probe without a script. It is capped at the target's interval.
 pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(3);
-/// Tries beyond the first where no number is given.
+/// Default number of retries within one probe.
 pub const RETRIES_DEFAULT: u32 = 1;
 
-/// Most names in a list of anchors, tags, or targets that one depends on.
+/// Maximum number of names in an `anchors`, `tags` or `depends_on` list.
 pub const NAMES_MAX: usize = 16;
-/// Most patterns of targets' names in one list.
+/// Maximum number of target patterns in one list.
 pub const PATTERNS_MAX: usize = 64;
-/// What is said of something else in such a list.
+/// Describes a valid target pattern in error messages.
 const TARGETS_EXPECTED: &str =
     "a target's name in quotes, a pattern such as \"db*\", or \"group:NAME\"";
 pub const MAINTENANCE_MAX: usize = 1_000;
@@ -63,27 +67,29 @@ pub const ALERTS_MAX: usize = 64;
 
 pub const EXPORTS_MAX: usize = 16;
 const INTERVAL: RangeInclusive<Duration> = INTERVAL_MIN..=INTERVAL_MAX;
-/// As far as a timeout can be judged without its interval.
+/// Valid timeouts. A separate check compares the timeout with the target's interval.
 const TIMEOUT: RangeInclusive<Duration> = TIMEOUT_MIN..=INTERVAL_MAX;
 const RETRIES: RangeInclusive<u32> = 0..=RETRIES_MAX;
 const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;
 const RESULTS: RangeInclusive<u32> = 1..=RESULTS_MAX;
 const CERT_DAYS: RangeInclusive<u32> = 0..=365;
 
-fn whole<T: TryFrom<u64> + PartialOrd + Display>(
+/// Converts `value` to a `T` within `range`. `None` stands for a JSON value that is not an integer.
+fn integer_in_range<T: TryFrom<u64> + PartialOrd + Display>(
     value: Option<u64>,
     range: RangeInclusive<T>,
 ) -> Result<T, String> {
-    let value = value.and_then(|value| T::try_from(value).ok());
-    value
-        .filter(|value| range.contains(value))
-        .ok_or_else(|| format!("expected a whole number from {} to {}", range.start(), range.end()))
+    match value.map(T::try_from) {
+        Some(Ok(value)) if range.contains(&value) => Ok(value),
+        _ => Err(format!("expected a whole number from {} to {}", range.start(), range.end())),
+    }
 }
 
-fn within(value: Duration, range: RangeInclusive<Duration>) -> Result<Duration, String> {
-    let limit = |limit: &Duration| duration_text(*limit);
-    let expected = || format!("expected {} to {}", limit(range.start()), limit(range.end()));
-    range.contains(&value).then_some(value).ok_or_else(expected)
+fn duration_in_range(value: Duration, range: RangeInclusive<Duration>) -> Result<Duration, String> {
+    if range.contains(&value) {
+        return Ok(value);
+    }
+    Err(format!("expected {} to {}", duration_text(*range.start()), duration_text(*range.end())))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The modules of an agent's probe endpoint: what is said and expected under which name.
+//! Modules for an agent's probe endpoint: named sets of probe settings that a Prometheus scrape can
+//! select, as with `blackbox_exporter`.
 
 use std::time::Duration;
 
@@ -9,18 +10,19 @@ use super::script::{Exchange, check_port, port_keys};
 use crate::model::{Name, Want};
 use crate::units::{Family, HostPort};
 
-/// Most modules of a file, and the largest file.
+/// Maximum number of modules in a file.
 pub const MODULES_MAX: usize = 1_000;
+/// Maximum size of a modules file, in bytes.
 pub const MODULES_BYTES_MAX: usize = 1 << 20;
 pub const MODULE_TIMEOUT_MAX: Duration = Duration::from_secs(120);
-/// The module that is there without a file: a connection, and nothing more.
+/// Name of the built-in module, which only opens a TCP connection.
 pub const MODULE_DEFAULT: &str = "tcp_connect";
 
-/// How a target is probed when a request names this module.
+/// A named set of probe settings that a request can select.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ProbeModule {
     pub name: Name,
-    /// `None`: the scraper's timeout.
+    /// Time limit of the probe. If `None`, the scraper's timeout applies.
     pub timeout: Option<Duration>,
     pub family: Family,
     pub want: Want,
@@ -54,9 +56,13 @@ impl Entry for Modules {
     }
 }
 
-/// Reads a file of modules. Errors: all problems in the order of the text.
+/// Parses a modules file.
+///
+/// # Errors
+///
+/// Returns the problems found, in source order.
 pub fn parse_modules(text: &[u8]) -> Result<Vec<ProbeModule>, Vec<Problem>> {
-    parse(text, |spot| spot.entry()).map(|Modules(modules)| modules)
+    parse(text, |cx| cx.entry()).map(|Modules(modules)| modules)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Tests with the fleet files in `tests/data/fleet`, and tables of settings.
+//! Golden-file tests using `tests/data/fleet`, and table-driven tests of individual settings.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use super::*;
 use crate::model::{Target, Terms};
 use crate::units::Reach;
 
-/// The cases of a file in `tests/data/fleet`: a name, a fleet file, and the expected outcome.
+/// Loads the cases in a file under `tests/data/fleet` as (name, fleet file, expected output).
 pub fn cases(file: &str) -> Vec<(String, String, String)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/fleet").join(file);
     let text = std::fs::read_to_string(path).expect(file);
@@ -88,7 +88,7 @@ fn defaults_apply_to_settings_that_a_target_lacks() {
         (r#""timeout": "9s""#, "", (10_000, 9_000, 1)),
         (r#""timeout": "9s""#, r#", "interval": "5s""#, (5_000, 5_000, 1)),
         (r#""timeout": "9s""#, r#", "timeout": "4s""#, (10_000, 4_000, 1)),
-        // What has several round trips may take longer.
+        // Probes with several round trips get a longer default timeout.
         ("", r#", "script": "https""#, (10_000, 9_000, 1)),
         ("", r#", "script": [{ "expect": "+OK" }]"#, (10_000, 9_000, 1)),
         ("", r#", "tls": true, "interval": "5s""#, (5_000, 5_000, 1)),

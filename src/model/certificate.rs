@@ -1,47 +1,50 @@
-//! What is known of a server's certificate.
+//! The TLS and certificate details that a probe reports.
 
 use super::{TEXT_LEN_MAX, Wall};
 use crate::json::object_fields;
 use crate::words::words;
 
-/// What a server says about itself inside TLS. Only [`Certificate::trust`] is verified.
+/// The outcome of a TLS handshake. Except for [`Certificate::trust`], these are unverified claims
+/// by the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tls {
-    /// Such as `TLS 1.3`, and the name of a cipher suite.
+    /// The protocol version, such as `TLS 1.3`.
     pub version: String,
+    /// The name of the cipher suite.
     pub cipher: String,
-    /// `None` if it could not be read.
+    /// `None` if the certificate could not be parsed.
     pub certificate: Option<Certificate>,
 }
 
 object_fields!(Tls: version <= TEXT_LEN_MAX, cipher <= TEXT_LEN_MAX, certificate);
 
+/// A summary of a server's certificate chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// The earliest end of those that lead to an authority.
+    /// The earliest expiry time (`notAfter`) among the certificates on the path to a CA.
     pub until: Wall,
-    /// The latest beginning. Earlier agents do not tell it.
+    /// The latest start time (`notBefore`) on that path. Older agents do not report it.
     pub from: Option<Wall>,
     pub issuer: String,
     pub flaw: Option<Flaw>,
-    /// Earlier agents do not tell it.
+    /// The result of verifying the chain. Older agents do not report it.
     pub trust: Option<Trust>,
 }
 
 object_fields!(Certificate: until, from, issuer <= TEXT_LEN_MAX, flaw, trust);
 
 words! {
-    /// Why a client would reject a certificate.
+    /// A reason for a client to reject a certificate, regardless of its issuer.
     pub enum Flaw {
         Expired = "expired",
         NotYet = "not-yet",
-        /// It is for other hosts than the one that was asked for.
+        /// The certificate does not cover the requested host name.
         OtherName = "other-name",
     }
 }
 
 impl Flaw {
-    /// What is wrong, after the word for it: `is for another name`.
+    /// Describes the flaw in a phrase that follows "the certificate", such as "has expired".
     pub fn about(self) -> &'static str {
         match self {
             Flaw::Expired => "has expired",
@@ -52,34 +55,41 @@ impl Flaw {
 }
 
 words! {
-    /// Who vouches for a certificate: from the best to the worst.
+    /// The result of verifying a certificate chain, ordered from best to worst.
     pub enum Trust {
-        /// An authority that the agent's host knows.
+        /// The chain leads to a CA in the trust store of the agent's host.
         Trusted = "trusted",
-        /// Its own certificate has expired.
+        /// The CA's own certificate has expired.
         OldAuthority = "old-authority",
+        /// The certificate violates the name constraints of a CA.
         Constrained = "constrained",
+        /// The certificate is not valid for server authentication.
         OtherUse = "other-use",
+        /// An issuer in the chain is not allowed to act as a CA.
         NotAuthority = "not-authority",
+        /// A certificate violates RFC 5280.
         Invalid = "invalid",
+        /// The agent does not support the way in which the certificate is signed.
         Unsupported = "unsupported",
+        /// The signature does not match the issuer's public key.
         OtherKey = "other-key",
+        /// The chain leads to a CA that is not in the trust store.
         UnknownAuthority = "unknown-authority",
-        /// Without more certificates, nobody can tell.
+        /// The issuer was not found: either an intermediate is missing or the CA is unknown.
         Incomplete = "incomplete",
         SelfSigned = "self-signed",
-        /// The agent's host knows no authorities.
+        /// The agent's host has no CA certificates installed.
         NoAuthorities = "no-authorities",
     }
 }
 
 impl Trust {
-    /// Whether another client, or another host, may well trust it.
+    /// Returns whether verification was inconclusive, so other clients might trust the certificate.
     pub fn is_unclear(self) -> bool {
         matches!(self, Trust::Unsupported | Trust::NoAuthorities)
     }
 
-    /// As [`Flaw::about`].
+    /// Describes the result in a phrase that follows "the certificate", such as "is self-signed".
     pub fn about(self) -> &'static str {
         match self {
             Trust::Trusted => "is signed by a trusted authority",

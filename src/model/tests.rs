@@ -1,9 +1,9 @@
-//! Names, ids, and reasons of failures.
+//! Tests of names, identifiers and failure reasons, and constructors for use in other tests.
 
 use super::*;
 
 impl Terms {
-    /// Expects an open port, without a script.
+    /// Returns settings for a plain TCP probe that expects an open port.
     pub fn every(interval: Duration, timeout: Duration) -> Terms {
         Terms { interval, timeout, ..Terms::default() }
     }
@@ -16,7 +16,7 @@ impl std::ops::DerefMut for Target {
 }
 
 impl<T> From<T> for Timed<T> {
-    /// It has always held.
+    /// Wraps a value that has never changed.
     fn from(now: T) -> Timed<T> {
         Timed::new(now, Vec::new())
     }

@@ -1,5 +1,6 @@
-//! The agents of a fleet file: where each is reached, or that it dials in, and which key its link has.
-//! What a key file holds is not asked here.
+//! The `agents` section of a fleet file: how the manager connects to each agent, and with which key.
+//!
+//! Key files are only named here, not read.
 
 use crate::config::NAMES_MAX;
 use crate::config::fields::Spot;
@@ -7,37 +8,44 @@ use crate::config::keys::{Entry, Keys};
 use crate::model::Name;
 use crate::units::HostPort;
 
-/// The name of the agent within the manager.
+/// The name of the agent that is built into the manager.
 pub const BUILT_IN: &str = "local";
 
+/// How the connection between the manager and an agent is established.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Contact {
+    /// The manager connects to the agent at this address.
     Dial(HostPort),
+    /// The agent connects to the manager.
     DialsIn,
+    /// The agent runs inside the manager's process.
     #[default]
     BuiltIn,
 }
 
-/// A place to probe from.
+/// An entry of the `agents` section.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct FleetAgent {
     pub comment: Option<String>,
     pub name: Name,
     pub contact: Contact,
-    /// The file with this agent's key, as written: relative to the fleet file. `None`
-    /// where the one in the defaults is to be used.
+    /// The path of this agent's key file, relative to the fleet file. If `None`, the path in
+    /// `defaults` applies.
     pub key_file: Option<String>,
+    /// Targets that are always expected to respond. While all of them are down, the agent's uplink
+    /// is considered down.
     pub anchors: Vec<Name>,
 }
 
-/// Whether an agent beyond loopback must have a key.
+/// Whether an agent on a non-loopback address must have a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyRule {
     Required,
-    /// It need not: the program runs with `--insecure`, or opens no link by this file.
+    /// No key is needed, because `--insecure` was given or the caller does not connect to agents.
     Waived,
 }
 
+/// Returns the error message for a non-loopback `address` that has no key.
 pub fn key_needed(address: &HostPort) -> String {
     format!("{} is not a loopback address, so the link needs a key", address.host)
 }
@@ -48,12 +56,13 @@ impl FleetAgent {
     }
 
     pub fn built_in() -> FleetAgent {
-        FleetAgent::new(BUILT_IN.parse().expect("a valid name"), Contact::BuiltIn)
+        FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// It connects with the key that it gets when it joins, and with no other.
+    /// Configures the agent to dial in, using only the key that it receives when it joins.
     pub fn joins(&mut self) {
-        (self.contact, self.key_file) = (Contact::DialsIn, None);
+        self.contact = Contact::DialsIn;
+        self.key_file = None;
     }
 
     pub fn is_built_in(&self) -> bool {
@@ -66,6 +75,8 @@ impl Entry for FleetAgent {
         keys.require(&["name"]);
         keys.means("what the agent is called");
         keys.name(&mut self.name);
+
+        // The `contact` field is spread over two keys.
         let mut address = match &self.contact {
             Contact::Dial(address) => Some(address.clone()),
             Contact::DialsIn | Contact::BuiltIn => None,
@@ -80,6 +91,7 @@ impl Entry for FleetAgent {
             (None, Some(true)) => Contact::DialsIn,
             _ => Contact::BuiltIn,
         };
+
         keys.means("the file with the key of the link; an agent that was invited needs none");
         keys.path("key_file", &mut self.key_file);
         keys.means("targets that always answer; while all are down, its uplink counts as down");
@@ -88,7 +100,7 @@ impl Entry for FleetAgent {
     }
 
     fn check(&self, object: &mut Spot<'_, '_>) {
-        // It needs an entry only for its anchors.
+        // The built-in agent needs no connection. It is only listed in order to set its anchors.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }

@@ -1,4 +1,4 @@
-//! What an edit of the fleet file has changed, in words for the log.
+//! Describes the differences between two versions of a fleet, for the log.
 
 use std::collections::BTreeMap;
 
@@ -7,65 +7,91 @@ use super::edits::by_name;
 use crate::config::keys::settings;
 use crate::muted::Pattern;
 
-/// Lines that are listed; of more it only says how many there are.
+/// Maximum number of changes listed. Any others are only counted.
 const LINES_MAX: usize = 10;
-/// What may hold a secret is not repeated.
-const SECRETS: [&str; 4] = ["run", "webhook", "influx", "script"];
+/// Keys whose values may contain secrets and must not be logged.
+const SECRET_KEYS: [&str; 4] = ["run", "webhook", "influx", "script"];
 
-/// What each entry says, by its name: keys, values and meanings.
+/// The output of [`settings`] for each entry of a fleet, keyed by a label such as `agent attic`.
 type Entries = BTreeMap<String, Vec<[String; 3]>>;
 
 impl Fleet {
-    /// A line for each entry that is otherwise than in the fleet before: `c3-nas: interval 10s → 1m`.
+    /// Returns one line for each entry that was added, changed or removed since `before`, such as
+    /// `c3-nas: interval 10s → 1m`.
     pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
-        let mut was = before.entries(self);
+        let mut old_entries = before.entries_to_compare(self);
         for renamed in &self.edits.renamed {
-            let says = was.remove(renamed.was.as_str());
-            was.extend(says.map(|says| (renamed.is.to_string(), says)));
-        }
-        let mut lines = Vec::new();
-        for (name, is) in self.entries(before) {
-            match was.remove(&name).map(|was| differences(&was, &is)) {
-                None => lines.push(format!("{name} was added")),
-                Some(text) if text.is_empty() => {}
-                Some(text) => lines.push(format!("{name}: {text}")),
+            if let Some(entry) = old_entries.remove(renamed.was.as_str()) {
+                old_entries.insert(renamed.is.to_string(), entry);
             }
         }
-        lines.extend(was.into_keys().map(|name| format!("{name} was removed")));
-        let more = lines.len().saturating_sub(LINES_MAX);
-        lines.truncate(LINES_MAX);
-        lines.extend((more > 0).then(|| format!("and {more} more changes")));
+
+        let mut lines = Vec::new();
+        for (label, new) in self.entries_to_compare(before) {
+            let Some(old) = old_entries.remove(&label) else {
+                lines.push(format!("{label} was added"));
+                continue;
+            };
+            let differences = describe_differences(&old, &new);
+            if !differences.is_empty() {
+                lines.push(format!("{label}: {differences}"));
+            }
+        }
+        lines.extend(old_entries.into_keys().map(|label| format!("{label} was removed")));
+
+        if lines.len() > LINES_MAX {
+            let omitted = lines.len() - LINES_MAX;
+            lines.truncate(LINES_MAX);
+            lines.push(format!("and {omitted} more changes"));
+        }
         lines
     }
 
-    /// All entries, without targets that the other fleet has, too.
-    fn entries(&self, other: &Fleet) -> Entries {
-        let known = by_name(other);
-        let targets = self.targets.iter().filter(|of| known.get(&of.name) != Some(of));
-        let targets = targets.map(|of| (of.name.to_string(), settings(&self.in_force(of))));
-        let agents = self.agents.iter().chain(&self.invited);
-        let agents = agents.map(|of| (format!("agent {}", of.name), settings(of)));
-        let groups = self.groups.iter().map(|of| (format!("group {}", of.name), settings(of)));
-        let alerts = self.alerts.iter().map(|of| (format!("alert {}", of.name), settings(of)));
-        let exports = self.export.iter().map(|of| (format!("export {}", of.name), settings(of)));
-        let windows = self.maintenance.iter().map(|of| {
-            let targets: Vec<&str> = of.targets.iter().map(Pattern::as_str).collect();
-            (format!("maintenance of {}", targets.join(", ")), settings(of))
-        });
-        let own = [("defaults", settings(&self.defaults)), ("page", settings(&self.page))];
-        let own = own.map(|(name, says)| (name.to_string(), says));
-        let lists = targets.chain(agents).chain(groups).chain(alerts).chain(exports);
-        lists.chain(windows).chain(own).collect()
+    /// Returns all entries of this fleet, except for targets that are identical in `other`.
+    fn entries_to_compare(&self, other: &Fleet) -> Entries {
+        let mut entries = Entries::new();
+        let other_targets = by_name(other);
+        for target in &self.targets {
+            if other_targets.get(&target.name) != Some(&target) {
+                entries.insert(target.name.to_string(), settings(&self.in_force(target)));
+            }
+        }
+        for agent in self.agents.iter().chain(&self.invited) {
+            entries.insert(format!("agent {}", agent.name), settings(agent));
+        }
+        for group in &self.groups {
+            entries.insert(format!("group {}", group.name), settings(group));
+        }
+        for alert in &self.alerts {
+            entries.insert(format!("alert {}", alert.name), settings(alert));
+        }
+        for export in &self.export {
+            entries.insert(format!("export {}", export.name), settings(export));
+        }
+        for window in &self.maintenance {
+            let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
+            entries.insert(format!("maintenance of {}", targets.join(", ")), settings(window));
+        }
+        entries.insert("defaults".to_string(), settings(&self.defaults));
+        entries.insert("page".to_string(), settings(&self.page));
+        entries
     }
 }
 
-fn differences(was: &[[String; 3]], is: &[[String; 3]]) -> String {
-    let differs = was.iter().zip(is).filter(|(was, is)| was[1] != is[1]);
-    let change = differs.map(|([key, was, _], [_, is, _])| match &**key {
-        key if SECRETS.contains(&key) => format!("another {key}"),
-        key => format!("{key} {was} → {is}"),
-    });
-    change.collect::<Vec<_>>().join(", ")
+/// Lists the keys whose values differ between two versions of an entry.
+fn describe_differences(old: &[[String; 3]], new: &[[String; 3]]) -> String {
+    let mut differences = Vec::new();
+    for ([key, old_value, _], [_, new_value, _]) in old.iter().zip(new) {
+        if old_value == new_value {
+            continue;
+        }
+        if SECRET_KEYS.contains(&key.as_str()) {
+            differences.push(format!("another {key}"));
+        } else {
+            differences.push(format!("{key} {old_value} → {new_value}"));
+        }
+    }
+    differences.join(", ")
 }
 
 #[cfg(test)]

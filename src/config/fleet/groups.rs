@@ -1,9 +1,10 @@
-//! The groups of a fleet file: targets that belong together, with their agents. And what somebody sees or is told of.
+//! Groups of targets and agents, and the part of a fleet that a receiver or a page may see.
 //!
-//! Always: whoever asks for a group gets its targets and its agents, and nobody else's.
+//! Groups often represent separate sites or customers. The invariant is that selecting a group
+//! yields its own targets and agents, and never those of another group.
 
 use std::collections::HashSet;
-use std::slice::from_ref;
+use std::slice;
 
 use super::edits::FORGOTTEN;
 use super::{Fleet, FleetTarget};
@@ -14,7 +15,7 @@ use crate::model::Name;
 use crate::muted::{Called, GROUP, Pattern, means};
 use crate::text::replace_words;
 
-/// What a group has beside its targets, which name it themselves.
+/// An entry of the `groups` section. Targets join a group through their own `group` key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FleetGroup {
     pub comment: Option<String>,
@@ -36,39 +37,48 @@ impl Entry for FleetGroup {
     }
 }
 
-/// A part of a fleet; by default all of it.
+/// A subset of a fleet's targets and agents. The default value is the whole fleet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Part {
+    /// The selected targets, or `None` for all of them.
     targets: Option<HashSet<Name>>,
-    /// Agents that do not belong to it.
-    others: HashSet<Name>,
-    /// If it is of groups that have agents: these alone belong to it, also of those that have left the fleet.
-    own: Option<HashSet<Name>>,
+    /// The fleet's current agents that are not selected.
+    excluded_agents: HashSet<Name>,
+    /// An allowlist that is set if the selection consists of groups with their own agents. Unlike
+    /// `excluded_agents`, it also hides agents that have since been removed from the fleet.
+    allowed_agents: Option<HashSet<Name>>,
 }
 
 impl Part {
+    /// Returns whether the target is selected. Targets that were removed with their data never are.
     pub fn has_target(&self, name: &Name) -> bool {
         let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
         is_member && name.as_str() != FORGOTTEN
     }
 
     pub fn has_agent(&self, name: &Name) -> bool {
-        self.own.as_ref().map_or_else(|| !self.others.contains(name), |own| own.contains(name))
+        match &self.allowed_agents {
+            Some(allowed) => allowed.contains(name),
+            None => !self.excluded_agents.contains(name),
+        }
     }
 
-    /// A text without the names of others, whatever it says of them.
+    /// Redacts `text` by replacing the names of unselected targets and agents with "others".
+    /// `is_target` reports whether a name belongs to any target in the fleet.
     pub fn cut(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
-        let is_other = |name: Name| {
-            !self.has_target(&name) && (is_target(&name) || self.others.contains(&name))
-        };
-        let cut = |word: &str| word.parse().is_ok_and(is_other).then_some("others");
-        let (text, twice) = (replace_words(text, cut), "others, others");
-        text.replace(twice, "others").replace(twice, "others")
+        let redacted = replace_words(text, |word: &str| {
+            let name: Name = word.parse().ok()?;
+            let is_hidden = !self.has_target(&name)
+                && (is_target(&name) || self.excluded_agents.contains(&name));
+            is_hidden.then_some("others")
+        });
+        // Each pass halves a run of adjacent replacements.
+        redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
 
 impl FleetTarget {
-    /// Who probes it; `None` means all agents.
+    /// Returns the agents that probe this target, or `None` if all agents do.
     pub fn probers(&self) -> Option<&[Name]> {
         self.agents.as_deref().or(self.of_group.as_deref())
     }
@@ -77,49 +87,67 @@ impl FleetTarget {
         self.probers().is_none_or(|list| list.contains(agent))
     }
 
+    /// Returns the target's name and group, which is what patterns are matched against.
     pub fn called(&self) -> Called<'_> {
         (&self.name, self.group.as_ref())
     }
 }
 
 impl Fleet {
-    /// What these patterns mean. An agent belongs to its groups. One without belongs to the targets that it probes,
-    /// unless their group has agents. Whoever names targets is told of all that probe them.
+    /// Returns the targets that match `patterns`, along with the relevant agents.
+    ///
+    /// An agent is selected if any of the following holds:
+    ///
+    /// - It is a member of a selected group.
+    /// - It probes a selected target, and at least one pattern selects targets by name.
+    /// - It is in no group, and probes a selected target whose group has no agents.
     pub fn part(&self, patterns: &[Pattern]) -> Part {
         if patterns.contains(&Pattern::any()) {
             return Part::default();
         }
-        let has_names = patterns.iter().any(|pattern| !pattern.is_group());
-        let targets = self.targets.iter().filter(|target| means(patterns, target.called()));
-        let targets: Vec<&FleetTarget> = targets.collect();
-        let belongs = |agent: &Name| {
-            let groups = self.groups_of(agent);
-            let open =
-                targets.iter().filter(|of| has_names || groups.is_empty() && of.of_group.is_none());
-            groups.iter().any(|group| patterns.iter().any(|pattern| pattern.means_group(group)))
-                || open.into_iter().any(|target| target.probed_by(agent))
-        };
-        let agents = self.agents.iter().chain(&self.invited).map(|agent| agent.name.clone());
-        let (own, others) = agents.partition(belongs);
-        let is_closed = !has_names && targets.iter().all(|target| target.of_group.is_some());
-        let targets = Some(targets.into_iter().map(|of| of.name.clone()).collect());
-        Part { targets, others, own: is_closed.then_some(own) }
+        let selects_by_name = patterns.iter().any(|pattern| !pattern.is_group());
+        let targets: Vec<&FleetTarget> =
+            self.targets.iter().filter(|target| means(patterns, target.called())).collect();
+
+        let mut selected_agents = HashSet::new();
+        let mut excluded_agents = HashSet::new();
+        for agent in self.agents.iter().chain(&self.invited) {
+            let groups = self.groups_of(&agent.name);
+            let is_selected = groups.iter().any(|group| selects_group(patterns, group))
+                || targets.iter().any(|target| {
+                    let is_unassigned = groups.is_empty() && target.of_group.is_none();
+                    (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
+                });
+            if is_selected {
+                selected_agents.insert(agent.name.clone());
+            } else {
+                excluded_agents.insert(agent.name.clone());
+            }
+        }
+
+        let is_closed = !selects_by_name && targets.iter().all(|target| target.of_group.is_some());
+        Part {
+            targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
+            excluded_agents,
+            allowed_agents: is_closed.then_some(selected_agents),
+        }
     }
 
-    /// Has an agent belong to a group, which may be new.
+    /// Adds `agent` to the group called `name`, creating the group if necessary.
     pub fn add_to_group(&mut self, agent: &Name, name: &Name) {
         match self.groups.iter_mut().find(|group| group.name == *name) {
             Some(group) if group.agents.contains(agent) => {}
             Some(group) => group.agents.push(agent.clone()),
-            None => {
-                let (name, agents) = (name.clone(), vec![agent.clone()]);
-                self.groups.push(FleetGroup { name, agents, ..FleetGroup::default() });
-            }
+            None => self.groups.push(FleetGroup {
+                name: name.clone(),
+                agents: vec![agent.clone()],
+                ..FleetGroup::default()
+            }),
         }
     }
 
-    /// Tells targets who probes them if they don't say it themselves.
-    pub(super) fn join_groups(&mut self) {
+    /// Copies each group's agents to its targets, for use by those without their own `agents`.
+    pub(super) fn inherit_group_agents(&mut self) {
         for target in &mut self.targets {
             let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
             let agents = group.map(|group| group.agents.clone());
@@ -127,40 +155,57 @@ impl Fleet {
         }
     }
 
+    /// Returns the names of the groups that `agent` is a member of.
     pub fn groups_of(&self, agent: &Name) -> Vec<Name> {
         let groups = self.groups.iter().filter(|group| group.agents.contains(agent));
         groups.map(|group| group.name.clone()).collect()
     }
 
-    /// Removes groups, agents that belong to no other, and whatever is only about these groups. Returns all names.
+    /// Removes the groups that match `patterns`, and returns the names of everything removed.
+    ///
+    /// Their agents are removed too, unless they are in another group or still needed. So are
+    /// alerts, exports and maintenance windows that referred to nothing but these patterns.
     pub fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
-        let is_gone = |group: &FleetGroup| patterns.iter().any(|of| of.means_group(&group.name));
-        let groups = std::mem::take(&mut self.groups).into_iter();
-        let (gone, kept): (Vec<_>, Vec<_>) = groups.partition(is_gone);
-        self.groups = kept;
-        let mut names: Vec<Name> = gone.iter().flat_map(|group| group.agents.clone()).collect();
-        names.retain(|agent| self.groups_of(agent).is_empty() && self.remove_agent(agent).is_ok());
-        names.extend(gone.into_iter().map(|group| group.name));
-        let mut stays = |name: Option<&Name>, targets: &mut Vec<Pattern>| {
+        let (removed_groups, remaining): (Vec<_>, Vec<_>) = std::mem::take(&mut self.groups)
+            .into_iter()
+            .partition(|group| selects_group(patterns, &group.name));
+        self.groups = remaining;
+
+        let mut removed = Vec::new();
+        for agent in removed_groups.iter().flat_map(|group| &group.agents) {
+            if self.groups_of(agent).is_empty() && self.remove_agent(agent).is_ok() {
+                removed.push(agent.clone());
+            }
+        }
+        removed.extend(removed_groups.into_iter().map(|group| group.name));
+
+        let alerts = self.alerts.iter_mut().map(|rule| (&rule.name, &mut rule.targets));
+        let exports = self.export.iter_mut().map(|rule| (&rule.name, &mut rule.targets));
+        for (name, targets) in alerts.chain(exports) {
             targets.retain(|pattern| !patterns.contains(pattern));
-            names.extend(name.filter(|_| targets.is_empty()).cloned());
-            !targets.is_empty()
-        };
-        self.alerts.retain_mut(|rule| stays(Some(&rule.name), &mut rule.targets));
-        self.export.retain_mut(|rule| stays(Some(&rule.name), &mut rule.targets));
-        self.maintenance.retain_mut(|window| stays(None, &mut window.targets));
-        names
+            if targets.is_empty() {
+                removed.push(name.clone());
+            }
+        }
+        for window in &mut self.maintenance {
+            window.targets.retain(|pattern| !patterns.contains(pattern));
+        }
+        self.alerts.retain(|rule| !rule.targets.is_empty());
+        self.export.retain(|rule| !rule.targets.is_empty());
+        self.maintenance.retain(|window| !window.targets.is_empty());
+        removed
     }
 
+    /// Returns whether `pattern` matches any target or group.
     pub fn has(&self, pattern: &Pattern) -> bool {
-        self.targets.iter().any(|of| means(from_ref(pattern), of.called()))
+        self.targets.iter().any(|target| means(slice::from_ref(pattern), target.called()))
             || self.groups.iter().any(|group| pattern.means_group(&group.name))
     }
 
-    /// That a pattern means nothing, and what may have been meant.
+    /// Returns the error message for a pattern that matches nothing, with a suggestion if possible.
     pub fn unknown(&self, pattern: &str) -> String {
-        if self.targets.iter().any(|of| of.group.as_ref().is_some_and(|of| of.as_str() == pattern))
-        {
+        let mut used_groups = self.targets.iter().filter_map(|target| target.group.as_ref());
+        if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
         }
         let groups: Vec<String> =
@@ -168,6 +213,10 @@ impl Fleet {
         let targets = self.targets.iter().map(|target| target.name.as_str());
         unknown("target", pattern, targets.chain(groups.iter().map(String::as_str)))
     }
+}
+
+fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
+    patterns.iter().any(|pattern| pattern.means_group(group))
 }
 
 #[cfg(test)]
@@ -194,14 +243,14 @@ mod tests {
                 "c7",
                 "c7 sees c7-nas, others: down from others, c7, others (2 of 3), not from others: c37-nas",
             ),
-            // Its agents are those that belong to nobody.
+            // A group without agents gets the agents that are in no group.
             (
                 "group:own",
                 "shop",
                 "hq",
                 "others sees others: down from others, hq (2 of 3), not from others: c37-nas",
             ),
-            // Whoever names targets hears of all that probe them.
+            // Selecting targets by name includes every agent that probes them.
             (
                 "c7-*",
                 "c7-nas c7-web",
@@ -249,7 +298,7 @@ mod tests {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
         let probed = |agent: &str| {
             let agent = agent.parse().unwrap();
-            let names = fleet.probed_by(&agent).map(|of| of.name.to_string());
+            let names = fleet.probed_by(&agent).map(|target| target.name.to_string());
             names.collect::<Vec<_>>().join(" ")
         };
         assert_eq!(

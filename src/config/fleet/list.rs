@@ -1,63 +1,86 @@
-//! Lists of services as people and programs write them: lines, rows of a spreadsheet, tables in Markdown or ASCII, the
-//! targets of Prometheus. Each line is cut into cells. The titles of their columns tell what they mean, or else what they
-//! hold, in whatever order they stand.
+//! Heuristic import of target lists in whatever format users already have.
+//!
+//! Supported inputs are free-form lines, spreadsheet exports, Markdown and ASCII tables, JSON or
+//! YAML objects, and Prometheus target lists. Each is reduced to rows of [`TitledCell`]s. A cell's
+//! role (host, port or name) is inferred from keywords in its column title or, if there is no
+//! header, from its content, so columns can be in any order. A row yields one [`Service`] for each
+//! combination of host and port. Rows that can't be monitored are returned as well, with the
+//! reason, so that nothing is skipped silently.
 
 use std::net::IpAddr;
-use std::slice::from_ref;
 use std::str::FromStr;
 
 use super::FleetTarget;
-use super::written::{EXPECTED, address, name_of, on};
+use super::written::{EXPECTED, name_of, parse_address, parse_host_and_port};
 use crate::config::script::Exchange;
 use crate::model::Name;
 use crate::text::QUOTES;
 use crate::units::{HostPort, dns_name, is_host};
 
-/// Parts of titles, between commas. A space is the end of a word.
-const HOSTS: &str =
+// Each of the `*_TITLES` constants is a comma-separated list of substrings to look for in a column
+// title. A space in a substring matches a word boundary.
+const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
-const PORTS: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
-const NAMES: &str = " name , nom , nombre , nome ";
-const OTHERS: &str = " service, dienst,proto, target , label ,descri,bezeichn";
-/// Of who connects, not to whom.
-const SOURCES: &str = "source, src ,quelle,client";
-/// Of a port behind another one, and of how a row is.
-const INSIDE: &str = " intern, container";
-const STATES: &str = " status , state , action , aktion ";
-/// What a firewall's table says of a port that nobody reaches.
-const BLOCKED: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
-/// What may stand in the place of a host, and is none.
-const NO_HOSTS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
-/// Ports of services that only speak UDP, such as NTP, SNMP and WireGuard.
+const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
+const NAME_TITLES: &str = " name , nom , nombre , nome ";
+/// Other common titles, which only help to recognize a header row.
+const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
+/// Titles of columns that describe the client side of a connection.
+const SOURCE_TITLES: &str = "source, src ,quelle,client";
+/// Titles of columns with the internal side of a port mapping.
+const INTERNAL_TITLES: &str = " intern, container";
+/// Titles of columns with a row's status or firewall action.
+const STATUS_TITLES: &str = " status , state , action , aktion ";
+
+/// Status values that mark a port as blocked in a table of firewall rules.
+const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
+/// Words that appear in host columns but are not host names.
+const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
+/// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 
-/// What a list says of a service.
+/// A candidate target that was found in a list.
 #[derive(Debug)]
 pub struct Service {
-    /// As it was written.
+    /// The original text, for error messages.
     pub text: String,
-    /// What it may be called, the best first. Any text.
+    /// Possible names, best first. They are not necessarily valid as a [`Name`].
     pub names: Vec<String>,
-    /// Whether the first name was given to this one target.
+    /// Whether the user explicitly gave the first name to this particular target.
     pub is_named: bool,
     pub group: Option<Name>,
+    /// The address and script to probe, or the reason why there is none.
     pub found: Result<(HostPort, Exchange), Lack>,
 }
 
-/// Why a row is no target.
+/// The reason why a row does not yield a target.
 #[derive(Debug, Clone)]
 pub enum Lack {
-    /// It says itself that nothing can be watched: "is UDP".
+    /// The row was understood but can't be monitored. The text is a predicate such as "is UDP".
     Other(&'static str),
-    /// It can't be read: what was expected.
+    /// The row could not be parsed. The text describes what was expected.
     Unclear(String),
 }
 
-/// A port as written, and what its protocol says of it: nothing if it is TCP.
-type WrittenPort<'a> = (&'a str, Option<&'static str>);
+/// A protocol that a list mentions explicitly.
+#[derive(Clone, Copy)]
+enum Protocol {
+    Tcp,
+    Udp,
+    Icmp,
+}
 
-/// What a row has in a column, and the title of that: in lower case, with a space around each word.
+/// A port as it appears in a list.
+#[derive(Clone, Copy)]
+struct ListedPort<'a> {
+    /// The unvalidated port number or range. Empty if the row has no port.
+    number: &'a str,
+    protocol: Option<Protocol>,
+}
+
+/// A table cell together with the title of its column.
 struct TitledCell<'a> {
+    /// The title in lowercase, with a space on both sides of every word.
     title: String,
     text: &'a str,
 }
@@ -65,234 +88,352 @@ struct TitledCell<'a> {
 impl<'a> TitledCell<'a> {
     fn new(title: &str, text: &'a str) -> TitledCell<'a> {
         let title = title.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
-        TitledCell { title: format!(" {title} "), text: bare(text) }
+        TitledCell { title: format!(" {title} "), text: trim_markup(text) }
     }
 
-    fn is_about(&self, words: &str) -> bool {
-        words.split(',').any(|word| self.title.contains(word))
+    /// Returns whether the title contains any of the comma-separated `keywords`.
+    fn title_matches(&self, keywords: &str) -> bool {
+        keywords.split(',').any(|keyword| self.title.contains(keyword))
     }
 }
 
 impl FromStr for FleetTarget {
     type Err = String;
 
-    /// Reads a line of a list with one target. Its name has to be valid; without one, the address names it.
+    /// Parses a line that describes exactly one target. If the line includes a name, that name must
+    /// be valid. Otherwise the name is derived from the address.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let Ok([Service { names, found, .. }]) = <[Service; 1]>::try_from(row(text, "")) else {
+        let Ok([service]) = <[Service; 1]>::try_from(parse_row(text, "")) else {
             return Err("expected one target, not several".to_string());
         };
-        let (address, exchange) = found.map_err(|lack| match lack {
+        let (address, exchange) = service.found.map_err(|lack| match lack {
             Lack::Other(reason) => format!("it {reason}"),
             Lack::Unclear(expected) => expected,
         })?;
-        let name = names.first().cloned().unwrap_or_else(|| name_of(&address)).parse()?;
+        let name = service.names.first().cloned().unwrap_or_else(|| name_of(&address)).parse()?;
         Ok(FleetTarget { exchange, ..FleetTarget::new(name, address) })
     }
 }
 
-/// The services of a list.
+/// Detects the format of `list` and returns the services in it.
 pub fn rows(list: &str) -> Vec<Service> {
-    // Links in Markdown, and breaks in its cells.
+    // Turn Markdown links and line breaks within cells into separate words.
     let list = list.replace("](", " (").replace("<br>", " ");
-    let text = lines(&list).join("\n");
-    let (targets, objects) = (prometheus_targets(&text), objects(&text));
-    if !objects.is_empty() {
-        return objects;
+    let text = split_lines(&list).join("\n");
+
+    let services = parse_objects(&text);
+    if !services.is_empty() {
+        return services;
     }
-    if !targets.is_empty() {
-        let cells = targets.into_iter().map(|text| TitledCell::new("host", text));
-        return cells.flat_map(|cell| services(from_ref(&cell), cell.text)).collect();
+
+    let targets = prometheus_targets(&text);
+    if targets.is_empty() {
+        return parse_table(&split_lines(&text));
     }
-    let lines = lines(&text);
-    let has_table = lines.iter().any(|line| is_heading(line));
-    let (mut rows, mut heading, mut above) = (Vec::new(), "", String::new());
-    for line in lines.into_iter().filter(|line| !is_rule(line)) {
-        if is_heading(line) {
-            (heading, above) = (line, String::new());
+    let mut services = Vec::new();
+    for target in targets {
+        let cells = [TitledCell::new("host", target)];
+        services.extend(services_in_row(&cells, cells[0].text));
+    }
+    services
+}
+
+/// Parses lines that may be free-form, or may contain any number of tables with header rows.
+fn parse_table(lines: &[&str]) -> Vec<Service> {
+    let has_header = lines.iter().any(|line| is_header(line));
+    let mut services = Vec::new();
+    // The header of the current table, or empty outside a table.
+    let mut header = "";
+    let mut previous_row = String::new();
+    for &line in lines {
+        if is_divider(line) {
             continue;
         }
-        heading = if line.contains(separator(heading)) { heading } else { "" };
-        above = completed(line, &above, heading);
-        let found = row(&above, heading);
-        let is_clear = found.iter().all(|row| !matches!(row.found, Err(Lack::Unclear(_))));
-        // Around a table there may be text, and above it titles in another language.
-        let is_text = has_table || rows.is_empty() && separator(line) != ' ' && !has_digit(line);
-        if is_clear || !is_text || !heading.is_empty() {
-            rows.extend(found);
+        if is_header(line) {
+            header = line;
+            previous_row.clear();
+            continue;
+        }
+        if !line.contains(detect_separator(header)) {
+            header = "";
+        }
+
+        let row = inherit_host(line, &previous_row, header);
+        let found = parse_row(&row, header);
+        previous_row = row;
+
+        // An unparsable line is not an error if it is probably prose around a table, or a header in
+        // a language that we don't recognize.
+        let is_unparsable = found.iter().any(|row| matches!(row.found, Err(Lack::Unclear(_))));
+        let may_be_header =
+            services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
+        let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
+        if !is_prose {
+            services.extend(found);
         }
     }
-    rows
+    services
 }
 
-/// A row that belongs to the one `above`, with the host of that: its first cell is empty, as merged ones are, or has
-/// a bullet.
-fn completed(line: &str, above: &str, heading: &str) -> String {
-    let cut = separator(heading);
-    let [titles, mut own, above] = [heading, line, above].map(|of| cells(of, cut, usize::MAX));
-    let first = titles.iter().zip(&own).find(|(title, _)| !bare(title).is_empty());
-    let goes_on =
-        first.is_some_and(|(_, text)| bare(text).chars().next().is_none_or(|c| "-↳└".contains(c)));
-    if !goes_on || own.iter().any(|text| place(text).is_some() || is_no_host(text)) {
+/// Fills in the host of a continuation row from `previous_row`, and returns other rows unchanged.
+///
+/// A continuation row has no host of its own, and its first cell either starts with a bullet or is
+/// empty, as it is when a spreadsheet with merged cells is exported.
+fn inherit_host(line: &str, previous_row: &str, header: &str) -> String {
+    let separator = detect_separator(header);
+    let titles = split_cells(header, separator, usize::MAX);
+    let mut cells = split_cells(line, separator, usize::MAX);
+
+    let first_cell = titles.iter().zip(&cells).find(|(title, _)| !trim_markup(title).is_empty());
+    let is_continuation = first_cell.is_some_and(|(_, text)| {
+        let text = trim_markup(text);
+        text.is_empty() || text.starts_with(['-', '↳', '└'])
+    });
+    if !is_continuation
+        || cells.iter().any(|text| find_address(text).is_some() || is_host_placeholder(text))
+    {
         return line.to_string();
     }
-    for ((own, above), title) in own.iter_mut().zip(above).zip(titles) {
-        if bare(own).is_empty() && TitledCell::new(title, "").is_about(HOSTS) {
-            *own = above;
+
+    let previous_cells = split_cells(previous_row, separator, usize::MAX);
+    for ((cell, previous), title) in cells.iter_mut().zip(previous_cells).zip(titles) {
+        if trim_markup(cell).is_empty() && TitledCell::new(title, "").title_matches(HOST_TITLES) {
+            *cell = previous;
         }
     }
-    own.join(&cut.to_string())
+    cells.join(&separator.to_string())
 }
 
-fn is_no_host(text: &str) -> bool {
-    NO_HOSTS.contains(&&*bare(text).to_lowercase())
+fn is_host_placeholder(text: &str) -> bool {
+    HOST_PLACEHOLDERS.contains(&trim_markup(text).to_lowercase().as_str())
 }
 
-/// Lines without remarks. In a spreadsheet, a cell may have several lines.
-fn lines(list: &str) -> Vec<&str> {
-    let has_pairs = list.matches('"').count() % 2 == 0;
-    let lines = if has_pairs { cells(list, '\n', usize::MAX) } else { list.split('\n').collect() };
-    lines.into_iter().map(without_remark).collect()
-}
-
-/// A line without its remark. A `#` before a number or in a cell of its own is none.
-fn without_remark(line: &str) -> &str {
-    let is_remark = |(at, _): &(usize, &str)| {
-        let after = line[at + 1..].trim_start_matches(' ');
-        let is_cell = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
-        !is_cell && !line[..*at].ends_with(|c: char| !c.is_whitespace())
+/// Splits `list` into lines and strips comments. If the quotes are balanced, a quoted cell may span
+/// several lines, as in CSV.
+fn split_lines(list: &str) -> Vec<&str> {
+    let has_balanced_quotes = list.matches('"').count() % 2 == 0;
+    let lines = if has_balanced_quotes {
+        split_cells(list, '\n', usize::MAX)
+    } else {
+        list.split('\n').collect()
     };
-    line.match_indices('#').find(is_remark).map_or(line, |(at, _)| &line[..at])
+    lines.into_iter().map(strip_comment).collect()
 }
 
-/// The targets in a configuration of Prometheus, or in a file that it reads, as JSON or YAML.
+/// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
+/// a number (`rack #2`), or is a cell of its own.
+fn strip_comment(line: &str) -> &str {
+    for (offset, _) in line.match_indices('#') {
+        let before = &line[..offset];
+        let after = line[offset + 1..].trim_start_matches(' ');
+        let is_inside_word = before.ends_with(|c: char| !c.is_whitespace());
+        let is_data = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
+        if !is_inside_word && !is_data {
+            return before;
+        }
+    }
+    line
+}
+
+/// Extracts the `targets` lists from a Prometheus configuration or service discovery file, in
+/// either JSON or YAML.
 fn prometheus_targets(text: &str) -> Vec<&str> {
-    let lists = text.split("targets").filter_map(|after| {
-        let list = after.trim_start_matches('"').strip_prefix(':')?.trim_start();
-        Some(list.strip_prefix('[').unwrap_or(list))
-    });
-    let words = lists.flat_map(|list| {
-        let words = list.split([',', ' ', '\n']).filter(|word| !["", "-"].contains(word));
-        words.take_while(|word| !word.contains('{') && !word.ends_with(':'))
-    });
-    words.map(|word| word.trim_end_matches([']', '}'])).filter(|word| !word.is_empty()).collect()
+    let mut targets = Vec::new();
+    for after_key in text.split("targets") {
+        let Some(list) = after_key.trim_start_matches('"').strip_prefix(':') else {
+            continue;
+        };
+        let list = list.trim_start();
+        let list = list.strip_prefix('[').unwrap_or(list);
+        for word in list.split([',', ' ', '\n']) {
+            // The list ends where the next object or key begins.
+            if word.contains('{') || word.ends_with(':') {
+                break;
+            }
+            let target = word.trim_end_matches([']', '}']);
+            if word != "-" && !target.is_empty() {
+                targets.push(target);
+            }
+        }
+    }
+    targets
 }
 
-/// The services of JSON or YAML whose objects have a name and a host: the keys are titles.
-fn objects(text: &str) -> Vec<Service> {
-    let start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
-    let object = |text: &str| {
-        let members = text.split([',', '\n', '}']).filter_map(|member| member.split_once(':'));
-        let cells: Vec<TitledCell> =
-            members.map(|(key, value)| TitledCell::new(key, value)).collect();
-        let has = |words| cells.iter().any(|cell| cell.is_about(words));
-        if has(NAMES) && has(HOSTS) { services(&cells, text) } else { Vec::new() }
-    };
-    text.split(start).skip(1).flat_map(object).collect()
+/// Parses JSON or YAML objects that have both a name and a host, treating keys as column titles.
+fn parse_objects(text: &str) -> Vec<Service> {
+    let object_start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
+    let mut services = Vec::new();
+    for object in text.split(object_start).skip(1) {
+        let cells: Vec<TitledCell> = object
+            .split([',', '\n', '}'])
+            .filter_map(|member| member.split_once(':'))
+            .map(|(key, value)| TitledCell::new(key, value))
+            .collect();
+        let has_name = cells.iter().any(|cell| cell.title_matches(NAME_TITLES));
+        let has_host = cells.iter().any(|cell| cell.title_matches(HOST_TITLES));
+        if has_name && has_host {
+            services.extend(services_in_row(&cells, object));
+        }
+    }
+    services
 }
 
-/// Whether a line has the titles of a table. Between single spaces, it might be a sentence.
-fn is_heading(line: &str) -> bool {
-    let cells = cells(line, separator(line), usize::MAX);
-    if cells.iter().any(|cell| place(cell).is_some() || is_ports(bare(cell))) {
+/// Returns whether `line` is a header row: it has no addresses or ports, and at least two
+/// recognized titles.
+fn is_header(line: &str) -> bool {
+    let separator = detect_separator(line);
+    let cells = split_cells(line, separator, usize::MAX);
+    if cells.iter().any(|cell| find_address(cell).is_some() || is_port_list(trim_markup(cell))) {
         return false;
     }
-    let titles = [HOSTS, PORTS, NAMES, OTHERS].join(",");
-    let known = cells.iter().filter(|cell| TitledCell::new(cell, "").is_about(&titles)).count();
-    let is_table = separator(line) != ' ' || line.contains("  ") || known == cells.len();
-    is_table && known > 1
+
+    let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
+    let recognized =
+        cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
+    // Words separated by single spaces could be a sentence, so then all of them must be titles.
+    let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
+    is_tabular && recognized > 1
 }
 
-/// Whether a line only separates others: it is empty, has empty cells, a rule, or `sep=;`.
-fn is_rule(line: &str) -> bool {
+/// Returns whether `line` carries no data: it is blank, a row of empty cells, a horizontal rule, or
+/// Excel's `sep=;` directive.
+fn is_divider(line: &str) -> bool {
     let line = line.strip_prefix("sep=").unwrap_or(line);
     line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
 }
 
-/// What separates the cells of a line.
-fn separator(line: &str) -> char {
-    // They may stand in a URL, too.
-    let url = line.find("://").filter(|_| line.starts_with(|c: char| c.is_ascii_alphabetic()));
-    let before_url = line[..url.unwrap_or(line.len())].trim_matches([' ', '\t', '\u{200b}']);
-    // What is copied may end with one.
-    let before_url = before_url.strip_suffix([',', ';']).unwrap_or(before_url);
-    let is_there = |cut: &char| cells(before_url, *cut, 2).len() > 1;
-    ['|', ';', '\t', ','].into_iter().find(is_there).unwrap_or(' ')
-}
-
-/// At most so many cells of a line. Separators within quotes are text.
-fn cells(line: &str, cut: char, most: usize) -> Vec<&str> {
-    let mut is_quoted = false;
-    let is_end = |c: char| {
-        is_quoted ^= c == '"';
-        c == cut && !is_quoted
+/// Guesses the character that separates the cells of `line`, falling back to a space.
+fn detect_separator(line: &str) -> char {
+    // A URL can contain separator characters, so only the text before it is examined.
+    let end = match line.find("://") {
+        Some(offset) if line.starts_with(|c: char| c.is_ascii_alphabetic()) => offset,
+        _ => line.len(),
     };
-    match cut {
-        ' ' if line.contains("  ") => line.split("  ").filter(|cell| !cell.is_empty()).collect(),
-        ' ' => line.split_whitespace().collect(),
-        _ => line.splitn(most, is_end).collect(),
-    }
+    let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
+    // A line that was copied from a list may end with a stray separator.
+    let text = text.strip_suffix([',', ';']).unwrap_or(text);
+    ['|', ';', '\t', ',']
+        .into_iter()
+        .find(|separator| split_cells(text, *separator, 2).len() > 1)
+        .unwrap_or(' ')
 }
 
-/// What a line says, by the titles in `heading`, if that has some.
-fn row(line: &str, heading: &str) -> Vec<Service> {
+/// Splits `line` into at most `limit` cells, ignoring separators inside double quotes.
+///
+/// If the separator is a space, quotes and `limit` have no effect, and the line is split at double
+/// spaces if it has any.
+fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
+    if separator == ' ' {
+        if line.contains("  ") {
+            return line.split("  ").filter(|cell| !cell.is_empty()).collect();
+        }
+        return line.split_whitespace().collect();
+    }
+
+    let mut in_quotes = false;
+    let cells = line.splitn(limit, |c: char| {
+        if c == '"' {
+            in_quotes = !in_quotes;
+        }
+        c == separator && !in_quotes
+    });
+    cells.collect()
+}
+
+/// Parses one line, using the column titles in `header` unless that is empty.
+fn parse_row(line: &str, header: &str) -> Vec<Service> {
+    // A line may simply list several addresses, separated by spaces.
     let words: Vec<&str> = line.split_whitespace().collect();
     if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
-        return words.into_iter().flat_map(|word| row(word, "")).collect();
+        return words.into_iter().flat_map(|word| parse_row(word, "")).collect();
     }
-    let cut = separator(if heading.is_empty() { line } else { heading });
-    let titles = cells(heading, cut, usize::MAX);
-    // What is too much belongs to the last column.
-    let texts = cells(line, cut, if heading.is_empty() { usize::MAX } else { titles.len() });
-    let (titles, texts) = match heading {
-        "" if cut == ' ' => free(line),
-        _ if titles.len() < texts.len() => (guessed(&texts), texts),
-        _ => (titles, texts),
-    };
-    let cells = titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text));
-    services(&cells.collect::<Vec<_>>(), line)
+
+    let separator = detect_separator(if header.is_empty() { line } else { header });
+    if header.is_empty() && separator == ' ' {
+        return services_in_row(&parse_free_form(line), line);
+    }
+
+    let mut titles = split_cells(header, separator, usize::MAX);
+    // Any excess cells become part of the last column.
+    let limit = if header.is_empty() { usize::MAX } else { titles.len() };
+    let texts = split_cells(line, separator, limit);
+    if titles.len() < texts.len() {
+        titles = guess_titles(&texts);
+    }
+    let cells: Vec<_> =
+        titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect();
+    services_in_row(&cells, line)
 }
 
-/// Titles for cells without, by what they hold.
-fn guessed(texts: &[&str]) -> Vec<&'static str> {
-    let port_after = |at: usize| (at..texts.len()).find(|at| is_ports(bare(texts[*at])));
-    let place = texts.iter().position(|text| place(text).is_some());
-    let Some(host) = place.or_else(|| Some(port_after(1)? - 1)) else { return Vec::new() };
+/// Infers column titles from the content of a row. Returns no titles if it finds no host.
+///
+/// The host is the first cell with an address or, failing that, the cell before the first port.
+fn guess_titles(texts: &[&str]) -> Vec<&'static str> {
+    let address_index = texts.iter().position(|text| find_address(text).is_some());
+    let Some(host_index) = address_index.or_else(|| Some(find_port_index(texts, 1)? - 1)) else {
+        return Vec::new();
+    };
+
     let mut titles = vec![""; texts.len()];
-    titles[host] = "host";
-    port_after(host + 1).into_iter().for_each(|port| titles[port] = "port");
+    titles[host_index] = "host";
+    if let Some(port_index) = find_port_index(texts, host_index + 1) {
+        titles[port_index] = "port";
+    }
     titles
 }
 
-/// The same for a line without separators: `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
-fn free(line: &str) -> (Vec<&str>, Vec<&str>) {
-    let line = without_bullet(line.trim());
-    let named = line.split_once('=').or_else(|| line.split_once(": "));
-    let (name, rest) = match named.filter(|(name, _)| !name.contains(':')) {
-        Some(named) => named,
-        None if is_ports(first(first(line).1).0) || !line.contains(' ') => ("", line),
-        None => first(line),
-    };
-    let has_more = rest.split(", ").skip(1).any(|part| place(part).is_some());
-    let (host, ports) = if has_more { (rest, "") } else { first(rest) };
-    let ports = ports.split('(').next().unwrap_or_default().trim();
-    let is_alone = ports.is_empty() || lack(ports).is_some();
-    let is_read = is_ports(ports) || is_alone && place(host).is_some();
-    let cells = (vec!["name", "host", "port"], vec![name, host, ports]);
-    if is_read { cells } else { Default::default() }
+/// Returns the index of the first cell at or after `start` that contains only ports.
+fn find_port_index(texts: &[&str], start: usize) -> Option<usize> {
+    (start..texts.len()).find(|index| is_port_list(trim_markup(texts[*index])))
 }
 
-/// A text without what spreadsheets and Markdown put around it.
-fn bare(text: &str) -> &str {
+/// Splits a line without cell separators into name, host and port cells. Returns no cells unless
+/// the line looks like `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
+fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
+    let (name, rest) = split_name(strip_bullet(line.trim()));
+    let has_several_hosts = rest.split(", ").skip(1).any(|part| find_address(part).is_some());
+    let (host, ports) = if has_several_hosts { (rest, "") } else { split_first_word(rest) };
+    // Drop a trailing remark in parentheses.
+    let ports = ports.split('(').next().unwrap_or_default().trim();
+
+    let has_no_other_text = ports.is_empty() || find_protocol(ports).is_some();
+    if is_port_list(ports) || (has_no_other_text && find_address(host).is_some()) {
+        vec![
+            TitledCell::new("name", name),
+            TitledCell::new("host", host),
+            TitledCell::new("port", ports),
+        ]
+    } else {
+        Vec::new()
+    }
+}
+
+/// Splits a free-form line into its leading name, which may be empty, and the rest.
+fn split_name(line: &str) -> (&str, &str) {
+    if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
+        // A colon before the `=` suggests that it is part of a URL.
+        if !name.contains(':') {
+            return (name, rest);
+        }
+    }
+
+    let (first_word, rest) = split_first_word(line);
+    let (second_word, _) = split_first_word(rest);
+    let starts_with_host = is_port_list(second_word) || !line.contains(' ');
+    if starts_with_host { ("", line) } else { (first_word, rest) }
+}
+
+/// Trims whitespace, quotes and Markdown emphasis from both ends of `text`.
+fn trim_markup(text: &str) -> &str {
     text.trim_matches(|c| " \t`*".contains(c) || QUOTES.contains(&c))
 }
 
-/// The first word, and the rest.
-fn first(text: &str) -> (&str, &str) {
+fn split_first_word(text: &str) -> (&str, &str) {
     text.trim().split_once(char::is_whitespace).unwrap_or((text.trim(), ""))
 }
 
-/// A line of a list without the bullet or the number in front of it.
-fn without_bullet(line: &str) -> &str {
+/// Removes a leading bullet or item number, such as `-` or `3.`.
+fn strip_bullet(line: &str) -> &str {
     let (first, rest) = line.split_once(' ').unwrap_or(("", line));
     let number = first.trim_end_matches(['.', ')']);
     let is_number = number != first && number.bytes().all(|b| b.is_ascii_digit());
@@ -300,161 +441,266 @@ fn without_bullet(line: &str) -> &str {
     if is_bullet || is_number { rest.trim_start() } else { line }
 }
 
-/// Whether a cell has ports and nothing else: `443`, `53/udp`, `80, 443`. They may be wrong.
-fn is_ports(cell: &str) -> bool {
-    let is_part = |part: &str| {
+/// Returns whether `cell` looks like one or more ports, such as `443`, `53/udp` or `80, 443`. The
+/// numbers are not validated.
+fn is_port_list(cell: &str) -> bool {
+    if !has_digit(cell) || find_address(cell).is_some() {
+        return false;
+    }
+    cell.split([' ', ',', '/', '&', '+']).all(|part| {
         let is_number = part.starts_with(|c: char| c.is_ascii_digit()) && !part.contains(':');
-        is_number || ["", "open"].contains(&part) || lack(part).is_some()
-    };
-    has_digit(cell) && place(cell).is_none() && cell.split([' ', ',', '/', '&', '+']).all(is_part)
+        is_number || matches!(part, "" | "open") || find_protocol(part).is_some()
+    })
 }
 
 fn has_digit(text: &str) -> bool {
     text.contains(|c: char| c.is_ascii_digit())
 }
 
-/// The address in a text: a URL, `HOST:PORT`, or an IP address, also with the length of its network.
-fn place(text: &str) -> Option<&str> {
-    text.split_whitespace().find_map(|word| {
+/// Returns the first IP address, `HOST:PORT` or URL in `text`. A prefix length such as `/24` is
+/// dropped from an IP address.
+fn find_address(text: &str) -> Option<&str> {
+    for word in text.split_whitespace() {
         let url = word.trim_matches(['(', ')', '<', '>', '`']);
         let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
-        let (ip, length) = word.split_once('/').unwrap_or((word, ""));
-        // That of a whole network is no host's, and `10.0.0.1/.2` is that of several.
-        let is_one = !length.starts_with('.') && (length.is_empty() || !ip.ends_with(".0"));
-        let ip = Some(ip).filter(|ip| is_one && ip.parse::<IpAddr>().is_ok());
-        let whole = word.parse::<HostPort>().ok().map(|_| word);
-        ip.or(whole).or(url.contains("://").then_some(url))
-    })
-}
 
-/// What a protocol says of a target: nothing if it is TCP.
-fn lack(text: &str) -> Option<&'static str> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
-    let words: Vec<String> = words.map(str::to_lowercase).collect();
-    let known =
-        [("tcp", ""), ("udp", "is UDP"), ("icmp", "is only pinged"), ("ping", "is only pinged")];
-    known.into_iter().find(|(name, _)| words.iter().any(|word| word == name)).map(|(_, lack)| lack)
-}
-
-/// The services in a row, one for each host and port.
-fn services(cells: &[TitledCell], line: &str) -> Vec<Service> {
-    let has_ports = |cell: &&TitledCell| {
-        cell.is_about(PORTS) && has_digit(cell.text) && place(cell.text).is_none()
-    };
-    let (columns, others): (Vec<&TitledCell>, Vec<&TitledCell>) = cells.iter().partition(has_ports);
-    let at = host_cell(&others, !columns.is_empty());
-    let names = names(&others, at.map(|cell| cell.text));
-    // Longer texts are remarks.
-    let short = others.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3);
-    let usual = lack(&short.collect::<Vec<_>>().join(" "));
-    let is_blocked = others
-        .iter()
-        .any(|cell| cell.is_about(STATES) && BLOCKED.contains(&&*cell.text.to_lowercase()));
-    let ports = port_cell(&columns, at).map_or(vec![("", usual)], |cell| ports(cell.text, usual));
-    let mut all = Vec::new();
-    for host in hosts(at) {
-        for port in &ports {
-            let found = match host {
-                None if cells.is_empty() => Err(Lack::Unclear(expected(line))),
-                None => Err(Lack::Other("has no host")),
-                Some(_) if is_blocked => Err(Lack::Other("is blocked")),
-                Some(host) => service_at(host, *port),
-            };
-            let text = host.filter(|_| matches!(found, Err(Lack::Other(_)))).unwrap_or(line).into();
-            all.push(Service { text, names: names.clone(), is_named: false, group: None, found });
+        // Neither a network (`10.0.0.0/24`) nor a list (`10.0.0.1/.2`) is a single host.
+        let (ip, suffix) = word.split_once('/').unwrap_or((word, ""));
+        let is_network = !suffix.is_empty() && ip.ends_with(".0");
+        if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
+            return Some(ip);
+        }
+        if word.parse::<HostPort>().is_ok() {
+            return Some(word);
+        }
+        if url.contains("://") {
+            return Some(url);
         }
     }
-    all
+    None
 }
 
-fn service_at(host: &str, (port, lack): WrittenPort) -> Result<(HostPort, Exchange), Lack> {
-    match lack {
-        Some(lack) if !lack.is_empty() => Err(Lack::Other(lack)),
-        None if UDP_PORTS.contains(&port) => Err(Lack::Other("is UDP")),
-        _ if port.contains('-') => Err(Lack::Other("has a range of ports")),
-        _ if !port.is_empty() => on(host, port).map_err(Lack::Unclear),
-        _ if host.contains(':') => address(host).map_err(Lack::Unclear),
-        _ => Err(Lack::Other("has no port")),
+/// Returns the protocol that `text` mentions. TCP takes precedence, as in `TCP/UDP`.
+fn find_protocol(text: &str) -> Option<Protocol> {
+    const KEYWORDS: [(&str, Protocol); 4] = [
+        ("tcp", Protocol::Tcp),
+        ("udp", Protocol::Udp),
+        ("icmp", Protocol::Icmp),
+        ("ping", Protocol::Icmp),
+    ];
+    let words: Vec<String> =
+        text.split(|c: char| !c.is_alphanumeric() && c != '.').map(str::to_lowercase).collect();
+    KEYWORDS
+        .into_iter()
+        .find(|(keyword, _)| words.iter().any(|word| word == keyword))
+        .map(|(_, protocol)| protocol)
+}
+
+/// Returns one service for each combination of host and port in a row. `cells` is empty if `line`
+/// could not be split into cells.
+fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
+    let (port_cells, other_cells): (Vec<&TitledCell>, Vec<&TitledCell>) =
+        cells.iter().partition(|cell| {
+            cell.title_matches(PORT_TITLES)
+                && has_digit(cell.text)
+                && find_address(cell.text).is_none()
+        });
+    let host_cell = choose_host_cell(&other_cells, !port_cells.is_empty());
+    let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
+    let is_blocked = other_cells.iter().any(|cell| {
+        cell.title_matches(STATUS_TITLES)
+            && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
+    });
+
+    let protocol = row_protocol(&other_cells);
+    let ports = match choose_port_cell(&port_cells, host_cell) {
+        Some(cell) => parse_ports(cell.text, protocol),
+        None => vec![ListedPort { number: "", protocol }],
+    };
+
+    let mut services = Vec::new();
+    for host in hosts_in_cell(host_cell) {
+        for port in &ports {
+            let found = match host {
+                None if cells.is_empty() => Err(Lack::Unclear(parse_error(line))),
+                None => Err(Lack::Other("has no host")),
+                Some(_) if is_blocked => Err(Lack::Other("is blocked")),
+                Some(host) => to_endpoint(host, *port),
+            };
+            let text = match (host, &found) {
+                (Some(host), Err(Lack::Other(_))) => host,
+                _ => line,
+            };
+            services.push(Service {
+                text: text.to_string(),
+                names: names.clone(),
+                is_named: false,
+                group: None,
+                found,
+            });
+        }
+    }
+    services
+}
+
+/// Returns the protocol that a row specifies outside its port column. Cells of more than three words
+/// are treated as prose and ignored.
+fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
+    let short_texts: Vec<&str> =
+        cells.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3).collect();
+    find_protocol(&short_texts.join(" "))
+}
+
+/// Combines a host and a port into something that can be probed.
+fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), Lack> {
+    match port.protocol {
+        Some(Protocol::Udp) => return Err(Lack::Other("is UDP")),
+        Some(Protocol::Icmp) => return Err(Lack::Other("is only pinged")),
+        None if UDP_PORTS.contains(&port.number) => return Err(Lack::Other("is UDP")),
+        Some(Protocol::Tcp) | None => {}
+    }
+
+    if port.number.contains('-') {
+        Err(Lack::Other("has a range of ports"))
+    } else if !port.number.is_empty() {
+        parse_host_and_port(host, port.number).map_err(Lack::Unclear)
+    } else if host.contains(':') {
+        parse_address(host).map_err(Lack::Unclear)
+    } else {
+        Err(Lack::Other("has no port"))
     }
 }
 
-/// Of several columns of ports, the one that goes with the host: `Internal port` with `Internal IP`. Else the first
-/// that is reached from outside.
-fn port_cell<'c, 'a>(
-    columns: &[&'c TitledCell<'a>],
-    host: Option<&TitledCell>,
+/// Chooses among several port columns.
+///
+/// A title that starts with the same word as the host's title wins, so `Internal port` goes with
+/// `Internal IP`. Otherwise, the first column that is neither a source nor an internal port wins.
+fn choose_port_cell<'c, 'a>(
+    port_cells: &[&'c TitledCell<'a>],
+    host_cell: Option<&TitledCell>,
 ) -> Option<&'c TitledCell<'a>> {
-    let kind = host.and_then(|host| host.title.split_whitespace().next());
-    columns.iter().copied().min_by_key(|cell| {
-        let is_alike = cell.title.split_whitespace().next() == kind;
-        (!is_alike, cell.is_about(SOURCES) || cell.is_about(INSIDE))
+    let host_qualifier = host_cell.and_then(|cell| cell.title.split_whitespace().next());
+    port_cells.iter().copied().min_by_key(|cell| {
+        let matches_host = cell.title.split_whitespace().next() == host_qualifier;
+        let is_secondary = cell.title_matches(SOURCE_TITLES) || cell.title_matches(INTERNAL_TITLES);
+        (!matches_host, is_secondary)
     })
 }
 
-fn expected(line: &str) -> String {
-    let last = line.split_whitespace().next_back().filter(|last| last.contains(':'));
-    last.and_then(|last| address(last).err()).unwrap_or_else(|| EXPECTED.to_string())
+/// Returns the error for an unparsable line. If its last word resembles an address, the error
+/// explains what is wrong with that address.
+fn parse_error(line: &str) -> String {
+    let last_word = line.split_whitespace().next_back().unwrap_or_default();
+    if last_word.contains(':') {
+        if let Err(error) = parse_address(last_word) {
+            return error;
+        }
+    }
+    EXPECTED.to_string()
 }
 
-/// Which cell says where the service is. If there is a port, an address without one is meant, else one that has it.
-fn host_cell<'c, 'a>(cells: &[&'c TitledCell<'a>], has_port: bool) -> Option<&'c TitledCell<'a>> {
-    let cells = cells.iter().copied().filter(|cell| !cell.is_about(SOURCES));
-    let places = cells.clone().filter_map(|cell| Some((cell, place(cell.text)?.parse::<IpAddr>())));
-    let [ip, whole] = [true, false]
-        .map(|is_ip| places.clone().find(|(_, ip)| ip.is_ok() == is_ip).map(|of| of.0));
-    // An address may stand behind the name of its host.
-    let named =
-        cells.rev().filter(|cell| cell.is_about(HOSTS)).find(|TitledCell { text, .. }| {
-            text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_no_host(text)
-        });
-    if has_port { ip.or(named).or(whole) } else { whole.or(ip).or(named) }
+/// Chooses the cell that holds the host. If the row has a port column, a bare IP address or host
+/// name is preferred. Otherwise, an address that includes a port is.
+fn choose_host_cell<'c, 'a>(
+    cells: &[&'c TitledCell<'a>],
+    has_port: bool,
+) -> Option<&'c TitledCell<'a>> {
+    let mut ip = None;
+    let mut full_address = None;
+    let mut host_name = None;
+    for &cell in cells {
+        if cell.title_matches(SOURCE_TITLES) {
+            continue;
+        }
+        match find_address(cell.text) {
+            Some(address) if address.parse::<IpAddr>().is_ok() => ip = ip.or(Some(cell)),
+            Some(_) => full_address = full_address.or(Some(cell)),
+            None => {}
+        }
+        // The last host name wins, because a label such as `Server` tends to precede the address.
+        if cell.title_matches(HOST_TITLES) && is_host_name(cell.text) {
+            host_name = Some(cell);
+        }
+    }
+    if has_port { ip.or(host_name).or(full_address) } else { full_address.or(ip).or(host_name) }
 }
 
-/// The hosts in that cell: addresses between commas, or a name. Without a cell, there is one that is not known.
-fn hosts<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
-    let parts = cell.iter().flat_map(|cell| cell.text.split(", "));
-    let places: Vec<Option<&str>> = parts.filter_map(place).map(Some).collect();
-    if places.is_empty() { vec![cell.map(|cell| cell.text)] } else { places }
+fn is_host_name(text: &str) -> bool {
+    text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_host_placeholder(text)
 }
 
-/// What the service may be called: first what a title calls a name. That of its host is one if it stands before others.
-fn names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
-    let label = |cell: &&TitledCell| {
-        let words = cell.text.split_whitespace().filter(|word| place(word).is_none());
-        let label = words.collect::<Vec<_>>().join(" ").trim_end_matches(['=', ':']).to_string();
-        // A number or an address may be a name, too.
-        let is_chosen = cell.is_about(NAMES);
-        let label = if is_chosen && label.is_empty() { cell.text.to_string() } else { label };
-        let is_name = label.contains(char::is_alphabetic) && lack(&label).is_none();
-        (is_name || is_chosen && !label.is_empty()).then_some((!is_chosen, label))
+/// Returns the comma-separated addresses in the host cell, or else its whole text. If there is no
+/// such cell, returns a single `None`, so that the row is still reported.
+fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
+    let Some(cell) = cell else {
+        return vec![None];
     };
-    let cells = cells.iter().filter(|cell| !cell.is_about(STATES));
-    let mut labels: Vec<(bool, String)> = cells.filter_map(label).collect();
-    labels.sort_by_key(|(is_other, _)| *is_other);
-    let count = labels.len();
-    let names = labels.into_iter().map(|(_, label)| label).enumerate();
-    let names = names.filter(|(no, name)| Some(&**name) != host || *no == 0 && count > 1);
-    names.map(|(_, name)| name).collect()
+    let addresses: Vec<_> = cell.text.split(", ").filter_map(find_address).map(Some).collect();
+    if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
-/// The ports in a cell, each with what its protocol says: `80, 443`, `53/udp`, `TCP 22 (ssh)`, `8080:80`.
-fn ports<'a>(cell: &'a str, mut usual: Option<&'static str>) -> Vec<WrittenPort<'a>> {
-    let mut ports = Vec::<WrittenPort>::new();
-    let mut is_remark = false;
-    for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(bare) {
-        // A remark in brackets may name a protocol, but no port.
-        is_remark |= word.starts_with('(') && !ports.is_empty();
-        // Behind a colon or an arrow stands the port inside.
-        let outside = word.split("->").next().unwrap_or_default();
-        let number = outside.split(':').find(|word| has_digit(word) && !word.ends_with(')'));
-        let number = number.filter(|_| !is_remark);
-        is_remark &= !word.ends_with(')');
+/// Returns possible names for a row's services, starting with the cells of name columns. The host
+/// name is only included if it comes first and there are other candidates.
+fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut other_labels = Vec::new();
+    for cell in cells {
+        if cell.title_matches(STATUS_TITLES) {
+            continue;
+        }
+        let words: Vec<_> =
+            cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
+        let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
+
+        if cell.title_matches(NAME_TITLES) {
+            // In a name column, even a number or an address is a name.
+            if !label.is_empty() {
+                names.push(label);
+            } else if !cell.text.is_empty() {
+                names.push(cell.text.to_string());
+            }
+        } else if label.contains(char::is_alphabetic) && find_protocol(&label).is_none() {
+            other_labels.push(label);
+        }
+    }
+    names.append(&mut other_labels);
+
+    let has_several = names.len() > 1;
+    names
+        .into_iter()
+        .enumerate()
+        .filter(|(index, name)| Some(name.as_str()) != host || (*index == 0 && has_several))
+        .map(|(_, name)| name)
+        .collect()
+}
+
+/// Parses a cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` applies to
+/// all ports, unless the cell specifies a different one before them.
+fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>> {
+    let mut ports = Vec::<ListedPort>::new();
+    let mut in_parentheses = false;
+    for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
+        // A remark in parentheses after a port can specify a protocol, but not another port.
+        if word.starts_with('(') && !ports.is_empty() {
+            in_parentheses = true;
+        }
+        let number = if in_parentheses { None } else { external_port(word) };
+        if word.ends_with(')') {
+            in_parentheses = false;
+        }
+
         match (number, ports.last_mut()) {
-            (Some(number), _) => ports.push((number, usual)),
-            // A protocol stands behind its port, or else before others.
-            (None, Some(last)) if last.1.is_none() => last.1 = lack(word),
-            _ => usual = lack(word).or(usual),
+            (Some(number), _) => ports.push(ListedPort { number, protocol }),
+            // A protocol applies to the preceding port if that has none, or else to later ports.
+            (None, Some(last)) if last.protocol.is_none() => last.protocol = find_protocol(word),
+            _ => protocol = find_protocol(word).or(protocol),
         }
     }
     ports
+}
+
+/// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, that is the first one.
+fn external_port(word: &str) -> Option<&str> {
+    let external = word.split("->").next().unwrap_or_default();
+    external.split(':').find(|part| has_digit(part) && !part.ends_with(')'))
 }

@@ -1,4 +1,4 @@
-//! The maintenance windows of a fleet file: which targets, and when, every week or once.
+//! The `maintenance` section of a fleet file: weekly or one-off windows in which targets are muted.
 
 use crate::config::fields::Spot;
 use crate::config::keys::{Entry, Keys};
@@ -27,8 +27,13 @@ impl Entry for Maintenance {
         keys.require(&["targets"]);
         keys.means("the targets to mute: names or patterns");
         keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
-        let own = Some(self.span).filter(|_| self.weekly.is_none());
-        let (mut from, mut until) = (own.map(|span| span.from), own.map(|span| span.until));
+
+        let mut from = None;
+        let mut until = None;
+        if self.weekly.is_none() {
+            from = Some(self.span.from);
+            until = Some(self.span.until);
+        }
         keys.means("when to mute, every week; also `\"Mon-Fri 22:00-06:00\"`");
         keys.text::<Weekly>(
             "weekly",
@@ -39,24 +44,28 @@ impl Entry for Maintenance {
         let expected = "a time zone such as \"Europe/Berlin\"";
         keys.checked("zone", &mut self.zone, expected, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::of_rule);
+
+        // An invalid zone still makes the times local, which avoids misleading follow-up errors.
         let is_local = self.zone.is_some() || keys.given("zone").is_some();
-        let read = |spot: &mut Spot<'_, '_>| read_time(spot, is_local);
-        let write = |at: &Wall| quote(utc_text(*at).trim_end_matches(|c| is_local && c == 'Z'));
         keys.means("the beginning of a single window, instead of `weekly`");
-        keys.key("from", &mut from, read, write);
+        keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
         keys.means("the end of that window");
-        keys.key("to", &mut until, read, write);
+        keys.key("to", &mut until, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
         if let (None, Some(from), Some(until)) = (self.weekly, from, until) {
             self.span = Span { from, until };
         }
+
         keys.means("whether reports exclude this time");
         keys.flag("exclude", &mut self.exclude);
         keys.comment(&mut self.comment);
     }
 
     fn check(&self, object: &mut Spot<'_, '_>) {
-        let has = ["weekly", "from", "to"].map(|key| object.value.get(key).is_some());
-        if !matches!(has, [true, false, false] | [false, true, true]) {
+        let [has_weekly, has_from, has_to] =
+            ["weekly", "from", "to"].map(|key| object.value.get(key).is_some());
+        let is_weekly = has_weekly && !has_from && !has_to;
+        let is_one_off = !has_weekly && has_from && has_to;
+        if !is_weekly && !is_one_off {
             object.problem("expected either \"weekly\", or \"from\" and \"to\"");
         }
         if self.span.until <= self.span.from {
@@ -65,11 +74,21 @@ impl Entry for Maintenance {
     }
 }
 
-fn read_time(spot: &mut Spot<'_, '_>, is_local: bool) -> Option<Wall> {
-    let parse = |text: &str| {
-        let zone = if is_local && text.len() > 10 { "Z" } else { "" };
-        let own = "expected a time in the zone such as \"2026-12-01T22:00\"";
-        parse_utc(&format!("{text}{zone}")).map_err(|utc| if is_local { own.into() } else { utc })
-    };
-    spot.string("a time in UTC such as \"2026-12-01T22:00Z\"", parse)
+/// Reads a timestamp. If `is_local`, it must have no `Z` suffix, and is stored as if it were UTC;
+/// the window's time zone is applied when the window is evaluated.
+fn read_time(cx: &mut Spot<'_, '_>, is_local: bool) -> Option<Wall> {
+    cx.string("a time in UTC such as \"2026-12-01T22:00Z\"", |text| {
+        if !is_local {
+            return parse_utc(text);
+        }
+        // A date without a time of day takes no suffix.
+        let suffix = if text.len() > "YYYY-MM-DD".len() { "Z" } else { "" };
+        parse_utc(&format!("{text}{suffix}"))
+            .map_err(|_| "expected a time in the zone such as \"2026-12-01T22:00\"".to_string())
+    })
+}
+
+fn write_time(at: Wall, is_local: bool) -> String {
+    let text = utc_text(at);
+    quote(if is_local { text.trim_end_matches('Z') } else { &text })
 }

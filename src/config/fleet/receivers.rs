@@ -1,5 +1,6 @@
-//! The receivers of a fleet file: who is notified of what in which way, and which databases get results. Whether a
-//! program is there or a server answers is not asked.
+//! The `alerts` and `export` sections of a fleet file.
+//!
+//! Only the settings are validated here, not whether a program exists or a server is reachable.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -12,8 +13,8 @@ use crate::influx::ExportRule;
 use crate::model::Name;
 use crate::muted::Pattern;
 
-/// Most texts of what an alert runs: a program and its arguments.
-const RUN_TEXTS_MAX: usize = 64;
+/// Maximum length of the `run` list, which holds a program and its arguments.
+const RUN_ARGS_MAX: usize = 64;
 const TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(600);
 const REPEAT: RangeInclusive<Duration> = Duration::from_secs(60)..=Duration::from_secs(7 * 86_400);
 const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(600);
@@ -42,14 +43,19 @@ impl Entry for AlertRule {
         keys.texts("on", &mut self.on, On::ALL.len(), "an event in quotes");
         keys.means("which targets it is notified of: names or patterns");
         keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
+
+        // The `way` field is spread over four keys.
         let mut body = self.form().cloned().unwrap_or_default();
-        let (mut run, mut webhook, mut webhook_file) = match self.way.clone() {
-            Way::Run(texts) => (Some(texts), None, None),
-            Way::Webhook { url, .. } => (None, Some(url), None),
-            Way::WebhookFile { file, .. } => (None, None, Some(file)),
-        };
+        let mut run = None;
+        let mut webhook = None;
+        let mut webhook_file = None;
+        match self.way.clone() {
+            Way::Run(command) => run = Some(command),
+            Way::Webhook { url, .. } => webhook = Some(url),
+            Way::WebhookFile { file, .. } => webhook_file = Some(file),
+        }
         keys.means("the program to run, and its arguments");
-        keys.texts::<String>("run", &mut run, RUN_TEXTS_MAX, "a text in quotes");
+        keys.texts::<String>("run", &mut run, RUN_ARGS_MAX, "a text in quotes");
         keys.means("the URL to post messages to, instead of `run`");
         keys.url("webhook", &mut webhook);
         keys.means("a private file with that URL");
@@ -61,6 +67,7 @@ impl Entry for AlertRule {
             (None, Some(file)) => Way::WebhookFile { file, body },
             _ => Way::Run(run.unwrap_or_default()),
         };
+
         keys.means("time limit of a delivery");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
         keys.means("time between reminders while a problem lasts, and between `alive` messages");
@@ -76,10 +83,13 @@ impl Entry for AlertRule {
             object.problem("an alert has one of \"run\", \"webhook\" and \"webhook_file\"");
         }
         if let Way::Webhook { url, body } = &self.way {
-            body.check(url).unwrap_or_else(|text| object.problem_of("webhook", &text));
+            if let Err(message) = body.check(url) {
+                object.problem_of("webhook", &message);
+            }
         }
-        let opens = [On::Down, On::Slow].iter().any(|on| self.on.contains(on));
-        if opens && !self.on.contains(&On::Up) && self.has_incidents() {
+
+        let opens_incidents = self.on.contains(&On::Down) || self.on.contains(&On::Slow);
+        if opens_incidents && !self.on.contains(&On::Up) && self.has_incidents() {
             object.problem_of("on", "\"up\" is missing: it closes the incidents that others open");
         }
         if self.on.contains(&On::Alive) && self.reminder().is_none() {
@@ -88,17 +98,28 @@ impl Entry for AlertRule {
         if self.on.contains(&On::Alive) && self.form() == Some(&Form::PagerDuty) {
             object.problem_of("on", "\"alive\" would open an incident that never ends");
         }
-        // JSON has read `C:\tools\notify.exe` as a tab and a line end.
-        let is_misread = |(no, text): (usize, &String)| {
-            let path = text.strip_prefix(|c: char| c.is_ascii_alphabetic());
-            let path = path.and_then(|path| path.strip_prefix(':'));
-            path.is_some_and(|path| path.starts_with(char::is_control))
-                || no == 0 && text.contains(char::is_control)
-        };
-        if matches!(&self.way, Way::Run(texts) if texts.iter().enumerate().any(is_misread)) {
+
+        if matches!(&self.way, Way::Run(command) if has_unescaped_backslash(command)) {
             object.problem_of("run", "write each backslash twice: C:\\\\tools\\\\notify.exe");
         }
     }
+}
+
+/// Detects Windows paths whose backslashes were not escaped. JSON decodes the `\t` and `\n` in
+/// `C:\tools\notify.exe` as control characters.
+///
+/// Any control character in the program's path counts. Arguments may legitimately contain them, so
+/// there it only counts directly after a drive letter.
+fn has_unescaped_backslash(command: &[String]) -> bool {
+    if command.first().is_some_and(|program| program.contains(char::is_control)) {
+        return true;
+    }
+    command.iter().any(|argument| {
+        let after_drive = argument
+            .strip_prefix(|c: char| c.is_ascii_alphabetic())
+            .and_then(|rest| rest.strip_prefix(':'));
+        after_drive.is_some_and(|path| path.starts_with(char::is_control))
+    })
 }
 
 const EXPORT_TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(300);
@@ -109,7 +130,7 @@ impl Default for ExportRule {
         ExportRule {
             comment: None,
             name: Name::default(),
-            url: "http://blank/".parse().expect("a valid URL"),
+            url: "http://blank/".parse().expect("the placeholder URL is valid"),
             token_file: None,
             targets: vec![Pattern::any()],
             since: None,

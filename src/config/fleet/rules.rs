@@ -1,50 +1,54 @@
-//! How a target is probed, and how its results become its state: by its settings, else by the defaults.
+//! Derives a target's effective rules from its own settings and the fleet's defaults.
 
 use std::time::Duration;
 
 use super::{Fleet, FleetTarget, Settings};
 use crate::model::{CERT_DAYS_USUAL, Name, Recheck, Rules, Want, Watched};
 
-/// The time between probes while a change is not decided, where none is given: a quarter
-/// of the interval, but no less than this.
+/// Lower bound on the default time between rechecks.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-const RECHECKS_IN_INTERVAL: u32 = 4;
+/// By default, rechecks run this many times as often as normal probes.
+const RECHECKS_PER_INTERVAL: u32 = 4;
 
-const LOOKS_BACK_MIN: Duration = Duration::from_secs(3600);
+/// Lower bound on the result of [`Fleet::looks_back`].
+const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
 
-pub(super) fn rules(own: Settings, want: Want) -> Rules {
-    let usual = Rules::default();
+/// Converts settings to rules, using the built-in defaults for any that are unset.
+pub(super) fn rules(settings: Settings, want: Want) -> Rules {
+    let defaults = Rules::default();
     Rules {
-        // How long it takes to find a port shut says nothing of a service.
+        // Response time is meaningless for a port that is expected to be closed.
         slow: match want {
-            Want::Open => own.slow.or(usual.slow),
+            Want::Open => settings.slow.or(defaults.slow),
             Want::Refused | Want::Closed => None,
         },
-        loss: own.loss,
-        down_after: own.down_after.unwrap_or(usual.down_after),
-        up_after: own.up_after.unwrap_or(usual.up_after),
-        down_when: own.down_when.unwrap_or(usual.down_when),
-        cert_days: own.cert_days,
-        interval: own.interval.unwrap_or(usual.interval),
+        loss: settings.loss,
+        down_after: settings.down_after.unwrap_or(defaults.down_after),
+        up_after: settings.up_after.unwrap_or(defaults.up_after),
+        down_when: settings.down_when.unwrap_or(defaults.down_when),
+        cert_days: settings.cert_days,
+        interval: settings.interval.unwrap_or(defaults.interval),
     }
 }
 
 impl Fleet {
+    /// Returns the rules that currently apply to `target`.
     pub fn rules_of(&self, target: &FleetTarget) -> Rules {
         rules(self.settings_of(target), target.want)
     }
 
-    /// A target with every setting filled in: its own, else the default.
+    /// Returns a copy of `target` with its effective settings filled in, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
-        let (terms, rules) = (self.resolved(target), self.rules_of(target));
-        let recheck = Some(terms.recheck.after).filter(|after| !after.is_zero());
+        let resolved = self.resolved(target);
+        let rules = self.rules_of(target);
+        let recheck = resolved.recheck.after;
         let settings = Settings {
-            interval: Some(terms.interval),
-            timeout: Some(terms.timeout),
-            retries: Some(terms.retries),
+            interval: Some(resolved.interval),
+            timeout: Some(resolved.timeout),
+            retries: Some(resolved.retries),
             down_after: Some(rules.down_after),
             up_after: Some(rules.up_after),
-            retry_interval: recheck.or(Some(terms.interval)),
+            retry_interval: Some(if recheck.is_zero() { resolved.interval } else { recheck }),
             down_when: Some(rules.down_when),
             cert_days: rules.cert_days.or(Some(CERT_DAYS_USUAL)),
             ..self.settings_of(target)
@@ -52,29 +56,35 @@ impl Fleet {
         FleetTarget { settings, ..target.clone() }
     }
 
-    /// How its agents probe it while a change is not decided: as often as its rules may
-    /// need results for that, but no more often than its interval says anyway.
+    /// Returns the recheck settings for `target`: enough rechecks to confirm a state change, or
+    /// none if they would be no faster than its normal interval.
     pub(super) fn recheck_of(&self, target: &FleetTarget) -> Recheck {
         let rules = self.rules_of(target);
-        let usual = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_IN_INTERVAL);
-        match self.settings_of(target).retry_interval.unwrap_or(usual) {
-            after if after >= rules.interval => Recheck::default(),
-            after => Recheck { after, times: rules.down_after.max(rules.up_after) - 1 },
+        let default = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_PER_INTERVAL);
+        let after = self.settings_of(target).retry_interval.unwrap_or(default);
+        if after >= rules.interval {
+            return Recheck::default();
         }
+        Recheck { after, times: rules.down_after.max(rules.up_after) - 1 }
     }
 
-    /// What came so long before a time may decide what was so then.
+    /// Returns how much earlier history is needed to determine every target's state at a given time.
     pub fn looks_back(&self) -> Duration {
-        let decides = |target| {
+        let mut lookback = LOOKBACK_MIN;
+        for target in &self.targets {
             let rules = self.rules_of(target);
-            rules.interval * (rules.down_after.max(rules.up_after) + 1)
-        };
-        self.targets.iter().map(decides).max().unwrap_or_default().max(LOOKS_BACK_MIN)
+            let results_needed = rules.down_after.max(rules.up_after) + 1;
+            lookback = lookback.max(rules.interval * results_needed);
+        }
+        lookback
     }
 
-    /// The targets that this agent probes, in the file's order, as the manager follows them.
+    /// Returns the targets that `agent` probes, in file order, each with the history of its rules.
     pub fn watched_by(&self, agent: &Name) -> Vec<Watched> {
-        let targets = self.targets_for(agent).into_iter().zip(self.probed_by(agent));
-        targets.map(|(target, of)| Watched { target, rules: self.rules_over_time(of) }).collect()
+        self.targets_for(agent)
+            .into_iter()
+            .zip(self.probed_by(agent))
+            .map(|(target, entry)| Watched { target, rules: self.rules_over_time(entry) })
+            .collect()
     }
 }

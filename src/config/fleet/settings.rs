@@ -1,5 +1,5 @@
-//! What stands in `defaults` and in a target alike: how it is probed and how its results
-//! become its state. One struct and one table for both, and the defaults themselves. Also the settings of the page.
+//! The `defaults` and `page` sections of a fleet file, and the settings that a target can inherit
+//! from `defaults`.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::json::quote;
 use crate::model::DownWhen;
 use crate::muted::Pattern;
 
-/// `None` where nothing is said. What each means stands with its key.
+/// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
+/// absent. The fields are described where their keys are declared, below.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Settings {
     pub interval: Option<Duration>,
@@ -29,7 +30,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub(super) fn probing(&mut self, keys: &mut Keys<'_, '_>) {
+    /// Visits the keys that control how a target is probed.
+    pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.means("time from one probe to the next");
         keys.duration("interval", &mut self.interval, INTERVAL);
         keys.means("time limit of a probe with all its tries; at most the interval");
@@ -38,7 +40,8 @@ impl Settings {
         keys.number("retries", &mut self.retries, RETRIES);
     }
 
-    pub(super) fn judging(&mut self, keys: &mut Keys<'_, '_>) {
+    /// Visits the keys that control how results determine a target's state.
+    pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.means("an answer that takes longer is slow");
         keys.duration("slow", &mut self.slow, SLOW);
         keys.means("packet loss that makes a target slow: in so many percent of connections");
@@ -55,23 +58,24 @@ impl Settings {
         keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
     }
 
-    pub fn or(self, usual: Settings) -> Settings {
+    /// Fills in unset fields from `fallback`.
+    pub fn or(self, fallback: Settings) -> Settings {
         Settings {
-            interval: self.interval.or(usual.interval),
-            timeout: self.timeout.or(usual.timeout),
-            retries: self.retries.or(usual.retries),
-            slow: self.slow.or(usual.slow),
-            loss: self.loss.or(usual.loss),
-            down_after: self.down_after.or(usual.down_after),
-            up_after: self.up_after.or(usual.up_after),
-            retry_interval: self.retry_interval.or(usual.retry_interval),
-            down_when: self.down_when.or(usual.down_when),
-            cert_days: self.cert_days.or(usual.cert_days),
+            interval: self.interval.or(fallback.interval),
+            timeout: self.timeout.or(fallback.timeout),
+            retries: self.retries.or(fallback.retries),
+            slow: self.slow.or(fallback.slow),
+            loss: self.loss.or(fallback.loss),
+            down_after: self.down_after.or(fallback.down_after),
+            up_after: self.up_after.or(fallback.up_after),
+            retry_interval: self.retry_interval.or(fallback.retry_interval),
+            down_when: self.down_when.or(fallback.down_when),
+            cert_days: self.cert_days.or(fallback.cert_days),
         }
     }
 }
 
-/// What holds for targets, and for the links to agents, that do not say otherwise.
+/// The `defaults` section: fallback values for targets and agents.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Defaults {
     pub comment: Option<String>,
@@ -81,23 +85,24 @@ pub struct Defaults {
 
 impl Entry for Defaults {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        self.settings.probing(keys);
-        self.settings.judging(keys);
+        self.settings.visit_probe_keys(keys);
+        self.settings.visit_rule_keys(keys);
         keys.means("the key file of agents that name none");
         keys.path("key_file", &mut self.key_file);
         keys.comment(&mut self.comment);
     }
 }
 
-/// Longest title and note, in bytes.
+/// Maximum length of the page title, in bytes.
 const TITLE_LEN_MAX: usize = 100;
+/// Maximum length of the note below the title, in bytes.
 const NOTE_LEN_MAX: usize = 500;
 
-/// How the status page presents itself, and what of it is not for everyone.
+/// The `page` section: the heading of the status page, and the targets hidden from the public.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PageSettings {
     pub comment: Option<String>,
-    /// `None`: the program's name.
+    /// The page title. Defaults to the program's name.
     pub title: Option<String>,
     pub note: String,
     pub hide: Vec<Pattern>,
@@ -107,36 +112,48 @@ impl Entry for PageSettings {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let expected = "a text in quotes";
         keys.means("the page's title");
-        keys.checked("title", &mut self.title, expected, |text| line(text, TITLE_LEN_MAX));
+        keys.checked("title", &mut self.title, expected, |text| {
+            check_single_line(text, TITLE_LEN_MAX)
+        });
         keys.means("a line below it");
-        keys.checked("note", &mut self.note, expected, |text| line(text, NOTE_LEN_MAX));
+        keys.checked("note", &mut self.note, expected, |text| {
+            check_single_line(text, NOTE_LEN_MAX)
+        });
         keys.means("targets that the public page does not show");
         keys.texts("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
         keys.comment(&mut self.comment);
     }
 }
 
-fn line(text: &str, len_max: usize) -> Result<String, String> {
-    let fits = text.len() <= len_max && !text.contains(char::is_control);
-    fits.then(|| text.to_string())
-        .ok_or_else(|| format!("expected one line of at most {len_max} bytes"))
+fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {
+    if text.len() > len_max || text.contains(char::is_control) {
+        return Err(format!("expected one line of at most {len_max} bytes"));
+    }
+    Ok(text.to_string())
 }
 
-const WORDS: [(&str, DownWhen); 3] =
-    [("all", DownWhen::All), ("majority", DownWhen::Majority), ("any", DownWhen::Any)];
-
-fn read_down_when(spot: &mut Spot<'_, '_>) -> Option<DownWhen> {
-    let value = spot.value;
-    let word = WORDS.iter().find(|(word, _)| value.str().as_deref() == Some(word));
-    let count = value.u64().filter(|count| (1..=AGENTS_MAX as u64).contains(count));
-    let found = word.map(|(_, rule)| *rule).or(count.map(|n| DownWhen::AtLeast(n as u32)));
-    spot.or_report(found.ok_or("expected \"all\", \"majority\", \"any\" or a number of agents"))
+fn read_down_when(cx: &mut Spot<'_, '_>) -> Option<DownWhen> {
+    let value = cx.value;
+    match (value.str().as_deref(), value.u64()) {
+        (Some("all"), _) => Some(DownWhen::All),
+        (Some("majority"), _) => Some(DownWhen::Majority),
+        (Some("any"), _) => Some(DownWhen::Any),
+        (_, Some(count)) if (1..=AGENTS_MAX as u64).contains(&count) => {
+            Some(DownWhen::AtLeast(count as u32))
+        }
+        _ => {
+            cx.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
+            None
+        }
+    }
 }
 
 fn write_down_when(value: &DownWhen) -> String {
     match value {
+        DownWhen::All => quote("all"),
+        DownWhen::Majority => quote("majority"),
+        DownWhen::Any => quote("any"),
         DownWhen::AtLeast(count) => count.to_string(),
-        _ => quote(WORDS.iter().find(|(_, rule)| rule == value).map_or("", |(word, _)| word)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The targets of a fleet file: what is probed, how, and by whom.
+//! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
 use super::settings::Settings;
 use super::written::name_of;
@@ -9,6 +9,7 @@ use crate::config::{AGENTS_MAX, NAMES_MAX};
 use crate::model::{Name, Want};
 use crate::units::{Family, HostPort};
 
+/// An entry of the `targets` section, as written, without defaults applied.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct FleetTarget {
     pub comment: Option<String>,
@@ -18,14 +19,15 @@ pub struct FleetTarget {
     pub family: Family,
     pub want: Want,
     pub exchange: Exchange,
-    /// Who probes it, as written.
+    /// The target's own list of agents. Use [`FleetTarget::probers`] for the effective list.
     pub agents: Option<Vec<Name>>,
-    /// The agents of its group, which probe it if it names none: see [`Fleet::part`](super::Fleet::part).
+    /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
+    /// group, or the group has no agents.
     pub of_group: Option<Vec<Name>>,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
-    /// The name that it had before, where that is not clear.
+    /// The target's previous name, for renames that can't be detected automatically.
     pub was: Option<Name>,
 }
 
@@ -34,7 +36,7 @@ impl FleetTarget {
         FleetTarget { name, address, ..FleetTarget::default() }
     }
 
-    /// Whether its name only repeats its address, as that of `HOST:PORT` does.
+    /// Returns whether the target has the default name that is derived from its address.
     pub fn is_named_by_address(&self) -> bool {
         name_of(&self.address) == self.name.as_str()
     }
@@ -48,10 +50,10 @@ impl Entry for FleetTarget {
         keys.name(&mut self.name);
         keys.means("what to connect to. If a name has several addresses, one must answer");
         keys.address(&mut self.address);
-        self.settings.probing(keys);
+        self.settings.visit_probe_keys(keys);
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
-        self.settings.judging(keys);
+        self.settings.visit_rule_keys(keys);
         keys.means("the agents that probe it; by default those of its group, else all");
         keys.texts("agents", &mut self.agents, AGENTS_MAX, name);
         keys.means("targets that this one is reached through");
@@ -65,12 +67,14 @@ impl Entry for FleetTarget {
         keys.comment(&mut self.comment);
     }
 
-    fn short(&mut self, spot: &mut Spot<'_, '_>) -> bool {
-        let is_text = spot.value.str().is_some();
-        if let Some(target) = is_text.then(|| spot.string("", str::parse::<Self>)).flatten() {
+    fn short(&mut self, cx: &mut Spot<'_, '_>) -> bool {
+        let Some(text) = cx.value.str() else {
+            return false;
+        };
+        if let Some(target) = cx.or_report(text.parse::<FleetTarget>()) {
             *self = target;
         }
-        is_text
+        true
     }
 
     fn check(&self, object: &mut Spot<'_, '_>) {

@@ -1,96 +1,150 @@
-//! Addresses as people write them: `HOST:PORT`, or a URL from the address bar, which also says what to ask.
+//! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
+//! also determine the script.
 
 use crate::config::script::{Begin, Exchange, FleetScript, path as check_path};
 use crate::script::preset::{NAMES, Preset};
 use crate::units::{HostPort, dns_name};
 
+/// The error for a line that is not recognizable as a target.
 pub const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
-/// Schemes of URLs, with the preset that they stand for, their usual port, and that of the same with an `s`, for TLS.
-const SCHEMES: [(&str, &str, u16, u16); 20] = [
-    ("https", "https", 443, 0),
-    ("http", "http", 80, 0),
-    ("ws", "", 80, 443),
-    ("ssh", "ssh", 22, 0),
-    ("sftp", "ssh", 22, 0),
-    ("smtp", "smtp", 25, 465),
-    ("submission", "smtp", 587, 0),
-    ("imap", "imap", 143, 993),
-    ("pop3", "pop3", 110, 995),
-    ("ftp", "ftp", 21, 990),
-    ("redis", "redis", 6379, 6379),
-    ("mysql", "mysql", 3306, 0),
-    ("mariadb", "mysql", 3306, 0),
-    ("postgres", "postgres", 5432, 0),
-    ("postgresql", "postgres", 5432, 0),
-    ("ldap", "", 389, 636),
-    ("mqtt", "", 1883, 8883),
-    ("amqp", "", 5672, 5671),
-    ("mongodb", "", 27017, 0),
-    ("rdp", "", 3389, 0),
-];
 
-pub fn address(text: &str) -> Result<(HostPort, Exchange), String> {
-    let is_target = |part: &str| part.contains("://") || part.parse::<HostPort>().is_ok();
-    match text.split_once("://") {
-        Some((_, rest)) if rest.split([',', ';', '|']).skip(1).any(is_target) => {
-            Err("expected one target, not several".to_string())
-        }
-        Some((scheme, rest)) => url(&scheme.to_ascii_lowercase(), rest),
-        None => Ok((text.parse()?, Exchange::default())),
-    }
+/// A URL scheme with a well-known port.
+struct Scheme {
+    name: &'static str,
+    /// The preset that checks this protocol. Without one, the probe only connects.
+    preset: Option<&'static str>,
+    port: u16,
+    /// The port of the TLS variant, whose name has an `s` appended, as in `imaps`.
+    tls_port: Option<u16>,
 }
 
-/// The same for a host with its port beside it. If the host is an address already, both have to agree.
-pub fn on(host: &str, port: &str) -> Result<(HostPort, Exchange), String> {
-    let number = port.trim_end_matches(".0").parse().ok().filter(|port| *port > 0);
-    let port = number.ok_or_else(|| format!("expected a port from 1 to 65535, not {port}"))?;
-    match address(host) {
-        Ok(found) if found.0.port == port => Ok(found),
+const SCHEMES: &[Scheme] = &[
+    Scheme { name: "https", preset: Some("https"), port: 443, tls_port: None },
+    Scheme { name: "http", preset: Some("http"), port: 80, tls_port: None },
+    Scheme { name: "ws", preset: None, port: 80, tls_port: Some(443) },
+    Scheme { name: "ssh", preset: Some("ssh"), port: 22, tls_port: None },
+    Scheme { name: "sftp", preset: Some("ssh"), port: 22, tls_port: None },
+    Scheme { name: "smtp", preset: Some("smtp"), port: 25, tls_port: Some(465) },
+    Scheme { name: "submission", preset: Some("smtp"), port: 587, tls_port: None },
+    Scheme { name: "imap", preset: Some("imap"), port: 143, tls_port: Some(993) },
+    Scheme { name: "pop3", preset: Some("pop3"), port: 110, tls_port: Some(995) },
+    Scheme { name: "ftp", preset: Some("ftp"), port: 21, tls_port: Some(990) },
+    Scheme { name: "redis", preset: Some("redis"), port: 6379, tls_port: Some(6379) },
+    Scheme { name: "mysql", preset: Some("mysql"), port: 3306, tls_port: None },
+    Scheme { name: "mariadb", preset: Some("mysql"), port: 3306, tls_port: None },
+    Scheme { name: "postgres", preset: Some("postgres"), port: 5432, tls_port: None },
+    Scheme { name: "postgresql", preset: Some("postgres"), port: 5432, tls_port: None },
+    Scheme { name: "ldap", preset: None, port: 389, tls_port: Some(636) },
+    Scheme { name: "mqtt", preset: None, port: 1883, tls_port: Some(8883) },
+    Scheme { name: "amqp", preset: None, port: 5672, tls_port: Some(5671) },
+    Scheme { name: "mongodb", preset: None, port: 27017, tls_port: None },
+    Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
+];
+
+/// The probe settings that a URL scheme implies.
+#[derive(Default)]
+struct SchemeDefaults {
+    preset: Option<&'static str>,
+    port: Option<u16>,
+    /// Whether to wrap the connection in TLS. The `https` preset does that by itself.
+    uses_tls: bool,
+}
+
+/// Looks up a lowercase scheme. An unknown scheme implies a plain TCP probe and no default port.
+fn scheme_defaults(name: &str) -> SchemeDefaults {
+    if name == "tls" {
+        return SchemeDefaults { preset: None, port: Some(443), uses_tls: true };
+    }
+    for scheme in SCHEMES {
+        let preset = scheme.preset;
+        if name == scheme.name {
+            return SchemeDefaults { preset, port: Some(scheme.port), uses_tls: false };
+        }
+        if scheme.tls_port.is_some() && name.strip_suffix('s') == Some(scheme.name) {
+            return SchemeDefaults { preset, port: scheme.tls_port, uses_tls: true };
+        }
+    }
+    SchemeDefaults::default()
+}
+
+/// Parses `HOST:PORT` or a URL.
+pub fn parse_address(text: &str) -> Result<(HostPort, Exchange), String> {
+    let Some((scheme, rest)) = text.split_once("://") else {
+        return Ok((text.parse()?, Exchange::default()));
+    };
+    // These separators are legal in a URL, so they only count if another address follows.
+    let mut later_parts = rest.split([',', ';', '|']).skip(1);
+    if later_parts.any(|part| part.contains("://") || part.parse::<HostPort>().is_ok()) {
+        return Err("expected one target, not several".to_string());
+    }
+    parse_url(&scheme.to_ascii_lowercase(), rest)
+}
+
+/// Parses a host and a port that are given separately. If `host` is itself `HOST:PORT` or a URL,
+/// the two ports must agree.
+pub fn parse_host_and_port(host: &str, port: &str) -> Result<(HostPort, Exchange), String> {
+    // Spreadsheets may export the number 443 as `443.0`.
+    let Ok(port @ 1..) = port.trim_end_matches(".0").parse::<u16>() else {
+        return Err(format!("expected a port from 1 to 65535, not {port}"));
+    };
+    match parse_address(host) {
+        Ok((address, exchange)) if address.port == port => Ok((address, exchange)),
         Ok((address, _)) => Err(format!("expected one port, not {} and {port}", address.port)),
         Err(_) => Ok((HostPort { host: (&*dns_name(host)).into(), port }, Exchange::default())),
     }
 }
 
-fn url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
-    let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (place, path) = rest.split_at(end);
-    // Whoever it is for is not asked.
-    let place = place.rsplit_once('@').map_or(place, |(_, place)| place);
+/// Parses a URL that has been split at `://`. Credentials and the fragment are ignored.
+fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
+    let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+    let (authority, path) = rest.split_at(authority_end);
+    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     let path = path.split('#').next().unwrap_or_default();
-    let known = SCHEMES.into_iter().find_map(|(name, preset, port, tls_port)| {
-        match scheme.strip_prefix(name)? {
-            "" => Some((preset, port, false)),
-            "s" if tls_port > 0 => Some((preset, tls_port, true)),
-            _ => None,
-        }
-    });
-    let after_host = place.rsplit_once(']').map_or(place, |(_, after)| after);
-    let (preset, port, has_tls) = known.unwrap_or(("", 0, scheme == "tls"));
-    let address = match port {
-        _ if after_host.contains(':') => place.to_string(),
-        0 if has_tls => format!("{place}:443"),
-        0 => return Err(format!("expected a port: {scheme}://{place}:PORT")),
-        port => format!("{place}:{port}"),
+    let defaults = scheme_defaults(scheme);
+
+    // Colons inside the brackets of an IPv6 address do not introduce a port.
+    let after_brackets = host.rsplit_once(']').map_or(host, |(_, after)| after);
+    let host_and_port = if after_brackets.contains(':') {
+        host.to_string()
+    } else if let Some(port) = defaults.port {
+        format!("{host}:{port}")
+    } else {
+        return Err(format!("expected a port: {scheme}://{host}:PORT"));
     };
-    let (address, _) = self::address(&address)?;
-    let mut preset = NAMES.into_iter().find(|name| *name == preset).map(Preset::new);
-    let http = preset.as_mut().filter(|preset| preset.is_http());
-    if let Some(http) = http.filter(|_| !["", "/"].contains(&path)) {
-        let slash = if path.starts_with('?') { "/" } else { "" };
-        let is_plain = |b: u8| b.is_ascii_graphic();
-        let encoded = |b| if is_plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") };
-        let path: String = path.bytes().map(encoded).collect();
-        http.path = Some(check_path(&format!("{slash}{path}"))?);
+    let address = host_and_port.parse()?;
+
+    let mut exchange = Exchange::default();
+    if defaults.uses_tls {
+        exchange.tls = Some(Begin::AtOnce);
     }
-    let exchange = Exchange {
-        tls: has_tls.then_some(Begin::AtOnce),
-        script: preset.map(|preset| FleetScript::Preset(preset.into())),
-        ..Exchange::default()
-    };
+    if let Some(name) = NAMES.into_iter().find(|name| Some(*name) == defaults.preset) {
+        let mut preset = Preset::new(name);
+        if preset.is_http() && !matches!(path, "" | "/") {
+            preset.path = Some(check_path(&encode_path(path))?);
+        }
+        exchange.script = Some(FleetScript::Preset(preset.into()));
+    }
     Ok((address, exchange))
 }
 
-/// What a target is called whose name nobody gives.
+/// Converts a URL's path and query to an HTTP request target, percent-encoding every byte that is
+/// not visible ASCII.
+fn encode_path(path: &str) -> String {
+    let mut encoded = String::new();
+    if path.starts_with('?') {
+        encoded.push('/');
+    }
+    for byte in path.bytes() {
+        if byte.is_ascii_graphic() {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    encoded
+}
+
+/// Returns the default name for a target at `address`, such as `10.0.0.7-443`.
 pub fn name_of(address: &HostPort) -> String {
     format!("{}-{}", address.host, address.port).replace(':', "-")
 }
