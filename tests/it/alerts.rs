@@ -438,7 +438,7 @@ fn the_running_manager_sends_a_test_by_the_file_as_it_is_now() {
     };
     test("ops").code(0).stdout_has("alert ops: delivered in ");
     assert_eq!(subjects(&site, 1)[0], "test of alert ops by main");
-    test("bad").code(1).stderr_has("exit status: 3; the manager's log has what it said");
+    test("bad").code(1).stderr_has("exit status: 3; see the manager's log");
     manager.stderr.line("no such room");
 }
 

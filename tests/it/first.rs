@@ -70,8 +70,8 @@ fn the_demo_shows_results_and_how_to_watch_own_targets() {
 fn watch_rejects_wrong_arguments() {
     let watch = |words: &[&str]| run(program("tcpmon-manager").arg("watch").args(words));
     watch(&["nas"]).code(2).stderr_has("\"nas\": expected NAME=HOST:PORT");
-    watch(&["a=h:1", "a=h:2"]).code(2).stderr_has("target a is there already");
-    watch(&["h:1", "--data", "x"]).code(2).stderr_has("--data does not go with targets");
+    watch(&["a=h:1", "a=h:2"]).code(2).stderr_has("target a already exists");
+    watch(&["h:1", "--data", "x"]).code(2).stderr_has("--data can't be used with targets");
 }
 
 #[test]
@@ -339,7 +339,7 @@ fn an_invitation_works_once_and_expires_after_a_day() {
     not_listening.kill();
     let mut manager = site.serve(&LISTEN);
     manager.stderr.line("monitoring");
-    refused(&["invite", "local"], "there is an agent local already");
+    refused(&["invite", "local"], "local is the built-in agent");
 
     let mut invitation = invite(&site, "attic");
     // A new invitation for the same name cancels one that was not used.
@@ -358,7 +358,7 @@ fn an_invitation_works_once_and_expires_after_a_day() {
     set_age(&site.path("manager/keys/cellar.invitation"), Duration::from_secs(86_401));
     join("other", &late).code(1).stderr_has("is older than a day");
     on_data(&site, &["revoke", "cellar"]).code(0);
-    refused(&["revoke", "cellar"], "is named cellar");
+    refused(&["revoke", "cellar"], "has no agent named cellar");
     // The agent that joined still works, and its key is in no output and no other file.
     let mut attic = site.agent_with("attic", &[]);
     site.grows("attic", 1);

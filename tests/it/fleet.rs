@@ -275,7 +275,7 @@ fn commands_in_any_directory_use_the_running_managers_fleet_file() {
     };
     let fleet = site.path("fleet.json").display().to_string();
     let more = format!("more={}", site.ports[0]);
-    there(&["add", &more]).code(0).stdout_has(&format!("{fleet}: 1 added, 0 there already"));
+    there(&["add", &more]).code(0).stdout_has(&format!("{fleet}: 1 added, 0 already present"));
     assert!(!elsewhere.join("fleet.json").exists());
     manager.stderr.line("changed on disk: loaded");
     there(&["status"]).code(0).stdout_has("more");
@@ -351,7 +351,7 @@ fn the_menu_changes_the_fleet_of_the_running_manager() {
     // It finds the fleet file by itself.
     let mut command = program("tcpmon-manager");
     let mut menu = Running::start(command.arg("--data").arg(site.path("manager")));
-    menu.stdout.line("A manager runs on ");
+    menu.stdout.line("A manager is already running on ");
     for answer in ["3", "", "2", "remove t1", ""] {
         menu.send(answer);
     }

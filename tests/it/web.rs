@@ -589,14 +589,14 @@ fn targets_are_added_to_the_fleet_file() {
     };
     add(&["nas=10.0.0.7:445", "www.example.org:443"], "")
         .code(0)
-        .stdout_has("fleet.json: 2 added, 0 there already\n");
+        .stdout_has("fleet.json: 2 added, 0 already present\n");
     add(&["-"], "nas 10.0.0.7:445\ndb h:5432 # main\n")
         .code(0)
-        .stdout_has("fleet.json: 1 added, 1 there already\n");
+        .stdout_has("fleet.json: 1 added, 1 already present\n");
     let before = fs::read(site.path("fleet.json")).unwrap();
     add(&["new=h:1", "nas=elsewhere:445"], "")
         .code(1)
-        .stderr_has("target nas is there already, with the address 10.0.0.7:445");
+        .stderr_has("target nas already exists, with the address 10.0.0.7:445");
     add(&["-"], "new h:1\nx\n").code(1).stderr_has("\"x\": expected NAME=HOST:PORT");
     add(&[], "").code(2).stderr_has("NAME=HOST:PORT is missing");
     assert_eq!(fs::read(site.path("fleet.json")).unwrap(), before);

@@ -104,7 +104,7 @@ for words in status report audit export "silence web --for 1h" silence "unsilenc
 done
 check "root invites an agent" says "tcpmon-agent join" manager invite attic --public-address 127.0.0.1:1
 check "root revokes it" manager revoke attic
-check "the menu of root shows the manager" says "A manager runs" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
+check "the menu of root shows the manager" says "A manager is already running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "all data is the service's" is_services "$dir/data"
 stop
 check "without the manager, root's menu starts none" says "no manager runs" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"

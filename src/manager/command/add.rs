@@ -1,4 +1,4 @@
-//! `tcpmon-manager add` and `remove`: the targets of the fleet file.
+//! `tcpmon-manager add` and `remove`: edit the targets in the fleet file.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -22,12 +22,14 @@ use crate::muted::{Pattern, means};
 use crate::text::{cut, listed, saved};
 use crate::units::{HostPort, counted, size_text};
 
-/// Longest part of a name that is made of a text, in bytes.
+/// Maximum length, in bytes, of a name component that is derived from free text.
 const NAME_PART_MAX: usize = 50;
-/// Letters, each with the plain ones for it.
-const PLAIN: &str = "äae öoe üue ÄAe ÖOe ÜUe ßss æae øoe åa àa áa âa ãa çc čc èe ée êe ëe ìi íi îi łl ñn òo óo ôo õo šs ùu úu ûu ýy žz";
+/// Space-separated entries, each a non-ASCII letter followed by its ASCII transliteration.
+const TRANSLITERATIONS: &str = "äae öoe üue ÄAe ÖOe ÜUe ßss æae øoe åa àa áa âa ãa çc čc èe ée êe ëe ìi íi îi łl ñn òo óo ôo õo šs ùu úu ûu ýy žz";
+/// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
-const NAMED_MAX: usize = 8;
+/// Maximum number of names that a message lists.
+const LISTED_NAMES_MAX: usize = 8;
 
 pub const ADD: Program = Program {
     name: "tcpmon-manager add",
@@ -36,13 +38,14 @@ pub const ADD: Program = Program {
         "tcpmon-manager add NAME=HOST:PORT... [--group NAME] [--config FILE] [--data DIR]",
         "tcpmon-manager add - <LIST",
     ],
-    opts: &["--group NAME  the group of these targets", CONFIG_IN_USE, DATA],
+    opts: &["--group NAME  add the targets to this group", CONFIG_IN_USE, DATA],
     more: "\
-Without NAME= a target is called HOST-PORT. A URL also chooses what is asked:
-https://www.example.org/health. The fleet file is created if it is missing.
-Targets that it already has stay as they are.
-A LIST has lines such as NAME HOST:PORT, or a table; # begins a comment. What
-has no TCP port is left out, and named. With exit code 1, a line can't be read.",
+Without NAME=, a target is named HOST-PORT. A URL such as
+https://www.example.org/health also selects the protocol to check. The fleet
+file is created if it is missing, and existing targets are left unchanged.
+A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
+without a TCP port are skipped and reported. The exit code is 1 if a line can't
+be parsed.",
     free_max: TARGETS_MAX,
 };
 
@@ -51,239 +54,330 @@ pub const REMOVE: Program = Program {
     about: "Removes targets from the fleet file.",
     usage: &["tcpmon-manager remove PATTERN... [--with-data] [--config FILE] [--data DIR]"],
     opts: &[
-        "--with-data  also forget what was measured; with group:NAME, also its agents, and who is told of it",
+        "--with-data  also delete the targets' history; with group:NAME, also remove the group's \
+         agents, alerts and exports",
         CONFIG_IN_USE,
         DATA,
     ],
-    more: "A PATTERN is a target's name, in which * stands for any characters, its address, or group:NAME.\nA target that another one depends on stays. Without --with-data, the history is kept.",
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME.\n\
+           A target can't be removed while another one depends on it. Without --with-data, the \
+           history is kept.",
     free_max: TARGETS_MAX,
 };
 
 pub fn add(args: &Args) -> Result<String, Fail> {
-    let (mut rows, is_list) = match args.free() {
+    let is_list = args.free() == ["-"];
+    let mut rows = match args.free() {
         [] => return Err(Fail::Usage("NAME=HOST:PORT is missing".into())),
-        [list] if list == "-" => (rows(&read_list(io::stdin().lock())?), true),
-        words => (typed(words), false),
+        _ if is_list => rows(&read_list(io::stdin().lock())?),
+        words => typed(words),
     };
     let group = args.parsed("--group", str::parse::<Name>)?;
-    rows.iter_mut().for_each(|row| row.group.clone_from(&group));
+    for row in &mut rows {
+        row.group.clone_from(&group);
+    }
+
     let path = match fleet_path(args) {
         Err(Fail::Usage(_)) => PathBuf::from(FLEET_FILE),
         path => path?,
     };
     let outcome = fleet_file::change(&path, KeyRule::Waived, |fleet| {
         let mut outcome = add_rows(fleet, &rows);
-        // A few lines of a list may be wrong. If they are not few, it is another text.
-        if is_list && outcome.added.len() + outcome.known > outcome.unclear {
+        // Tolerate some invalid lines in a list. If at least half are invalid, the input is
+        // probably not a list at all, and one error is enough to show that.
+        if is_list && outcome.added.len() + outcome.existing > outcome.invalid {
             return Ok(outcome);
         }
-        outcome.left.truncate(if is_list && outcome.unclear > 0 { 1 } else { usize::MAX });
+        if is_list && outcome.invalid > 0 {
+            outcome.skipped.truncate(1);
+        }
         outcome.whole()
     })?;
-    let monitored = if args::in_use(args).is_some_and(|used| used == whole(&path)) {
-        let data = args::data(args)?;
-        control::ask(&data, &[control::LOAD])?;
-        format!("monitored by the manager on {}", files::shown(&data))
-    } else {
-        let is_chosen = args.flag("--config") || path == Path::new(SERVICE_FLEET_FILE);
-        let config = format!(" --config {SERVICE_FLEET_FILE}");
-        let service = if is_chosen { String::new() } else { control::or_service(&config) };
-        format!("not monitored yet: start a manager with {}{service}", control::start(&path))
-    };
-    let text = format!("{}: {outcome}\n{monitored}\n", path.display());
-    // Scripts have to notice what could not be read.
-    if outcome.unclear == 0 { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
+
+    let monitoring = reload_if_in_use(args, &path)?;
+    let text = format!("{}: {outcome}\n{monitoring}\n", path.display());
+    // Invalid lines affect the exit code, so that scripts notice them.
+    if outcome.invalid == 0 { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
 }
 
-/// Targets that somebody types, each with its name. Without quotes, the shell makes several words of one.
+/// Asks the running manager to reload the fleet file if it uses the one at `path`.
+///
+/// Returns a line that tells the user whether the file is being monitored.
+fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
+    if args::in_use(args).is_some_and(|used| used == whole(path)) {
+        let data = args::data(args)?;
+        control::ask(&data, &[control::LOAD])?;
+        return Ok(format!("monitored by the manager on {}", files::shown(&data)));
+    }
+    let service_hint = if args.flag("--config") || path == Path::new(SERVICE_FLEET_FILE) {
+        String::new()
+    } else {
+        control::or_service(&format!(" --config {SERVICE_FLEET_FILE}"))
+    };
+    Ok(format!("not monitored yet: start a manager with {}{service_hint}", control::start(path)))
+}
+
+/// Parses targets that were typed on the command line or in the menu.
+///
+/// If the first word has no colon, the words are taken as a single unquoted target, such as
+/// `nas 10.0.0.7 445`, that the shell has split.
 pub fn typed(words: &[String]) -> Vec<Service> {
-    let is_one = words.first().is_some_and(|first| !first.contains(':'));
-    let mut rows = rows(&words.join(if is_one { " " } else { "\n" }));
-    // A row of a table is known by its address.
-    rows.iter_mut().for_each(|row| row.is_named = !row.text.contains(['|', ';', ',', '\t']));
+    let is_single_target = words.first().is_some_and(|first| !first.contains(':'));
+    let mut rows = rows(&words.join(if is_single_target { " " } else { "\n" }));
+    for row in &mut rows {
+        // A row pasted from a table is identified by its address rather than by its name.
+        row.is_named = !row.text.contains(['|', ';', ',', '\t']);
+    }
     rows
 }
 
 pub fn remove(args: &Args) -> Result<String, Fail> {
-    let names = args.free();
-    if names.is_empty() {
+    let patterns = args.free();
+    if patterns.is_empty() {
         return Err(Fail::Usage("PATTERN is missing".into()));
     }
     let path = fleet_path(args)?;
-    let groups = names.iter().filter(|_| args.flag("--with-data"));
-    let groups: Vec<Pattern> = groups.filter_map(|text| text.parse().ok()).collect();
-    let (removed, others) = fleet_file::change(&path, KeyRule::Waived, |fleet| {
-        Ok((remove_all(fleet, names)?, fleet.remove_groups(&groups)))
+    let with_data = args.flag("--with-data");
+    let groups: Vec<Pattern> = if with_data {
+        patterns.iter().filter_map(|text| text.parse().ok()).collect()
+    } else {
+        Vec::new()
+    };
+
+    let (targets, other_names) = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+        let targets = remove_targets(fleet, patterns)?;
+        Ok((targets, fleet.remove_groups(&groups)))
     })?;
-    let names: Vec<&str> = removed.iter().map(|target| target.name.as_str()).collect();
-    if args.flag("--with-data") {
+    let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
+
+    if with_data {
         let data = args::data(args)?;
         control::must_ask(&data, &[control::LOAD])?;
-        let gone = names.iter().copied().chain(others.iter().map(Name::as_str));
-        let request: Vec<&str> = std::iter::once(control::FORGET).chain(gone).collect();
+        let mut request = vec![control::FORGET];
+        request.extend(&names);
+        request.extend(other_names.iter().map(Name::as_str));
         control::must_ask(&data, &request)?;
     }
-    let (path, count) = (path.display(), counted(names.len(), "target"));
-    Ok(format!("{path}: {} removed ({count})\n", listed(&names, NAMED_MAX)))
+    let count = counted(names.len(), "target");
+    Ok(format!("{}: {} removed ({count})\n", path.display(), listed(&names, LISTED_NAMES_MAX)))
 }
 
-fn first_problems(mut problems: Vec<String>) -> Result<()> {
-    let more = problems.len().saturating_sub(PROBLEMS_MAX);
-    problems.truncate(PROBLEMS_MAX);
-    problems.extend((more > 0).then(|| format!("and {}", counted(more, "more problem"))));
-    if problems.is_empty() { Ok(()) } else { Err(Error::new(problems.join("\n"))) }
-}
-
-/// The text of a list. Errors: it can't be read, or is too long.
-fn read_list(input: impl Read) -> Result<String> {
-    let (mut bytes, max) = (Vec::new(), FLEET_BYTES_MAX);
-    input.take(max as u64 + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
-    if bytes.len() > max {
-        return Err(Error::new(format!("the list is longer than {}", size_text(max as u64))));
+/// Fails if there are any problems, listing the first [`PROBLEMS_MAX`] and counting the rest.
+fn fail_on_problems(mut problems: Vec<String>) -> Result<()> {
+    if problems.is_empty() {
+        return Ok(());
     }
-    let text = String::from_utf8(saved::plain(&bytes).into());
-    // Spreadsheets may write a letter as one byte.
-    Ok(text.unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect()))
+    if problems.len() > PROBLEMS_MAX {
+        let omitted = problems.len() - PROBLEMS_MAX;
+        problems.truncate(PROBLEMS_MAX);
+        problems.push(format!("and {}", counted(omitted, "more problem")));
+    }
+    Err(Error::new(problems.join("\n")))
 }
 
-/// What became of a list.
+/// Reads and decodes a list of at most [`FLEET_BYTES_MAX`] bytes.
+fn read_list(input: impl Read) -> Result<String> {
+    let limit = FLEET_BYTES_MAX as u64;
+    let mut bytes = Vec::new();
+    input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
+    if bytes.len() > FLEET_BYTES_MAX {
+        return Err(Error::new(format!("the list is longer than {}", size_text(limit))));
+    }
+    match String::from_utf8(saved::plain(&bytes).into()) {
+        Ok(text) => Ok(text),
+        // Fall back to Latin-1, which some spreadsheets export.
+        Err(error) => Ok(error.as_bytes().iter().copied().map(char::from).collect()),
+    }
+}
+
+/// The outcome of adding rows to a fleet.
 #[derive(Debug, Default)]
 pub struct Added {
-    /// The names of new targets.
+    /// The names of the new targets.
     added: Vec<String>,
-    known: usize,
-    /// What can't be watched or read, and why.
-    left: Vec<String>,
-    /// How much of that can't be read.
-    unclear: usize,
-    /// The groups that have agents, if a new target belongs to none of them.
+    /// The number of rows whose target was already in the fleet.
+    existing: usize,
+    /// One message for each row that was skipped, with the reason.
+    skipped: Vec<String>,
+    /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
+    invalid: usize,
+    /// The groups that have their own agents. Only set if targets were added outside these groups.
     sites: Vec<Name>,
 }
 
 impl Added {
-    /// The same if everything could be added. Else the problems.
+    /// Returns `self` if no row was skipped, and otherwise an error that lists the reasons.
     pub fn whole(self) -> Result<Added> {
-        first_problems(self.left.clone()).map(|()| self)
+        fail_on_problems(self.skipped.clone())?;
+        Ok(self)
     }
 }
 
 impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} added, {} there already", self.added.len(), self.known)?;
-        if !self.left.is_empty() {
-            write!(f, ", {} left out: {}", self.left.len(), listed(&self.left, NAMED_MAX))?;
+        write!(f, "{} added, {} already present", self.added.len(), self.existing)?;
+        if !self.skipped.is_empty() {
+            let reasons = listed(&self.skipped, LISTED_NAMES_MAX);
+            write!(f, ", {} left out: {reasons}", self.skipped.len())?;
         }
         if !self.added.is_empty() {
-            write!(f, "\nnew: {}", listed(&self.added, NAMED_MAX))?;
+            write!(f, "\nnew: {}", listed(&self.added, LISTED_NAMES_MAX))?;
         }
-        if !self.sites.is_empty() {
-            let sites = listed(&self.sites, NAMED_MAX);
-            write!(f, "\nprobed from every site: for one alone, --group takes {sites}")?;
+        if let Some(site) = self.sites.first() {
+            let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
+            write!(f, "\nevery site will probe {targets}; to use one site, add --group {site}")?;
+            if self.sites.len() > 1 {
+                write!(f, " (other sites: {})", listed(&self.sites[1..], LISTED_NAMES_MAX))?;
+            }
         }
         Ok(())
     }
 }
 
-/// The places of targets in the fleet by name and by address. Only addresses have a colon.
+/// Maps a target's name and its [`address_key`]s to indices into [`Fleet::targets`].
+///
+/// The two kinds of key can't collide, because only addresses contain a colon.
 type TargetIndex = HashMap<String, Vec<usize>>;
 
-/// Adds the rows that are new.
+/// Adds a target for each row that isn't in the fleet yet.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
-    let (mut outcome, mut known) = (Added::default(), TargetIndex::new());
-    (0..fleet.targets.len()).for_each(|at| note(&mut known, fleet, at));
+    let mut index = TargetIndex::new();
+    for (position, target) in fleet.targets.iter().enumerate() {
+        index_target(&mut index, target, position);
+    }
+
+    let mut outcome = Added::default();
     for row in rows {
-        match new_target(row, fleet, &known) {
-            Ok(None) => outcome.known += 1,
+        match new_target(row, fleet, &index) {
+            Ok(None) => outcome.existing += 1,
             Ok(Some(target)) => {
                 outcome.added.push(target.name.to_string());
+                index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(target);
-                note(&mut known, fleet, fleet.targets.len() - 1);
             }
             Err(Lack::Other(reason)) => {
-                outcome.left.push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
+                outcome
+                    .skipped
+                    .push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
             }
             Err(Lack::Unclear(expected)) => {
-                outcome.left.push(format!("{}: {expected}", quoted(&row.text)));
-                outcome.unclear += 1;
+                outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
+                outcome.invalid += 1;
             }
         }
     }
+
     let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
-    let is_of_site = |row: &Service| row.group.as_ref().is_some_and(|group| sites.contains(group));
-    if !outcome.added.is_empty() && !rows.iter().all(is_of_site) {
+    let all_in_sites =
+        rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
+    if !outcome.added.is_empty() && !all_in_sites {
         outcome.sites = sites;
     }
     outcome
 }
 
-fn note(known: &mut TargetIndex, fleet: &Fleet, at: usize) {
-    let FleetTarget { name, address, group, .. } = &fleet.targets[at];
-    let place = address.to_string().to_lowercase();
-    // Many sites have the same private addresses.
-    let in_group = group.iter().map(|group| format!("{place} {group}"));
-    for key in [name.to_string(), place.clone()].into_iter().chain(in_group) {
-        known.entry(key).or_default().push(at);
+fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
+    let mut keys = vec![target.name.to_string(), address_key(&target.address, None)];
+    if let Some(group) = &target.group {
+        keys.push(address_key(&target.address, Some(group)));
+    }
+    for key in keys {
+        index.entry(key).or_default().push(position);
     }
 }
 
-/// The target that a row stands for; `None` if it is there. What is typed is known by its name, a row of a list by its
-/// address, and by what a URL asks there.
+/// Returns the index key for an address. The key includes the group, because different sites often
+/// use the same private addresses.
+fn address_key(address: &HostPort, group: Option<&Name>) -> String {
+    let address = address.to_string().to_lowercase();
+    match group {
+        Some(group) => format!("{address} {group}"),
+        None => address,
+    }
+}
+
+/// Returns the targets that are indexed under `key`.
+fn look_up<'a>(
+    fleet: &'a Fleet,
+    index: &'a TargetIndex,
+    key: &str,
+) -> impl Iterator<Item = &'a FleetTarget> + use<'a> {
+    index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
+}
+
+/// Builds the target for a row, or returns `None` if the fleet already has it.
+///
+/// A typed target is identified by its name. A row of a list is identified by its address and, if it
+/// is a URL, by the request that the URL implies.
 fn new_target(
     row: &Service,
     fleet: &Fleet,
-    known: &TargetIndex,
+    index: &TargetIndex,
 ) -> Result<Option<FleetTarget>, Lack> {
     let (address, exchange) = row.found.clone()?;
-    let mut names = names_for(row, &address);
-    // Many sites have a device of this name.
-    let mut others = known.get(&names[0]).into_iter().flatten().map(|at| &fleet.targets[*at].group);
-    let is_taken = others.any(|other| *other != row.group && (other.is_some() || !row.is_named));
-    if let (Some(group), true) = (&row.group, is_taken) {
-        names.iter_mut().for_each(|name| *name = format!("{group}-{name}"));
+    let mut names = candidate_names(row, &address);
+    if let Some(group) = &row.group {
+        // Different sites often have devices with the same name, so prefix the group on a clash.
+        let is_taken = look_up(fleet, index, &names[0])
+            .any(|other| other.group != row.group && (other.group.is_some() || !row.is_named));
+        if is_taken {
+            for name in &mut names {
+                *name = format!("{group}-{name}");
+            }
+        }
     }
-    let key = match &row.group {
-        _ if row.is_named => names[0].clone(),
-        Some(group) => format!("{} {group}", address.to_string().to_lowercase()),
-        None => address.to_string().to_lowercase(),
-    };
-    let same = || known.get(&key).into_iter().flatten().map(|at| &fleet.targets[*at]);
-    let is_there = |target: &FleetTarget| {
-        let is_asked = exchange == Exchange::default() || exchange == target.exchange;
-        is_asked && (!row.is_named || address == target.address)
-    };
-    if same().any(is_there) {
+
+    let key =
+        if row.is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
+    let exists = look_up(fleet, index, &key).any(|target| {
+        let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
+        exchange_matches && (!row.is_named || address == target.address)
+    });
+    if exists {
         return Ok(None);
     }
-    if let Some(FleetTarget { name, address, .. }) = same().next().filter(|_| row.is_named) {
-        let text = format!("target {name} is there already, with the address {address}");
-        return Err(Lack::Unclear(text));
+    if row.is_named {
+        if let Some(FleetTarget { name, address, .. }) = look_up(fleet, index, &key).next() {
+            let message = format!("target {name} already exists, with the address {address}");
+            return Err(Lack::Unclear(message));
+        }
     }
+
     let numbered = (2..).map(|number| format!("{}-{number}", names[0]));
-    let name = names.iter().cloned().chain(numbered).find(|name| !known.contains_key(name));
-    let name = name.unwrap_or_default().parse().map_err(Lack::Unclear)?;
+    let unused = names.iter().cloned().chain(numbered).find(|name| !index.contains_key(name));
+    let name = unused.unwrap_or_default().parse().map_err(Lack::Unclear)?;
     Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::new(name, address) }))
 }
 
-/// Names for a row, the best first: its own, also with the service or the port. Without one, the address.
-fn names_for(row: &Service, address: &HostPort) -> Vec<String> {
-    let name = row.names.first().map(|name| valid(name)).filter(|name| !name.is_empty());
-    let Some(name) = name else { return vec![name_of(address)] };
-    // Several words say more than the service.
-    let service = row.names.get(1).filter(|service| !service.contains([' ', '.']));
-    let service = service.map_or(name.clone(), |service| format!("{name}-{}", valid(service)));
-    vec![name.clone(), service, format!("{name}-{}", address.port)]
+/// Returns possible names for a row in order of preference: its own name, then that name with the
+/// service appended, then with the port. A row without a name is named after its address.
+fn candidate_names(row: &Service, address: &HostPort) -> Vec<String> {
+    let name = row.names.first().map(|name| sanitize_name(name)).unwrap_or_default();
+    if name.is_empty() {
+        return vec![name_of(address)];
+    }
+    let with_service = match row.names.get(1) {
+        // Text with spaces or dots is more likely a description than the name of a service.
+        Some(service) if !service.contains([' ', '.']) => {
+            format!("{name}-{}", sanitize_name(service))
+        }
+        _ => name.clone(),
+    };
+    let with_port = format!("{name}-{}", address.port);
+    vec![name, with_service, with_port]
 }
 
-/// A text as a name: `Web shop` is `Web-shop`, `Küche` is `Kueche`.
-fn valid(text: &str) -> String {
+/// Converts free text to a name: `Web shop` becomes `Web-shop`, and `Küche` becomes `Kueche`.
+fn sanitize_name(text: &str) -> String {
     if text.parse::<Name>().is_ok() {
         return text.to_string();
     }
     let mut name = String::new();
     for letter in text.chars() {
-        match PLAIN.split(' ').find_map(|plain| plain.strip_prefix(letter)) {
-            Some(plain) => name += plain,
+        match TRANSLITERATIONS.split(' ').find_map(|entry| entry.strip_prefix(letter)) {
+            Some(ascii) => name += ascii,
             None if letter.is_ascii_alphanumeric() || "._".contains(letter) => name.push(letter),
             None if name.ends_with('-') => {}
             None => name.push('-'),
@@ -292,50 +386,66 @@ fn valid(text: &str) -> String {
     cut(name.trim_matches('-'), NAME_PART_MAX).to_string()
 }
 
-/// Removes the targets with these names, patterns or addresses, and returns them. Else the first problems.
-fn remove_all(fleet: &mut Fleet, texts: &[String]) -> Result<Vec<FleetTarget>> {
-    // There may be many of each, so they are looked up.
-    let mut known = HashMap::<String, Vec<&str>>::new();
+/// Removes and returns the targets that match the given names, patterns or addresses.
+///
+/// # Errors
+///
+/// Fails if a selector matches nothing, an address is ambiguous, or a remaining target depends on a
+/// removed one. The caller must then discard `fleet`.
+fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTarget>> {
+    // There may be thousands of both targets and selectors, so avoid a linear search for each.
+    let mut index = HashMap::<String, Vec<&str>>::new();
     for FleetTarget { name, address, .. } in &fleet.targets {
-        known.entry(name.to_string()).or_default().push(name.as_str());
-        known.entry(address.to_string()).or_default().push(name.as_str());
+        index.entry(name.to_string()).or_default().push(name.as_str());
+        index.entry(address.to_string()).or_default().push(name.as_str());
     }
-    let (mut gone, mut problems) = (HashSet::<String>::new(), Vec::new());
-    for text in texts {
-        let pattern = text.parse::<Pattern>().ok().filter(|of| text.contains('*') || of.is_group());
-        let found = match &pattern {
-            Some(pattern) => {
-                let is_meant = |of: &&FleetTarget| means(from_ref(pattern), of.called());
-                fleet.targets.iter().filter(is_meant).map(|of| of.name.as_str()).collect()
-            }
+
+    let mut selected = HashSet::<String>::new();
+    let mut problems = Vec::new();
+    for selector in selectors {
+        let pattern = selector.parse::<Pattern>().ok();
+        let pattern = pattern.filter(|pattern| selector.contains('*') || pattern.is_group());
+        let matches = match &pattern {
+            Some(pattern) => fleet
+                .targets
+                .iter()
+                .filter(|target| means(from_ref(pattern), target.called()))
+                .map(|target| target.name.as_str())
+                .collect(),
             None => {
-                let address = text.parse::<HostPort>().map(|address| address.to_string());
-                known.get(address.as_ref().unwrap_or(text)).cloned().unwrap_or_default()
+                let address = selector.parse::<HostPort>().map(|address| address.to_string());
+                index.get(address.as_ref().unwrap_or(selector)).cloned().unwrap_or_default()
             }
         };
-        match found[..] {
-            // The search for a similar name takes long, and the others are only counted.
+        match matches[..] {
+            // Further problems are only counted, so skip the expensive search for a similar name.
             [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
-            [] if pattern.as_ref().is_some_and(|of| fleet.has(of)) => {}
-            [] => problems.push(fleet.unknown(text)),
+            [] if pattern.as_ref().is_some_and(|pattern| fleet.has(pattern)) => {}
+            [] => problems.push(fleet.unknown(selector)),
             [_, _, ..] if pattern.is_none() => {
-                let names = listed(&found, NAMED_MAX);
-                problems.push(format!("{text} is the address of {names}: write a name"));
+                let names = listed(&matches, LISTED_NAMES_MAX);
+                problems.push(format!("{selector} is the address of {names}: use a name instead"));
             }
-            _ => gone.extend(found.into_iter().map(str::to_string)),
+            _ => selected.extend(matches.into_iter().map(str::to_string)),
         }
     }
-    let is_gone = |target: &FleetTarget| gone.contains(target.name.as_str());
-    let (removed, kept) = std::mem::take(&mut fleet.targets).into_iter().partition(is_gone);
+
+    let (removed, kept) = std::mem::take(&mut fleet.targets)
+        .into_iter()
+        .partition(|target| selected.contains(target.name.as_str()));
     fleet.targets = kept;
     for target in &fleet.targets {
-        let needed = target.depends_on.iter().filter(|name| gone.contains(name.as_str()));
-        problems.extend(needed.map(|name| format!("{name}: {} depends on it", target.name)));
+        for dependency in &target.depends_on {
+            if selected.contains(dependency.as_str()) {
+                problems.push(format!("{dependency}: {} depends on it", target.name));
+            }
+        }
     }
-    first_problems(problems).map(|()| removed)
+    fail_on_problems(problems)?;
+    Ok(removed)
 }
 
-/// Adds the targets of a list to an empty fleet. Returns the fleet file.
+/// Adds the targets in `list` to an empty fleet, and returns the resulting fleet file.
 #[cfg(test)]
 pub fn tried(list: &str) -> Result<String> {
     let mut fleet = Fleet::default();

@@ -1,6 +1,8 @@
-//! `tcpmon-manager alert test NAME`: sends a test message to a receiver of the fleet file, and
-//! prints the result. The manager that runs sends it, as it sends all others; without one, this process
-//! does.
+//! `tcpmon-manager alert test NAME`: sends a test message to an alert receiver and prints the
+//! result.
+//!
+//! If a manager is running, it sends the message, so that the test takes the same path as a real
+//! alert. Otherwise this process sends it.
 
 use std::sync::Arc;
 
@@ -21,7 +23,7 @@ use crate::units::latency_text;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager alert",
-    about: "Sends a test message to a receiver of alerts, and tells how that went.",
+    about: "Sends a test message to an alert receiver, and reports the result.",
     usage: &["tcpmon-manager alert test NAME [--config FILE]"],
     opts: &[CONFIG_IN_USE, DATA],
     more: "",
@@ -33,48 +35,53 @@ pub fn command(args: &Args) -> Result<String, Fail> {
         [verb, name] if verb == "test" => name,
         _ => return Err(Fail::Usage("expected test NAME".into())),
     };
-    // Elsewhere than on Unix, a manager has to answer at once.
+    // On other platforms the control channel can't wait for a slow response.
     if cfg!(unix) && !args.flag("--config") {
-        if let Some(said) = control::ask(&data(args)?, &["alert", "test", name])? {
-            return Ok(said);
+        if let Some(response) = control::ask(&data(args)?, &["alert", "test", name])? {
+            return Ok(response);
         }
     }
     owner::owned(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
         let name = &args.free()[1];
-        Ok(test(&fleet, name, files::host_name("manager"), &Resolver::default())?)
+        Ok(send_test(&fleet, name, files::host_name("manager"), &Resolver::default())?)
     })
 }
 
-/// The running manager's answer, by the fleet file as it is now.
+/// Handles `alert test` in the running manager, after reloading the fleet file if it has changed.
 pub fn answer(core: &Arc<Core>, name: &str) -> Result<String> {
     core.load_changes()?;
-    let sent = test(&core.fleet(), name, core.options.name.clone(), &core.resolver);
-    Ok(sent.map_err(|error| match error.to_string() {
-        text if text.starts_with("run ") => format!("{text}; the manager's log has what it said"),
-        text => text,
-    })?)
+    send_test(&core.fleet(), name, core.options.name.clone(), &core.resolver).map_err(|error| {
+        let mut message = error.to_string();
+        if message.starts_with("run ") {
+            message += "; see the manager's log for the program's output";
+        }
+        Error::new(message)
+    })
 }
 
-fn test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result<String> {
-    let names = fleet.alerts.iter().map(|rule| rule.name.as_str());
-    let found = fleet.alerts.iter().find(|rule| rule.name.as_str() == name);
-    let rule = found.ok_or_else(|| Error::new(unknown("alert", name, names)))?;
-    let began = clock::mono();
-    let sent = deliver(resolver, rule, &message(rule, manager), &fleet.base);
-    sent.map_err(|failed| failed.error)?;
-    let took = latency_text(micros(clock::mono().since(began)));
-    let is_pager = rule.form() == Some(&Form::PagerDuty);
-    let rest = if is_pager { ". Resolve the incident that it has opened" } else { "" };
-    Ok(format!("alert {name}: delivered in {took}{rest}\n"))
+fn send_test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result<String> {
+    let Some(rule) = fleet.alerts.iter().find(|rule| rule.name.as_str() == name) else {
+        let names = fleet.alerts.iter().map(|rule| rule.name.as_str());
+        return Err(Error::new(unknown("alert", name, names)));
+    };
+
+    let start = clock::mono();
+    deliver(resolver, rule, &test_notification(rule, manager), &fleet.base)
+        .map_err(|failed| failed.error)?;
+    let elapsed = latency_text(micros(clock::mono().since(start)));
+
+    let is_pagerduty = rule.form() == Some(&Form::PagerDuty);
+    let hint = if is_pagerduty { ". Resolve the incident that it has opened" } else { "" };
+    Ok(format!("alert {name}: delivered in {elapsed}{hint}\n"))
 }
 
-fn message(rule: &AlertRule, manager: Name) -> Notification {
+fn test_notification(rule: &AlertRule, manager: Name) -> Notification {
     let at = clock::wall();
-    let target = Subject::Target("test".parse().expect("a name"));
+    let target = Subject::Target("test".parse().expect("\"test\" is a valid name"));
     let change = Change::new(target, Condition::Down.since(at), Condition::Fine.since(at));
     let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
     let events = vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }];
-    let (id, alert) = (format!("{:016x}", clock::random()), rule.name.clone());
-    Notification { id, at, alert, manager, test: true, events }
+    let id = format!("{:016x}", clock::random());
+    Notification { id, at, alert: rule.name.clone(), manager, test: true, events }
 }

@@ -1,5 +1,7 @@
-//! What the running manager answers to `control`. It carries out the commands that are about what it
-//! has in memory. The menu and the live view ask the same way.
+//! The server side of the control socket.
+//!
+//! The running manager handles the requests that need its in-memory state. The menu and the live
+//! view use the same requests, even when they run in the manager's own process.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -18,27 +20,34 @@ use crate::manager::show::view;
 use crate::manager::store::invitations;
 use crate::net::local;
 
-/// A test of an alert waits for its receiver, and others do not wait for it.
-const ANSWERS_AT_ONCE: usize = 4;
+/// Maximum number of requests handled concurrently. An alert test blocks until its receiver
+/// responds, and must not hold up other requests.
+const CONCURRENT_REQUESTS_MAX: usize = 4;
 
+/// Starts serving the control socket. A failure is reported as a notice and isn't fatal.
 pub fn listen(core: &Arc<Core>) {
-    let asked = Arc::clone(core);
-    let answer = move |line: &str| {
-        let request = json::parse(line.as_bytes()).context(|| "read the request".to_string())?;
-        let words = Vec::<String>::read(&request)?;
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        answer(&asked, &words)
-    };
-    if let Err(error) = local::serve(core.data(), ANSWERS_AT_ONCE, answer) {
+    let shared = Arc::clone(core);
+    let result = local::serve(core.data(), CONCURRENT_REQUESTS_MAX, move |line: &str| {
+        handle_line(&shared, line)
+    });
+    if let Err(error) = result {
         core.notice(format!("{error}; other commands can't reach this manager"));
     }
 }
 
-fn answer(core: &Arc<Core>, words: &[&str]) -> Result<String> {
+/// Handles one request, encoded as a JSON array of words.
+fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
+    let request = json::parse(line.as_bytes()).context(|| "read the request".to_string())?;
+    let words = Vec::<String>::read(&request)?;
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    handle_request(core, &words)
+}
+
+fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
         [LOAD] => core.load_changes().map(|()| String::new()),
         [SUMMARY] => Ok(status::summary(core)),
-        [FRAME, terms @ ..] => view::requested(&core.board(), core.now(), terms)
+        [FRAME, parameters @ ..] => view::requested(&core.board(), core.now(), parameters)
             .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR")),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
         [INVITE, agent, address @ ..] => invite::invited(core, agent, address.first().copied()),
@@ -50,28 +59,36 @@ fn answer(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         }
         [FORGET, names @ ..] => {
             let names = names.iter().map(|name| name.parse());
-            let names: std::result::Result<Vec<_>, String> = names.collect();
-            core.forget(names?).map(|()| String::new())
+            let names = names.collect::<Result<Vec<_>, String>>()?;
+            core.forget(names)?;
+            Ok(String::new())
         }
         ["alert", "test", name] => alert::answer(core, name),
-        ["status", words @ ..] => status::answer(core, &parsed(&status::PROGRAM, words)?),
-        ["silence", words @ ..] => silence::silence(core, &parsed(&silence::SILENCE, words)?),
-        ["unsilence", words @ ..] => silence::unsilence(core, &parsed(&silence::UNSILENCE, words)?),
-        _ => Err(Error::new(format!("no request {}", words.join(" ")))),
+        ["status", words @ ..] => status::answer(core, &parse_args(&status::PROGRAM, words)?),
+        ["silence", words @ ..] => silence::silence(core, &parse_args(&silence::SILENCE, words)?),
+        ["unsilence", words @ ..] => {
+            silence::unsilence(core, &parse_args(&silence::UNSILENCE, words)?)
+        }
+        _ => Err(Error::new(format!("unknown request: {}", words.join(" ")))),
     }
 }
 
-fn parsed(program: &'static Program, words: &[&str]) -> Result<Args> {
+/// Parses the command line that a client forwarded.
+fn parse_args(program: &'static Program, words: &[&str]) -> Result<Args> {
     cli::parse(program, words.iter().map(OsString::from).collect()).map_err(|fail| match fail {
-        Fail::Usage(text) => Error::new(text),
-        _ => Error::new("help needs no running manager"),
+        Fail::Usage(message) => Error::new(message),
+        _ => Error::new("--help and --version are not available over the control socket"),
     })
 }
 
-/// A function that asks the manager in this process, or else the one that runs on `data`.
+/// Returns a function that sends requests to a manager: directly to `core` if there is one, and
+/// otherwise to the control socket in `data`.
 pub fn asker<'a>(
     core: Option<&'a Arc<Core>>,
     data: &'a Path,
 ) -> impl Fn(&[&str]) -> Result<String> + 'a {
-    move |words| core.map_or_else(|| must_ask(data, words), |core| answer(core, words))
+    move |words| match core {
+        Some(core) => handle_request(core, words),
+        None => must_ask(data, words),
+    }
 }

@@ -1,6 +1,6 @@
-//! Options that several commands take, and what they mean.
+//! Command-line options that several commands share, and the rules for their defaults.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::cli::{Args, Fail};
 use crate::config::{Fleet, KeyRule, Part};
@@ -15,132 +15,177 @@ use crate::manager::store::invitations;
 use crate::model::Wall;
 use crate::units::{parse_moment, timestamp};
 
-/// Of commands that run the manager.
-pub const CONFIG: &str =
-    "--config FILE  the fleet file (default: fleet.json here, else the one used last)";
-/// Of commands beside it.
+/// `--config` for commands that start a manager.
+pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
+     directory, or the file used last)";
+/// `--config` for commands that work alongside a running manager.
 pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the running manager's, \
-     else fleet.json here, else the one used last)";
-pub const DATA: &str = "--data DIR  where the history is kept (default: the service's, else \
-     ~/.local/state/tcpmon/manager)";
-pub const INSECURE: &str = "--insecure  allow links beyond loopback without a key: anyone on the way may read them, and \
-     pose as an agent";
-/// Options of every command that runs the manager.
+     then fleet.json in the current directory, then the file used last)";
+pub const DATA: &str = "--data DIR  the data directory, which holds the history (default: the \
+     service's, or ~/.local/state/tcpmon/manager)";
+pub const INSECURE: &str = "--insecure  allow unencrypted links beyond loopback; anyone on the \
+     network path can read them and impersonate an agent";
+/// The options of every command that starts a manager.
 pub const MONITORING: &[&str] = &[
     CONFIG,
     DATA,
-    "--name NAME  what the manager calls itself to agents (default: the host's name)",
-    "--listen ADDR  IP:PORT to listen on for agents that dial in; port 0 picks a free one",
+    "--name NAME  the name by which agents know this manager (default: the host name)",
+    "--listen ADDR  listen for connections from agents on this IP:PORT; port 0 picks a free port",
     "--take-over  replace configurations on agents that belong to another manager",
-    "--flush D  write results to the disk at most this long after they come; until then, agents \
-     keep them (default: 15s)",
-    "--history-limit SIZE  beyond this, old results are summarised, later deleted (default: 1GiB)",
+    "--flush D  maximum delay before received results are written to disk; agents keep their \
+     copy until then (default: 15s)",
+    "--history-limit SIZE  maximum size of the history; to stay below it, old results are \
+     summarised and eventually deleted (default: 1GiB)",
     access::HTTP,
     access::TOKEN_FILE,
-    "--http-public  HTTP shows the status page to everyone, without addresses, agents and what \
-     \"page\" hides; the rest only with the token, if there is one",
+    "--http-public  serve the status page to everyone, without addresses, agents or anything \
+     that \"page\" hides; all other routes require the token",
     INSECURE,
 ];
-pub const JSON: &str = "--json  one JSON document instead of a table";
-pub const SINCE: &str = "--since WHEN  how far back to look, or from when: 7d, 2026-12-01, 2026-12-01T22:00Z (UTC) \
-     (default: 24h)";
-pub const UNTIL: &str = "--until WHEN  up to when, written like --since (default: now)";
+pub const JSON: &str = "--json  print a JSON document instead of a table";
+pub const SINCE: &str = "--since WHEN  start of the period, as an age or a time in UTC: 7d, \
+     2026-12-01, 2026-12-01T22:00Z (default: 24h)";
+pub const UNTIL: &str = "--until WHEN  end of the period, in the format of --since (default: now)";
 
+/// Returns whether links beyond loopback require a key, according to `--insecure`.
 pub fn key_rule(args: &Args) -> KeyRule {
     if args.flag("--insecure") { KeyRule::Waived } else { KeyRule::Required }
 }
 
-/// The fleet in force, if there is one, and what the PATTERNs of a command mean in it. Without any, all is meant,
-/// whatever the fleet is.
+/// Returns the current fleet and the subset of it that the command's patterns select.
+///
+/// The fleet is empty if it can't be loaded. Without patterns, everything is selected and the fleet
+/// file is not read.
 pub fn part(args: &Args) -> Result<(Fleet, Part), Fail> {
     if args.free().is_empty() {
         return Ok(Default::default());
     }
-    let (data, path) = (used_data(args)?, fleet_path(args).ok());
-    let fleet = path.and_then(|path| invitations::fleet_in_force(&data, &path).ok());
-    let fleet = fleet.unwrap_or_default();
+    let data = used_data(args)?;
+    let fleet = match fleet_path(args) {
+        Ok(path) => invitations::fleet_in_force(&data, &path).unwrap_or_default(),
+        Err(_) => Fleet::default(),
+    };
     let part = silences::part(args.free(), &fleet)?;
     Ok((fleet, part))
 }
 
-/// The data directory. Errors: this user has none, and so means the service's, which only root can enter.
+/// Returns the path of the data directory, which may not exist yet.
+///
+/// # Errors
+///
+/// Fails with a hint to use `sudo` if the user has no data directory and the manager is installed
+/// as a service whose directory the user can't access.
 pub fn data(args: &Args) -> Result<PathBuf> {
     let data = files::data_dir("manager", args.get("--data"))?;
-    let is_named = args.flag("--data") || matches!(args.program.command(), "" | "serve");
-    if !is_named && !files::exists(&data) && files::is_service_closed("manager") {
+    let is_explicit = args.flag("--data") || matches!(args.program.command(), "" | "serve");
+    if !is_explicit && !files::exists(&data) && files::is_service_closed("manager") {
         return Err(format!("the manager here is a service: {}", files::typed("sudo")).into());
     }
     Ok(data)
 }
 
-/// The same where a manager has to have run.
+/// Like [`data`], but fails if the directory doesn't exist because no manager has ever run there.
 pub fn used_data(args: &Args) -> Result<PathBuf, Fail> {
     let data = data(args)?;
     if data.is_dir() { Ok(data) } else { Err(control::not_running(&data).into()) }
 }
 
-/// The fleet file that was used last with the data directory. Another user can lead root there only
-/// to a fleet file that is root's or that user's own.
+/// Returns the fleet file that was last used with the data directory.
+///
+/// The path is stored in the data directory, so that directory's owner controls it. When root reads
+/// another user's directory, the path is therefore checked with [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data(args).ok()?;
-    let path = READ.on(&fleet_file::path_place(&data), b"").ok()??;
-    let path = PathBuf::from(String::from_utf8(path).ok()?);
-    let may_lead_to = |owner: Owner| match Owner::of(&path) {
-        Some(other) => other.uid == owner.uid,
-        // The kernel's files are empty, and some of them do something when they are read.
-        None if path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0) => {
-            let text = READ.on(&path, b"").ok().flatten().unwrap_or_default();
-            String::from_utf8_lossy(&text).contains("\"targets\"")
-        }
-        None => false,
-    };
-    Owner::of(&data).is_none_or(may_lead_to).then_some(path)
+    let stored = READ.on(&fleet_file::path_place(&data), b"").ok()??;
+    let path = PathBuf::from(String::from_utf8(stored).ok()?);
+    match Owner::of(&data) {
+        Some(owner) if !is_safe_for_root(&path, &owner) => None,
+        _ => Some(path),
+    }
 }
 
-/// The fleet file for a command beside the manager: the one that is named, else that of the manager
-/// that runs, else the one that a manager would start with.
+/// Returns whether root may open a path that `supplier` provided. The file must either belong to
+/// that user, or belong to root and look like a fleet file.
+fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
+    if let Some(owner) = Owner::of(path) {
+        return owner.uid == supplier.uid;
+    }
+    // Kernel pseudo-files report a size of zero, and reading some of them has side effects.
+    if !path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
+        return false;
+    }
+    let text = READ.on(path, b"").ok().flatten().unwrap_or_default();
+    String::from_utf8_lossy(&text).contains("\"targets\"")
+}
+
+/// Returns the fleet file for a command that doesn't start a manager.
+///
+/// `--config` takes precedence, followed by the running manager's file and then by the defaults of
+/// [`own_fleet_path`].
 pub fn fleet_path(args: &Args) -> Result<PathBuf, Fail> {
-    let in_use = in_use(args).filter(|_| !args.flag("--config"));
-    in_use.map_or_else(|| own_fleet_path(args), Ok)
+    match in_use(args) {
+        Some(path) if !args.flag("--config") => Ok(path),
+        _ => own_fleet_path(args),
+    }
 }
 
-/// The fleet file of the manager that runs.
+/// Returns the running manager's fleet file, or `None` if no manager is running.
 pub fn in_use(args: &Args) -> Option<PathBuf> {
-    let runs = |data: PathBuf| !matches!(control::ask(&data, &[SUMMARY]), Ok(None));
-    let last = last_fleet_path(args).filter(|path| path.is_file());
-    last.filter(|_| data(args).is_ok_and(runs))
+    let path = last_fleet_path(args).filter(|path| path.is_file())?;
+    let data = data(args).ok()?;
+    match control::ask(&data, &[SUMMARY]) {
+        Ok(None) => None,
+        // A manager that fails to answer is still running.
+        Ok(Some(_)) | Err(_) => Some(path),
+    }
 }
 
-/// The fleet file for a manager that starts: the one that is named, else the one in this directory,
-/// else the one used last, else the service's for root, which may not have started yet.
+/// Returns the fleet file that a manager would load at startup.
+///
+/// Without `--config`, this is the first that exists of: `fleet.json` in the current directory, the
+/// file used last, and, for root, the service's file (the service may never have started).
 pub fn own_fleet_path(args: &Args) -> Result<PathBuf, Fail> {
     if let Some(path) = args.get("--config") {
         return Ok(PathBuf::from(path));
     }
-    // It may name programs to run.
+    // A fleet file can specify programs to run, so another user's file is never loaded implicitly.
     if files::exists(FLEET_FILE.as_ref()) && !files::is_trusted(FLEET_FILE.as_ref()) {
-        let text =
+        let message =
             "fleet.json here belongs to another user: if you trust it, name it with --config";
-        return Err(Fail::Failed(Error::new(text)));
+        return Err(Fail::Failed(Error::new(message)));
     }
-    let service = files::may_change(SERVICE_FLEET_FILE.as_ref()) && !args.flag("--data");
-    let service = service.then(|| SERVICE_FLEET_FILE.into());
-    let usual = [Some(FLEET_FILE.into()), last_fleet_path(args), service];
-    let found = usual.into_iter().flatten().find(|path: &PathBuf| path.is_file());
-    let none = "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \
-                --config";
-    let none = || Fail::Usage(none.to_string() + &control::or_service(""));
-    found.ok_or_else(|| data(args).map_or_else(Fail::Failed, |_| none()))
+
+    let mut candidates = vec![PathBuf::from(FLEET_FILE)];
+    candidates.extend(last_fleet_path(args));
+    if files::may_change(SERVICE_FLEET_FILE.as_ref()) && !args.flag("--data") {
+        candidates.push(SERVICE_FLEET_FILE.into());
+    }
+    if let Some(path) = candidates.into_iter().find(|path| path.is_file()) {
+        return Ok(path);
+    }
+
+    // If the user probably meant the service, the hint to use `sudo` is the better error.
+    data(args).map_err(Fail::Failed)?;
+    Err(Fail::Usage(format!(
+        "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \
+         --config{}",
+        control::or_service("")
+    )))
 }
 
-/// The period from `--since` to `--until`, which ends `now` at the latest.
+/// Returns the start and end of the period given by `--since` and `--until`. The end is clamped to
+/// `now`.
 pub fn period(args: &Args, now: Wall) -> Result<(Wall, Wall), Fail> {
-    let moment = |text: &str| parse_moment(text, now);
-    let until = args.parsed("--until", moment)?.unwrap_or(now).min(now);
-    let since = args.parsed("--since", moment)?.unwrap_or_else(|| until.before(SINCE_DEFAULT));
+    let until = args.parsed("--until", |text| parse_moment(text, now))?;
+    let until = until.unwrap_or(now).min(now);
+    let since = args.parsed("--since", |text| parse_moment(text, now))?;
+    let since = since.unwrap_or_else(|| until.before(SINCE_DEFAULT));
     if since >= until {
-        let (since, until) = (timestamp(since), timestamp(until));
-        return Err(Fail::Usage(format!("--since {since} is not before --until {until}")));
+        return Err(Fail::Usage(format!(
+            "--since {} is not before --until {}",
+            timestamp(since),
+            timestamp(until)
+        )));
     }
     Ok((since, until))
 }

@@ -1,5 +1,7 @@
-//! Asks the running manager, over its control socket. A request is a list of words, the answer is text
-//! to print. `answers` has the other side.
+//! The client side of the running manager's control socket.
+//!
+//! A request is a list of words, and the response is text to print. The server side is in the
+//! `answers` module.
 
 use std::path::Path;
 
@@ -9,50 +11,66 @@ use crate::json::Field;
 use crate::net::local;
 use crate::text;
 
-/// The fleet file used when none is named and it is there.
+/// The default fleet file, relative to the current directory.
 pub const FLEET_FILE: &str = "fleet.json";
+/// The fleet file of a manager that is installed as a service.
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
 
-/// Has the manager load the fleet file now, if it has changed.
+/// Request to reload the fleet file immediately if it has changed.
 pub const LOAD: &str = "load";
+/// Request for one frame of the live view.
 pub const FRAME: &str = "frame";
-/// The fleet file, and how many agents are connected and targets up.
+/// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// The line of the menu that adds an agent of this host without a manager; else nothing.
+/// Request to look for an unmanaged agent at an address. The response is the menu command that adds
+/// the agent, or empty if there is none.
 pub const FREE_AGENT: &str = "free agent";
-/// Forgets what has left the fleet under these names.
+/// Request to delete the data of the named targets, agents and receivers, which have been removed
+/// from the fleet.
 pub const FORGET: &str = "forget";
-/// Makes the keys of an agent, or deletes them.
+/// Request to create an invitation for an agent.
 pub const INVITE: &str = "invite";
+/// Request to delete an agent's keys and disconnect it.
 pub const REVOKE: &str = "revoke";
 
-/// The answer of the manager that runs on `data`; `None` when none does. It does nothing to a terminal
-/// but draw, whoever has put the socket there.
+/// Sends a request to the manager that uses the directory `data`, and returns its response, or
+/// `None` if no manager is running.
+///
+/// The socket may belong to another user, so the response is sanitised for the terminal. Only a
+/// frame of the live view may contain escape sequences, and only those that draw.
 pub fn ask(data: &Path, words: &[&str]) -> Result<Option<String>> {
     let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
-    // A receiver may take its time to answer a test, and a large fleet to be loaded.
+    // Testing a slow receiver or loading a large fleet can exceed the normal timeout.
     let is_slow = matches!(words.first(), Some(&("alert" | LOAD)));
-    let ask = if is_slow { local::AWAIT } else { local::ASK };
-    let answer = ask.on(data, request.as_bytes())?;
-    let shown = if words.first() == Some(&FRAME) { text::tame } else { text::escape_lines };
-    Ok(answer.map(|text| shown(&String::from_utf8_lossy(&text))))
+    let operation = if is_slow { local::AWAIT } else { local::ASK };
+    let Some(response) = operation.on(data, request.as_bytes())? else {
+        return Ok(None);
+    };
+
+    let response = String::from_utf8_lossy(&response);
+    if words.first() == Some(&FRAME) {
+        Ok(Some(text::tame(&response)))
+    } else {
+        Ok(Some(text::escape_lines(&response)))
+    }
 }
 
-/// The same where a manager has to run.
+/// Like [`ask`], but fails if no manager is running.
 pub fn must_ask(data: &Path, words: &[&str]) -> Result<String> {
     ask(data, words)?.ok_or_else(|| not_running(data))
 }
 
-/// That no manager runs, and how to start or reach one.
+/// Returns the error that no manager is running, with a hint on how to start or reach one.
 pub fn not_running(data: &Path) -> Error {
-    let is_ours = files::may_change(SERVICE_FLEET_FILE.as_ref());
-    let path = if is_ours { SERVICE_FLEET_FILE } else { FLEET_FILE };
-    let service = if is_ours { String::new() } else { or_service("") };
-    let (data, start) = (files::shown(data), start(path.as_ref()));
-    Error::new(format!("no manager runs on {data}: start one with {start}{service}"))
+    let controls_service = files::may_change(SERVICE_FLEET_FILE.as_ref());
+    let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };
+    let service_hint = if controls_service { String::new() } else { or_service("") };
+    let data = files::shown(data);
+    let command = start(path.as_ref());
+    Error::new(format!("no manager runs on {data}: start one with {command}{service_hint}"))
 }
 
-/// The command that starts the manager of a fleet file.
+/// Returns the shell command that starts a manager with the given fleet file.
 pub fn start(path: &Path) -> String {
     match path.to_str() {
         Some(SERVICE_FLEET_FILE) => files::start_service("manager"),
@@ -61,10 +79,12 @@ pub fn start(path: &Path) -> String {
     }
 }
 
-/// Where the manager is installed as a service: how this command, with `more` words, is for that one.
-pub fn or_service(more: &str) -> String {
-    let is_installed =
-        files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_closed("manager");
-    let text = is_installed.then(|| format!("; for the service: {}{more}", files::typed("sudo")));
-    text.unwrap_or_default()
+/// Returns a hint that shows how to run the current command, with `extra_args` appended, against
+/// the manager service. The hint is empty if no service is installed.
+pub fn or_service(extra_args: &str) -> String {
+    if files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_closed("manager") {
+        format!("; for the service: {}{extra_args}", files::typed("sudo"))
+    } else {
+        String::new()
+    }
 }

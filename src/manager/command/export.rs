@@ -1,5 +1,6 @@
-//! `tcpmon-manager export`: prints any period of the history as lines of JSON. It needs no agent,
-//! no running manager and no fleet file.
+//! `tcpmon-manager export`: prints a period of the history as JSON lines.
+//!
+//! The command works without agents, a running manager or a fleet file.
 
 use std::fmt::Write as _;
 use std::io::{self, BufWriter, Write};
@@ -20,29 +21,38 @@ use crate::record::{Body, Record};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager export",
-    about: "Prints a period of the history.",
+    about: "Prints a period of the history as JSON lines.",
     usage: &["tcpmon-manager export [PATTERN...] [--since WHEN] [--until WHEN] [--data DIR]"],
     opts: &[SINCE, UNTIL, DATA],
-    more: "A PATTERN is as for silence. Every record is a line of JSON: agent by agent, run by run, in the order in which they were made. A record lies within the period by the manager's clock; \"at\" is the agent's own. \"estimated\" is the manager's time of a record if the agent's host had no clock.",
+    more: "A PATTERN selects targets, as in silence. Each record is one line of JSON, ordered by \
+           agent, run and sequence number. The period refers to the manager's clock, while \"at\" \
+           is the time on the agent's clock. If the agent's clock was not set, \"estimated\" gives \
+           the approximate time on the manager's clock.",
     free_max: PATTERNS_MAX,
 };
 
 pub fn command(args: &Args) -> Result<String, Fail> {
     let (since, until) = period(args, clock::wall())?;
+    let data = used_data(args)?;
+    let (fleet, part) = part(args)?;
     let mut out = BufWriter::new(io::stdout().lock());
-    run(&used_data(args)?, &part(args)?, Span { from: since, until }, &mut out)?;
+    write_records(&data, &fleet, &part, Span { from: since, until }, &mut out)?;
     cli::written(out.flush());
     Ok(String::new())
 }
 
-fn run(
+/// Writes the records that fall within `window` and belong to `part`. Unparsable records are skipped.
+fn write_records(
     data: &Path,
-    (fleet, part): &(Fleet, Part),
+    fleet: &Fleet,
+    part: &Part,
     window: Span,
     out: &mut impl Write,
 ) -> Result<()> {
-    let histories = replay::histories(data)?.into_iter();
-    for (agent, id, dir) in histories.filter(|(agent, ..)| part.has_agent(agent)) {
+    for (agent, id, dir) in replay::histories(data)? {
+        if !part.has_agent(&agent) {
+            continue;
+        }
         let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
         let mut seen = NamesSeen::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
@@ -50,31 +60,34 @@ fn run(
                 return;
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
-            let is_asked = |name: &Name| part.has_target(fleet.edits.names.now(name, at));
-            if window.contains(at) && record.cut(is_asked) {
-                let (mut text, mut summary) = (String::new(), String::new());
-                let line = if let Body::Summary { .. } = record.body {
-                    record.write(&mut summary);
-                    summary.trim_end().as_bytes()
-                } else {
-                    line
-                };
-                push_line(&mut text, &agent, epoch, line);
-                if clocks.is_estimate(epoch, record.seq) {
-                    text.truncate(text.len() - "}\n".len());
-                    let _ = writeln!(text, r#","estimated":{}}}"#, at.0);
-                }
-                cli::written(out.write_all(text.as_bytes()));
+            let is_selected = |name: &Name| part.has_target(fleet.edits.names.now(name, at));
+            if !window.contains(at) || !record.cut(is_selected) {
+                return;
             }
+
+            let mut text = String::new();
+            if let Body::Summary { .. } = record.body {
+                // Unselected targets were removed from the summary, so serialize it again.
+                let mut summary = String::new();
+                record.write(&mut summary);
+                push_line(&mut text, &agent, epoch, summary.trim_end().as_bytes());
+            } else {
+                push_line(&mut text, &agent, epoch, line);
+            }
+            if clocks.is_estimate(epoch, record.seq) {
+                text.truncate(text.len() - "}\n".len());
+                let _ = writeln!(text, r#","estimated":{}}}"#, at.0);
+            }
+            cli::written(out.write_all(text.as_bytes()));
         })?;
     }
     Ok(())
 }
 
-/// Exports a period. Returns how many bytes that makes.
+/// Exports a period and returns the size of the output in bytes.
 #[cfg(test)]
 pub fn exported_bytes(data: &Path, window: Span) -> usize {
     let mut out = Vec::new();
-    run(data, &Default::default(), window, &mut out).unwrap();
+    write_records(data, &Fleet::default(), &Part::default(), window, &mut out).unwrap();
     out.len()
 }

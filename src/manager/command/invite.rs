@@ -1,6 +1,9 @@
-//! `tcpmon-manager invite` and `revoke`: let an agent join, and end what it may do. The running
-//! manager makes and removes the keys; the command changes the fleet file, as its user may write it.
+//! `tcpmon-manager invite` and `revoke`: grant and withdraw an agent's access.
+//!
+//! The running manager creates and deletes the keys. The command edits the fleet file itself,
+//! because the manager's user may not have permission to write it.
 
+use std::io::IsTerminal;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
@@ -24,140 +27,174 @@ pub const INVITE: Program = Program {
     about: "Adds an agent to the fleet file, and prints the command that lets it join.",
     usage: &["tcpmon-manager invite NAME [--group NAME] [--public-address HOST:PORT] [--data DIR]"],
     opts: &[
-        "--group NAME  the site that it stands at: it alone probes the targets of this group",
+        "--group NAME  the agent's site; only the site's agents probe the targets in this group",
         "--public-address HOST:PORT  where agents reach this manager (default: the address of \
          this host, and the port of --listen)",
         DATA,
     ],
-    more: "The manager has to run and listen for agents. The command works once, within a day; after that, invite the agent again.\nFor a NAME that is there, it lets another machine take its place. Targets and history stay.",
+    more: "The manager must be running and listening for agents. The printed command works once \
+           and expires after a day; after that, invite the agent again.\n\
+           Inviting an existing NAME lets another machine replace that agent, keeping its targets \
+           and history.",
     free_max: 1,
 };
 
 pub const REVOKE: Program = Program {
     name: "tcpmon-manager revoke",
-    about: "Deletes the key of an agent, and removes the agent from the fleet file.",
+    about: "Deletes an agent's key, and removes the agent from the fleet file.",
     usage: &["tcpmon-manager revoke NAME [--data DIR]"],
     opts: &[DATA],
-    more: "If only this agent probes some targets, it stays in the file without a key, and nobody else probes them.",
+    more: "If some targets are probed only by this agent, it stays in the file without a key, so \
+           that no other agent takes them over.",
     free_max: 1,
 };
 
 pub fn invite(args: &Args) -> Result<String, Fail> {
-    let name = name(args)?;
+    let name = agent_name(args)?;
     let address = args.parsed("--public-address", str::parse::<HostPort>)?;
     let address = address.map(|address| address.to_string());
-    let (group, data) = (args.parsed("--group", str::parse::<Name>)?, args::data(args)?);
+    let group = args.parsed("--group", str::parse::<Name>)?;
+    let data = args::data(args)?;
+
     let ask = |words: &[&str]| control::must_ask(&data, words);
     let mut request = vec![control::INVITE, name.as_str()];
     request.extend(address.as_deref());
-    let line = ask(&request)?;
-    Ok(join(&ask, &fleet_path(args)?, &name, group.as_ref(), &line)?)
+    let invitation = ask(&request)?;
+    Ok(join(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?)
 }
 
-/// Adds an agent that is invited to the fleet file. Returns the command that lets it join.
+/// Adds an invited agent to the fleet file, and returns the command to run on the agent's host.
 pub fn join(
     ask: &AskManager,
     path: &Path,
     name: &Name,
     group: Option<&Name>,
-    line: &str,
+    invitation: &str,
 ) -> Result<String> {
     fleet_file::change(path, KeyRule::Waived, |fleet| {
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
             Some(agent) => agent.joins(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
         }
-        group.into_iter().for_each(|group| fleet.add_to_group(name, group));
+        if let Some(group) = group {
+            fleet.add_to_group(name, group);
+        }
         Ok(())
     })?;
     ask(&[control::LOAD])?;
-    let is_read = std::io::IsTerminal::is_terminal(&std::io::stdout());
-    let more = format!("\nRun this on {name}. It works once, within a day.\n");
-    Ok(format!("tcpmon-agent join '{line}'\n{}", if is_read { &more } else { "" }))
+
+    let mut out = format!("tcpmon-agent join '{invitation}'\n");
+    if std::io::stdout().is_terminal() {
+        out += &format!("\nRun this on {name}. It works once, within a day.\n");
+    }
+    Ok(out)
 }
 
-/// Deletes an agent's keys while no manager runs.
+/// Deletes an agent's keys as the owner of the data directory. Used when no manager is running.
 pub const DELETE_KEYS: Deed = Deed("@delete-keys", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;
     invitations::revoke(data, &name).map(|()| None)
 });
 
-/// `revoke`, with its arguments. It needs no running manager.
+/// Runs `revoke`. The key is deleted even if no manager is running or the fleet file is invalid.
 pub fn revoke(args: &Args) -> Result<String, Fail> {
-    let name = name(args)?;
+    let name = agent_name(args)?;
     let data = args::data(args)?;
     let path = fleet_path(args)?;
-    let read = fleet_file::read(&path);
-    // The manager's own agent has no key.
-    if let Some(fleet) = read.as_ref().ok().filter(|_| name.as_str() == BUILT_IN) {
-        fleet.clone().remove_agent(&name).map_err(Error::new)?;
+    let fleet = fleet_file::read(&path);
+    // The built-in agent has no key to revoke, so fail early if it can't be removed.
+    if name.as_str() == BUILT_IN {
+        if let Ok(fleet) = &fleet {
+            fleet.clone().remove_agent(&name).map_err(Error::new)?;
+        }
     }
+
     if control::ask(&data, &[control::REVOKE, name.as_str()])?.is_none() {
         DELETE_KEYS.on(&data, name.as_str().as_bytes())?;
     }
-    if let Err(error) = read {
+    if let Err(error) = fleet {
         return Err(Fail::Failed(Error::new(format!(
-            "the key of {name} no longer works, but it is still in the fleet file, which has errors:\n{error}"
+            "the key of {name} no longer works, but it is still in the fleet file, which has \
+             errors:\n{error}"
         ))));
     }
-    let done = fleet_file::change(&path, KeyRule::Waived, |fleet| end(fleet, &name, &path))?;
+
+    let message =
+        fleet_file::change(&path, KeyRule::Waived, |fleet| remove_revoked(fleet, &name, &path))?;
     control::ask(&data, &[control::LOAD])?;
-    Ok(done)
+    Ok(message)
 }
 
-/// Removes an agent whose key has ended. If it is the only one of some targets, it stays for another machine, so that
-/// nobody else probes them.
-fn end(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
+/// Removes a revoked agent from the fleet, and returns the message for the user.
+///
+/// If it is the only agent of some targets, it stays as a placeholder for a replacement machine.
+/// Removing it would hand those targets to every other agent.
+fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
     let path = path.display();
-    let why = match fleet.remove_agent(name) {
+    let error = match fleet.remove_agent(name) {
         Ok(true) => return Ok(format!("{name} was removed, and its key no longer works\n")),
-        Ok(false) => return Err(Error::new(format!("no agent of {path} is named {name}"))),
-        Err(why) => why,
+        Ok(false) => return Err(Error::new(format!("{path} has no agent named {name}"))),
+        Err(error) => error,
     };
-    fleet.agents.iter_mut().filter(|agent| agent.name == *name).for_each(FleetAgent::joins);
-    let why = why.split(": ").next().unwrap_or_default();
+    if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
+        agent.joins();
+    }
+    // Drop the error's remedy, which doesn't apply here.
+    let reason = error.split(": ").next().unwrap_or_default();
     Ok(format!(
-        "the key of {name} no longer works\n{why}, so it stays in {path}: invite it again for another machine\n"
+        "the key of {name} no longer works\n\
+         {reason}, so it stays in {path}: invite it again to replace the machine\n"
     ))
 }
 
-fn name(args: &Args) -> Result<Name, Fail> {
+fn agent_name(args: &Args) -> Result<Name, Fail> {
     let name = args.free().first().ok_or_else(|| Fail::Usage("NAME is missing".into()))?;
     name.parse().map_err(|expected: String| Fail::Usage(cli::wrong("NAME", &expected, name)))
 }
 
-/// The running manager's answer to `invite`: the line that the agent needs. An invitation that was
-/// not used is replaced, and so is the machine of an agent that has joined before.
+/// Handles `invite` in the running manager, and returns the invitation as a line of text.
+///
+/// The invitation supersedes any unused one. If the agent has joined before, the machine that uses
+/// the invitation replaces the old one.
 pub fn invited(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Result<String> {
     let agent: Name = agent.parse()?;
     if core.options.key_rule == KeyRule::Waived {
         return Err(Error::new("this manager runs with --insecure: agents have no keys"));
     }
-    let known = core.link_named(&agent);
-    if known.as_ref().is_some_and(|link| link.contact == Contact::BuiltIn) {
-        return Err(Error::new(format!("there is an agent {agent} already: choose another name")));
+    let link = core.link_named(&agent);
+    if link.as_ref().is_some_and(|link| link.contact == Contact::BuiltIn) {
+        return Err(Error::new(format!("{agent} is the built-in agent: choose another name")));
     }
+
     let listens_on = core.listens_on.get().copied();
     let manager = public_address(listens_on, address, listen::own_address)?;
-    let key = core.change_keys(|| invitations::invite(core.data(), &agent, known.is_some()))?;
+    let key = core.change_keys(|| invitations::invite(core.data(), &agent, link.is_some()))?;
     Ok(Invitation { manager, agent, key }.line())
 }
 
-/// Where others reach a manager that listens on this address, unless somebody `said` it. `own` finds
-/// the host's own one.
+/// Returns the address at which agents can reach this manager.
+///
+/// An `explicit` address takes precedence over the listening address. If the manager listens on a
+/// wildcard address, `find_host_ip` supplies the IP address.
 fn public_address(
     listens_on: Option<SocketAddr>,
-    said: Option<&str>,
-    own: impl Fn(IpAddr) -> Result<IpAddr>,
+    explicit: Option<&str>,
+    find_host_ip: impl Fn(IpAddr) -> Result<IpAddr>,
 ) -> Result<HostPort> {
-    let none = "this manager does not listen for agents: start it with --listen 0.0.0.0:65434";
-    let bound = listens_on.ok_or_else(|| Error::new(none))?;
-    if let Some(address) = said {
+    let Some(bound) = listens_on else {
+        return Err(Error::new(
+            "this manager does not listen for agents: start it with --listen 0.0.0.0:65434",
+        ));
+    };
+    if let Some(address) = explicit {
         return Ok(address.parse()?);
     }
-    let unknown = |error| Error::new(format!("{error}; give --public-address HOST:PORT"));
-    let ip =
-        if bound.ip().is_unspecified() { own(bound.ip()).map_err(unknown)? } else { bound.ip() };
+    let ip = if bound.ip().is_unspecified() {
+        find_host_ip(bound.ip())
+            .map_err(|error| Error::new(format!("{error}; give --public-address HOST:PORT")))?
+    } else {
+        bound.ip()
+    };
     Ok(HostPort { host: Host::Ip(ip), port: bound.port() })
 }
 

@@ -1,8 +1,10 @@
-//! The live view. On a terminal it has the manager draw a frame again and again; else it prints one
-//! table. It ends with a line of input.
+//! The live view.
 //!
-//! std can't wait for input and for changes at once, so it draws after each short wait for input.
-//! Ctrl-C is safe at any time: see [`crate::term::Screen`].
+//! On a terminal, the view repeatedly requests a frame from the manager and draws it. On any other
+//! output, it prints the status table once. In both cases a line of input ends the view.
+//!
+//! The standard library can't wait for input and for state changes at the same time, so the view
+//! polls: it redraws after each short wait for input. Ctrl-C is safe at any time; see [`Screen`].
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::RecvTimeoutError;
@@ -15,67 +17,83 @@ use crate::term::{Lines, Screen, size};
 use crate::text;
 use crate::units::clock_text;
 
-const FRAME_EVERY: Duration = Duration::from_millis(250);
-/// So often the terminal is asked for its size, and the whole frame is drawn: others may write there, such as
-/// the kernel.
-const SIZE_FRAMES: usize = 4;
-const WHOLE_FRAMES: usize = 120;
+const FRAME_INTERVAL: Duration = Duration::from_millis(250);
+/// Number of frames between two checks of the terminal size.
+const FRAMES_PER_SIZE_CHECK: usize = 4;
+/// Number of frames between two full redraws, which erase stray output such as kernel messages.
+const FRAMES_PER_REDRAW: usize = 120;
 
-/// Asks a manager, with the words of a request.
+/// A function that sends a control request to a manager and returns the response.
 pub type AskManager<'a> = dyn Fn(&[&str]) -> Result<String> + 'a;
 
-/// Shows what a manager has on stdout, until the user goes back, the input ends, or the output is
-/// closed.
+/// Shows the live view on stdout until the user leaves, the input ends or the output is closed.
 pub fn run(ask: &AskManager, lines: &Lines) {
-    let mut out = io::stdout();
+    let out = io::stdout();
     let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
-    // An output that is closed ends it, too.
+    // A write error means that the output was closed, which simply ends the view.
     let _ = if out.is_terminal() && !is_dumb {
-        frames(ask, lines, out)
+        draw_frames(ask, lines, out)
     } else {
-        let table = ask(&["status"]).unwrap_or_else(|error| format!("{error}\n"));
-        out.write_all(table.as_bytes()).and_then(|()| out.flush()).map(|()| drop(lines.recv()))
+        print_once(ask, lines, out)
     };
 }
 
-fn frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<()> {
-    let mut shown_on = size();
-    let mut screen = Screen::enter(&mut out, shown_on.rows)?;
-    // As no-color.org has it.
-    let is_plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let colour = if is_plain { "" } else { "colour" };
-    // Any number: the page after the last is the first.
+/// Prints the status table, and waits for a line of input.
+fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<()> {
+    let table = ask(&["status"]).unwrap_or_else(|error| format!("{error}\n"));
+    out.write_all(table.as_bytes())?;
+    out.flush()?;
+    let _ = lines.recv();
+    Ok(())
+}
+
+fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<()> {
+    let mut terminal = size();
+    let mut screen = Screen::enter(&mut out, terminal.rows)?;
+    // See https://no-color.org.
+    let no_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    let colour = if no_colour { "" } else { "colour" };
+    // The manager takes this modulo the number of pages, so it may be any integer.
     let mut page = 0i32;
-    let (mut last, mut lost_at) = (String::new(), None);
-    for frame in 1.. {
-        let before = shown_on;
-        shown_on = if frame % SIZE_FRAMES == 0 { size() } else { before };
-        if shown_on != before || frame % WHOLE_FRAMES == 0 {
+    let mut last_frame = String::new();
+    let mut unreachable_since = None;
+
+    for count in 1.. {
+        let previous_size = terminal;
+        if count % FRAMES_PER_SIZE_CHECK == 0 {
+            terminal = size();
+        }
+        if terminal != previous_size || count % FRAMES_PER_REDRAW == 0 {
             screen.forget();
         }
-        let terms = [page.to_string(), shown_on.columns.to_string(), shown_on.rows.to_string()];
-        match ask(&[FRAME, &terms[0], &terms[1], &terms[2], colour]) {
+
+        let columns = terminal.columns.to_string();
+        let rows = terminal.rows.to_string();
+        match ask(&[FRAME, &page.to_string(), &columns, &rows, colour]) {
             Ok(frame) => {
                 screen.draw(&frame)?;
-                (last, lost_at) = (frame, None);
+                last_frame = frame;
+                unreachable_since = None;
             }
-            Err(error) if last.is_empty() => {
+            Err(error) if last_frame.is_empty() => {
                 screen.leave()?;
                 return writeln!(out, "{error}");
             }
             Err(_) => {
-                // It may only be restarting.
-                let at = clock_text(*lost_at.get_or_insert_with(clock::wall));
-                let note = format!("No manager since {at} UTC, trying again. Enter: leave");
-                let rest = last.split_once('\n').map_or("", |(_, rest)| rest);
-                screen.draw(&format!("\x1b[H{}\n{rest}", text::fit(&note, shown_on.columns)))?;
+                // The manager may just be restarting, so keep the last frame and replace its header.
+                let since = clock_text(*unreachable_since.get_or_insert_with(clock::wall));
+                let header = format!("No manager since {since} UTC, trying again. Enter: leave");
+                let body = last_frame.split_once('\n').map_or("", |(_, body)| body);
+                screen.draw(&format!("\x1b[H{}\n{body}", text::fit(&header, terminal.columns)))?;
             }
         }
-        let line = match lines.recv_timeout(FRAME_EVERY) {
+
+        let line = match lines.recv_timeout(FRAME_INTERVAL) {
+            Ok(line) => line,
             Err(RecvTimeoutError::Timeout) => continue,
-            line => line.unwrap_or_default(),
+            Err(RecvTimeoutError::Disconnected) => String::new(),
         };
-        // It stands in the frame.
+        // The terminal has echoed the input over the frame, so force a full redraw.
         screen.forget();
         match &*line.trim().to_lowercase() {
             "" | "q" | "quit" | "exit" => return screen.leave(),
@@ -101,7 +119,7 @@ mod tests {
                 *asked.borrow_mut() = words[1].to_string();
                 Ok("a frame".to_string())
             };
-            frames(&ask, &lines(text.as_bytes()).unwrap(), &mut out).unwrap();
+            draw_frames(&ask, &lines(text.as_bytes()).unwrap(), &mut out).unwrap();
             assert_eq!(*asked.borrow(), last_page, "{text:?}");
             assert!(String::from_utf8(out).unwrap().contains("a frame"));
         }
@@ -110,7 +128,7 @@ mod tests {
     #[test]
     fn the_view_ends_with_an_error_if_no_manager_runs() {
         let (lines, mut out) = (lines(io::empty()).unwrap(), Vec::new());
-        frames(&|_| Err(Error::new("no manager runs")), &lines, &mut out).unwrap();
+        draw_frames(&|_| Err(Error::new("no manager runs")), &lines, &mut out).unwrap();
         assert!(String::from_utf8(out).unwrap().ends_with("no manager runs\n"));
     }
 }

@@ -1,8 +1,8 @@
-//! The manager's menu: prompts and lines, the same from a terminal and from a pipe.
+//! The manager's interactive menu.
 //!
-//! Always: a change is checked as a whole and saved before it is in force. Answers and text from
-//! outside are escaped when shown. `<`, `q`, `quit`, `exit` and the end of the input go back one
-//! step.
+//! The menu is line-based, so it behaves the same on a terminal and on a pipe. Every change is
+//! validated against the whole fleet file and saved before it takes effect. User input and external
+//! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
 mod edit;
 
@@ -26,139 +26,186 @@ const MAIN: [&str; 4] = [
     "  3  real-time results",
     "  4  exit",
 ];
-const FILE_HELP: &str = "Type a file, or a target for the file in brackets: NAME=HOST:PORT.";
-const TARGETS_HELP: &str = "Type the targets, one a line: NAME=HOST:PORT. An empty line ends.";
-/// Where an agent listens if nobody tells it.
+const FILE_HELP: &str =
+    "Type a file name, or NAME=HOST:PORT to add a target to the file in brackets.";
+const TARGETS_HELP: &str =
+    "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
+/// An agent's default listening address.
 const AGENT_LISTENS_ON: &str = "127.0.0.1:65432";
 const UNSAVED: &str = "No configuration was saved.";
 
+/// The menu, attached to a manager in this process or in another one.
 pub struct Menu<'a> {
+    /// The fleet file to use if this process hasn't loaded one.
     pub path: PathBuf,
+    /// The data directory.
     pub data: PathBuf,
     pub key_rule: KeyRule,
-    /// What loads the fleet file. `None` if another process does, which notices changes itself.
+    /// The manager in this process, or `None` if the manager runs in another process.
     pub core: Option<&'a Arc<Core>>,
     pub ask: &'a AskManager<'a>,
-    /// Whether somebody is there to answer questions that scripts don't know.
+    /// Whether to ask for confirmations, which a script wouldn't expect.
     pub asks: bool,
 }
 
 impl Menu<'_> {
-    /// Runs the menu until the user exits or the input ends. Errors: the output can't be written, or nobody reads it.
-    pub fn run(&self, talk: &mut Console<'_>) -> io::Result<()> {
+    /// Runs the menu until the user exits or the input ends.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the output can't be written, for example because the pipe was closed.
+    pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
         loop {
-            self.say_state(talk)?;
-            let choice = talk.ask("> ", &MAIN, |text| match text {
+            self.print_overview(console)?;
+            let choice = console.prompt("> ", &MAIN, |text| match text {
                 "1" | "2" | "3" | "4" => Ok(text.to_string()),
                 _ => Err(Error::new("expected a number from 1 to 4")),
             })?;
             let is_loaded = self.core.is_none_or(|core| core.path().is_some());
             match choice.as_deref() {
-                None | Some("4") => return self.say_end(talk),
-                Some("2") if is_loaded => self.edit(talk)?,
-                Some("3") if is_loaded => live::run(self.ask, talk.lines),
-                Some(_) => self.configure(talk)?,
+                None | Some("4") => return self.print_exit_hint(console),
+                Some("2") if is_loaded => self.edit(console)?,
+                Some("3") if is_loaded => live::run(self.ask, console.lines),
+                Some(_) => self.load_or_create(console)?,
             }
         }
     }
 
-    /// Shows new notices, the summary that `status` has, and the choices.
-    fn say_state(&self, talk: &mut Console<'_>) -> io::Result<()> {
-        talk.say("")?;
-        let notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
-        notices.iter().try_for_each(|notice| talk.say(notice))?;
-        let state = (self.ask)(&[control::SUMMARY]).unwrap_or_else(|error| error.to_string());
-        state.lines().chain(MAIN).try_for_each(|line| talk.say(line))
+    /// Prints any new notices, the status summary and the main choices.
+    fn print_overview(&self, console: &mut Console<'_>) -> io::Result<()> {
+        console.print_line("")?;
+        if let Some(core) = self.core {
+            for notice in core.take_notices() {
+                console.print_line(&notice)?;
+            }
+        }
+        let summary = (self.ask)(&[control::SUMMARY]).unwrap_or_else(|error| error.to_string());
+        console.print_lines(summary.lines().chain(MAIN))
     }
 
-    /// Monitoring ends with the menu, unless another process does it.
-    fn say_end(&self, talk: &mut Console<'_>) -> io::Result<()> {
+    /// Warns that monitoring stops with the menu, unless another process is doing the monitoring.
+    fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(path) = self.core.and_then(|core| core.path()) else { return Ok(()) };
-        talk.say(&format!("Monitoring ends. To go on: {}", control::start(&path)))
+        console.print_line(&format!("Monitoring has stopped. To resume: {}", control::start(&path)))
     }
 
-    /// The fleet file in use, or the one to create.
-    fn file(&self) -> PathBuf {
+    /// Returns the fleet file in use, or the default one to create.
+    fn fleet_path(&self) -> PathBuf {
         self.core.and_then(|core| core.path()).unwrap_or_else(|| self.path.clone())
     }
 
-    /// Has a file in force that was saved.
-    fn saved(&self, talk: &mut Console<'_>, path: &Path) -> io::Result<()> {
-        talk.say(&format!("Saved {}.", path.display()))?;
-        let load = || (self.ask)(&[control::LOAD]).map(drop);
-        let loaded = self.core.map_or_else(load, |core| core.load(path));
-        loaded.or_else(|error| talk.refuse(&error))
+    /// Confirms that the fleet file was saved, and makes the manager load it.
+    fn apply_saved(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        let loaded = match self.core {
+            Some(core) => core.load(path),
+            None => (self.ask)(&[control::LOAD]).map(drop),
+        };
+        loaded.or_else(|error| console.print_error(&error))
     }
 
-    /// Loads the file that is named. One that is not there yet is made first.
-    fn configure(&self, talk: &mut Console<'_>) -> io::Result<()> {
+    /// Prompts for a fleet file and loads it, creating it first if it doesn't exist.
+    fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(core) = self.core else {
-            return talk.say("A manager runs already. Type 2 to change its configuration.");
+            return console
+                .print_line("A manager is already running. Type 2 to change its configuration.");
         };
-        let usual = self.file();
-        let prompt = format!("File to load or create [{}]: ", usual.display());
-        let named = |text: &str| {
-            let is_target =
-                !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
-            let (path, typed) = if is_target { (usual.clone(), text) } else { (text.into(), "") };
-            let dir = Path::new(".").join(fleet_file::base_of(&path));
-            let is_there = dir.is_dir().then_some((path, typed.to_string()));
-            is_there.ok_or_else(|| Error::new(format!("there is no directory {}", dir.display())))
-        };
-        let Some((path, typed)) = talk.ask(&prompt, &[FILE_HELP], named)? else { return Ok(()) };
+        let default = self.fleet_path();
+        let prompt = format!("File to load or create [{}]: ", default.display());
+        let answer =
+            console.prompt(&prompt, &[FILE_HELP], |text| parse_file_answer(text, &default))?;
+        let Some((path, target)) = answer else { return Ok(()) };
         if !files::exists(&path) {
-            return self.create(talk, &path, &typed);
+            return self.create(console, &path, &target);
         }
-        let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &typed));
+
+        let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
         match added.and_then(|()| core.load(&path)) {
-            Ok(()) => talk.say(&format!("Loaded {}.", path.display())),
-            Err(error) => talk.refuse(&error),
+            Ok(()) => console.print_line(&format!("Loaded {}.", path.display())),
+            Err(error) => console.print_error(&error),
         }
     }
 
-    /// Makes a fleet file of the targets that are typed, and shows them live.
-    fn create(&self, talk: &mut Console<'_>, path: &Path, typed: &str) -> io::Result<()> {
-        talk.say(&format!("{} is a new file.", path.display()))?;
-        talk.say(TARGETS_HELP)?;
-        let add = |text: &str| {
-            let added = fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, text));
-            added.map(|()| !text.is_empty())
-        };
-        let _ = add(typed);
-        while talk.ask("Target: ", &[TARGETS_HELP], add)? == Some(true) {}
+    /// Creates a fleet file from the targets that the user types, and then opens the live view.
+    ///
+    /// `first_target` is a target that was typed at the previous prompt, or empty.
+    fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
+        console.print_line(&format!("{} is a new file.", path.display()))?;
+        console.print_line(TARGETS_HELP)?;
+        // Each target is saved immediately, so nothing is lost if the input ends.
+        let _ = fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, first_target));
+        loop {
+            let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
+                fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, text))?;
+                Ok(!text.is_empty())
+            })?;
+            if wants_more != Some(true) {
+                break;
+            }
+        }
         if !files::exists(path) {
-            return talk.say(UNSAVED);
+            return console.print_line(UNSAVED);
         }
-        let free = (self.ask)(&[control::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
-        let use_it = |fleet: &mut Fleet| {
+
+        self.adopt_local_agent(console, path)?;
+        self.apply_saved(console, path)?;
+        live::run(self.ask, console.lines);
+        Ok(())
+    }
+
+    /// Replaces the built-in agent with an unmanaged agent on this host, if one is running.
+    fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        let agent = (self.ask)(&[control::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
+        if agent.is_empty() {
+            return Ok(());
+        }
+        let adopted = fleet_file::change(path, self.key_rule, |fleet| {
             fleet.agents.clear();
-            add_line(fleet, &free)
-        };
-        if !free.is_empty() && fleet_file::change(path, self.key_rule, use_it).is_ok() {
-            talk.say(&format!("Found {free}, which has no manager yet. It will probe them."))?;
+            add_line(fleet, &agent)
+        });
+        if adopted.is_ok() {
+            console.print_line(&format!(
+                "Found {agent}, which has no manager yet. It will probe these targets."
+            ))?;
         }
-        self.saved(talk, path)?;
-        live::run(self.ask, talk.lines);
         Ok(())
     }
 }
 
-/// Adds a target, `NAME=HOST:PORT`, or several as on a command line; or `agent NAME HOST:PORT`.
+/// Parses the answer to the file prompt, which is either a path or a target for the `default` file.
+///
+/// Returns the path and the target, which is empty if the user typed a path.
+fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
+    let is_target = !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
+    let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };
+    let target = if is_target { text } else { "" };
+
+    let dir = Path::new(".").join(fleet_file::base_of(&path));
+    if !dir.is_dir() {
+        return Err(Error::new(format!("there is no directory {}", dir.display())));
+    }
+    Ok((path, target.to_string()))
+}
+
+/// Adds what a line of input describes: targets in the syntax of the `add` command, or an agent as
+/// `agent NAME HOST:PORT`.
 fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
         let contact = Contact::Dial(address.parse()?);
         fleet.agents.push(FleetAgent::new(name.parse()?, contact));
         return Ok(());
     }
-    // People type the command, too. `add 10.0.0.7:80` is no target of that name.
+    // Users often type the command name too, so `add 10.0.0.7:80` must not create a target "add".
     let text = text.strip_prefix("add ").unwrap_or(text);
-    add::add_rows(fleet, &add::typed(&[text.to_string()])).whole().map(drop)
+    add::add_rows(fleet, &add::typed(&[text.to_string()])).whole()?;
+    Ok(())
 }
 
+/// The menu's line-based input and output.
 pub struct Console<'a> {
     pub lines: &'a Lines,
     out: &'a mut dyn Write,
-    /// Whether answers are shown here. A terminal does that itself.
+    /// Whether to echo the input. This is off on a terminal, which echoes by itself.
     echoes: bool,
 }
 
@@ -167,38 +214,45 @@ impl<'a> Console<'a> {
         Console { lines, out, echoes: !io::stdin().is_terminal() }
     }
 
-    pub fn say(&mut self, line: &str) -> io::Result<()> {
+    /// Prints one line, escaping any control characters.
+    pub fn print_line(&mut self, line: &str) -> io::Result<()> {
         writeln!(self.out, "{}", text::escape(line))
     }
 
-    pub fn refuse(&mut self, error: &Error) -> io::Result<()> {
-        error.to_string().lines().try_for_each(|line| self.say(&format!("  {line}")))
+    fn print_lines<'l>(&mut self, lines: impl IntoIterator<Item = &'l str>) -> io::Result<()> {
+        lines.into_iter().try_for_each(|line| self.print_line(line))
     }
 
-    /// Asks until `f` takes the answer. `None` if the user goes back.
-    pub fn ask<T>(
+    /// Prints an error, indented below the input that caused it.
+    pub fn print_error(&mut self, error: &Error) -> io::Result<()> {
+        error.to_string().lines().try_for_each(|line| self.print_line(&format!("  {line}")))
+    }
+
+    /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.
+    pub fn prompt<T>(
         &mut self,
         prompt: &str,
         help: &[&str],
-        mut f: impl FnMut(&str) -> Result<T>,
+        mut accept: impl FnMut(&str) -> Result<T>,
     ) -> io::Result<Option<T>> {
         loop {
             write!(self.out, "{}", text::escape(prompt))?;
             self.out.flush()?;
             let Ok(line) = self.lines.recv() else {
-                // Begin a new line after the prompt.
+                // The input has ended without a newline, so terminate the prompt's line.
                 writeln!(self.out)?;
                 return Ok(None);
             };
             if self.echoes {
-                self.say(&line)?;
+                self.print_line(&line)?;
             }
+
             match &*line.trim().to_lowercase() {
                 "<" | "q" | "quit" | "exit" => return Ok(None),
-                "?" | "help" => help.iter().try_for_each(|line| self.say(line))?,
-                _ => match f(line.trim()) {
+                "?" | "help" => self.print_lines(help.iter().copied())?,
+                _ => match accept(line.trim()) {
                     Ok(value) => return Ok(Some(value)),
-                    Err(error) => self.refuse(&error)?,
+                    Err(error) => self.print_error(&error)?,
                 },
             }
         }

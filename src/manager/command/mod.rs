@@ -1,5 +1,6 @@
-//! The commands of `tcpmon-manager`, a file for each. Commands that only read need no running
-//! manager.
+//! The subcommands of `tcpmon-manager`, one module each.
+//!
+//! Commands that only read the history or the fleet file work without a running manager.
 
 pub mod add;
 pub mod alert;
@@ -28,11 +29,13 @@ use crate::cli::{self, Args, Fail, Program};
 use crate::files;
 use crate::text;
 
-/// Does the work of a command, and returns what it prints.
+/// Runs a command and returns the text to print on stdout.
 pub type Command = fn(&Args) -> Result<String, Fail>;
 
-/// The menu comes first. It starts without a command. What works with the files of the data directory
-/// itself does so as their owner: see `owner::owned`.
+/// Every command with its command-line definition.
+///
+/// The first entry is the menu, which runs when no command is given. Commands that access the data
+/// directory directly are wrapped so that they run as the directory's owner.
 pub const COMMANDS: &[(&Program, Command)] = &[
     (&run::MENU, run::menu),
     (&run::SERVE, |args| owner::owned(args, run::serve)),
@@ -41,8 +44,8 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&report::PROGRAM, |args| owner::owned(args, report::command)),
     (&rehearse::PROGRAM, rehearse::command),
     (&audit::PROGRAM, |args| owner::owned(args, audit::command)),
-    (&silence::SILENCE, ask_manager),
-    (&silence::UNSILENCE, ask_manager),
+    (&silence::SILENCE, forward_to_manager),
+    (&silence::UNSILENCE, forward_to_manager),
     (&alert::PROGRAM, alert::command),
     (&export::PROGRAM, |args| owner::owned(args, export::command)),
     (&add::ADD, add::add),
@@ -53,36 +56,45 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&keygen::PROGRAM, keygen::command),
 ];
 
-/// Runs the program with its arguments (without its own name).
+/// Runs `tcpmon-manager`. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
     files::begin(&mut args, owner::DEEDS);
     if args.first().is_some_and(|word| word == "help") {
         args.remove(0);
         args.push("--help".into());
     }
-    let word = args.first().and_then(|a| a.to_str()).filter(|word| !word.starts_with('-'));
-    let word = word.unwrap_or_default().to_string();
-    let found = COMMANDS.iter().find(|(program, _)| program.command() == word);
-    let Some((program, command)) = found else {
-        return cli::run(&run::MENU, Vec::new(), |_| Err(unknown(&word)));
+
+    let name = match args.first().and_then(|arg| arg.to_str()) {
+        Some(word) if !word.starts_with('-') => word.to_string(),
+        _ => String::new(),
     };
-    cli::run(program, args.split_off(usize::from(!word.is_empty())), |args| {
+    let found = COMMANDS.iter().find(|(program, _)| program.command() == name);
+    let Some((program, command)) = found else {
+        return cli::run(&run::MENU, Vec::new(), |_| Err(unknown_command(&name)));
+    };
+    if !name.is_empty() {
+        args.remove(0);
+    }
+
+    cli::run(program, args, |args| {
         cli::print(&command(&args)?);
         Ok(ExitCode::SUCCESS)
     })
 }
 
-fn ask_manager(args: &Args) -> Result<String, Fail> {
-    let words = args.words.iter().map(String::as_str);
-    let request: Vec<&str> = std::iter::once(args.program.command()).chain(words).collect();
+/// Forwards the command line to the running manager and returns its response.
+fn forward_to_manager(args: &Args) -> Result<String, Fail> {
+    let mut request = vec![args.program.command()];
+    request.extend(args.words.iter().map(String::as_str));
     Ok(control::must_ask(&args::data(args)?, &request)?)
 }
 
-fn unknown(word: &str) -> Fail {
-    let words: Vec<&str> = COMMANDS[1..].iter().map(|(program, _)| program.command()).collect();
-    let hint = match text::nearest(word, words.iter().copied()) {
-        Some(near) => format!(": did you mean {near}?"),
-        None => format!("; there are {}", words.join(", ")),
+/// Builds the error for an unknown command, suggesting a similar name if there is one.
+fn unknown_command(name: &str) -> Fail {
+    let names: Vec<&str> = COMMANDS[1..].iter().map(|(program, _)| program.command()).collect();
+    let hint = match text::nearest(name, names.iter().copied()) {
+        Some(similar) => format!(": did you mean {similar}?"),
+        None => format!("; the commands are {}", names.join(", ")),
     };
-    Fail::Usage(format!("unknown command {word}{hint}"))
+    Fail::Usage(format!("unknown command {name}{hint}"))
 }

@@ -1,6 +1,8 @@
-//! Commands of root beside a manager that has a user of its own. What works with the data directory
-//! itself is done by that user: see [`Owner`]. The fleet file may be root's. So the commands that change
-//! it stay root's, and have that user do only what [`DEEDS`] has.
+//! Privilege separation for commands that root runs against another user's data directory.
+//!
+//! Commands that access the data directory are re-executed as its [`Owner`]. The fleet file may
+//! belong to root, so commands that modify it keep running as root, and delegate only the
+//! operations in [`DEEDS`] to the owner.
 
 use crate::cli::{Args, Fail};
 use crate::files::{Deed, Owner};
@@ -8,6 +10,7 @@ use crate::manager::command::{args, invite, keygen, rehearse};
 use crate::manager::fleet_file;
 use crate::net::local;
 
+/// The operations that a child process can perform for root as another user.
 pub const DEEDS: &[Deed] = &[
     local::ASK,
     local::AWAIT,
@@ -18,15 +21,17 @@ pub const DEEDS: &[Deed] = &[
     fleet_file::REPLACE,
 ];
 
-/// Has a command carried out by the owner of the data directory.
+/// Runs `command` as the owner of the data directory, re-executing the program if necessary.
 pub fn owned(args: &Args, command: fn(&Args) -> Result<String, Fail>) -> Result<String, Fail> {
     let Some(owner) = Owner::of(&args::data(args)?) else {
         return command(args);
     };
     let mut words = args.from_elsewhere(&owner.rest, |path| owner.sees(path));
+    // The new process has another user and working directory, so resolve the default file here.
     if !args.flag("--config") && args.program.options().any(|opt| opt.name == "--config") {
-        let runs = args.program.command() == "serve";
-        let path = if runs { args::own_fleet_path(args)? } else { args::fleet_path(args)? };
+        let starts_manager = args.program.command() == "serve";
+        let path =
+            if starts_manager { args::own_fleet_path(args)? } else { args::fleet_path(args)? };
         words.insert(1, format!("--config={}", owner.sees(&path).display()));
     }
     Err(owner.take_over(&words).into())

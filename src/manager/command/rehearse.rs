@@ -1,5 +1,6 @@
-//! `tcpmon-manager rehearse`: what alerts the rules of a fleet file would have sent in the past. It needs
-//! no agent and no running manager, and sends nothing.
+//! `tcpmon-manager rehearse`: replays the history to show which alerts a fleet file would have sent.
+//!
+//! The command sends nothing, and works without agents or a running manager.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,38 +23,44 @@ use crate::text;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager rehearse",
-    about: "Tells which alerts a fleet file would have sent for the recorded results. Sends nothing.",
+    about: "Shows which alerts a fleet file would have sent for the recorded results, without \
+            sending any.",
     usage: &[
-        "tcpmon-manager rehearse [FILE] [--since WHEN] [--until WHEN] [--json] [--config FILE]\n  [--data DIR]",
+        "tcpmon-manager rehearse [FILE] [--since WHEN] [--until WHEN] [--json] [--config FILE] [--data DIR]",
     ],
     opts: &[SINCE, UNTIL, CONFIG_IN_USE, DATA, JSON],
-    more: "\
-It compares the rules of FILE with those in force. Without FILE, it tells what these would have sent.",
+    more: "The rules in FILE are compared with the current rules. Without FILE, only the current \
+           rules are replayed.",
     free_max: 1,
 };
 
-pub const REHEARSE: Deed = Deed("@rehearse", |data, question| {
-    let question = json::parse(question).map_err(|error| error.to_string());
-    let question = question.and_then(|value| Question::read(&value)).map_err(Error::new)?;
-    question.answer(data).map(|text| Some(text.into_bytes()))
+/// Runs a rehearsal as the owner of the data directory. The input is a serialized request.
+pub const REHEARSE: Deed = Deed("@rehearse", |data, input| {
+    let value = json::parse(input).map_err(|error| Error::new(error.to_string()))?;
+    let request = RehearsalRequest::read(&value).map_err(Error::new)?;
+    Ok(Some(request.execute(data)?.into_bytes()))
 });
 
-/// How far back the menu looks.
-const MENU_LOOKS: Duration = Duration::from_secs(7 * 86_400);
+/// Length of the period that the menu's `rehearse` command replays.
+const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
-/// What is asked of the owner of the data directory, who may not be able to read a file of root's.
-struct Question {
+/// The parameters of a rehearsal.
+///
+/// Alternative fleet files are passed by content, because the owner of the data directory may not
+/// be allowed to read root's files.
+struct RehearsalRequest {
     since: Wall,
     until: Wall,
     json: bool,
+    /// The absolute path of the current fleet file.
     path: String,
-    /// What it held before it was changed.
+    /// The contents of the fleet file before it was edited in the menu.
     before: Option<String>,
-    /// Another one, and its name.
+    /// The name and contents of a fleet file to compare with the current one.
     file: Option<(String, String)>,
 }
 
-object_fields!(Question: since, until, json, path, before, file);
+object_fields!(RehearsalRequest: since, until, json, path, before, file);
 
 pub fn command(args: &Args) -> Result<String, Fail> {
     let (since, until) = period(args, clock::wall())?;
@@ -62,43 +69,62 @@ pub fn command(args: &Args) -> Result<String, Fail> {
         Some(name) => Some((name.clone(), fleet_file::read(Path::new(name))?.to_json())),
         None => None,
     };
-    let question = Question { since, until, json: args.flag("--json"), path, before: None, file };
-    Ok(question.ask(&data(args)?)?)
+    let request =
+        RehearsalRequest { since, until, json: args.flag("--json"), path, before: None, file };
+    Ok(request.execute_as_owner(&data(args)?)?)
 }
 
-/// Compares the rules `before` changes, if there were any, with those of the fleet file now.
+/// Rehearses the past week with the fleet file at `path`, comparing it with `before` if given.
 pub fn changed(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
     let until = clock::wall();
-    let path = whole(path).display().to_string();
-    let (since, before) = (until.before(MENU_LOOKS), before.map(Fleet::to_json));
-    Question { since, until, json: false, path, before, file: None }.ask(data)
+    let request = RehearsalRequest {
+        since: until.before(MENU_PERIOD),
+        until,
+        json: false,
+        path: whole(path).display().to_string(),
+        before: before.map(Fleet::to_json),
+        file: None,
+    };
+    request.execute_as_owner(data)
 }
 
-impl Question {
-    fn ask(&self, data: &Path) -> Result<String> {
-        let answer = REHEARSE.on(data, self.json().as_bytes())?.unwrap_or_default();
-        Ok(text::escape_lines(&String::from_utf8_lossy(&answer)))
+impl RehearsalRequest {
+    fn execute_as_owner(&self, data: &Path) -> Result<String> {
+        let output = REHEARSE.on(data, self.json().as_bytes())?.unwrap_or_default();
+        Ok(text::escape_lines(&String::from_utf8_lossy(&output)))
     }
 
-    fn answer(&self, data: &Path) -> Result<String> {
-        let path = Path::new(&self.path);
-        let now = fleet_file::in_force(data, path, clock::wall())?;
-        // One set of rules holds all the time.
-        let edits = Arc::new(now.edits.only_names());
-        let rules = |text: Option<&String>| -> Result<Fleet> {
-            let other = |text: &String| fleet_file::checked(text.as_bytes(), path, KeyRule::Waived);
-            let fleet = text.map_or_else(|| Ok(now.clone()), other)?;
-            Ok(Fleet { edits: Arc::clone(&edits), ..fleet })
-        };
-        let in_force = rules(self.before.as_ref())?;
-        let other = rules(self.file.as_ref().map(|(_, text)| text))?;
-        if in_force.alerts.is_empty() && other.alerts.is_empty() {
+    fn execute(&self, data: &Path) -> Result<String> {
+        let current = fleet_file::in_force(data, Path::new(&self.path), clock::wall())?;
+        let mut baseline = self.parse_or(self.before.as_deref(), &current)?;
+        let mut candidate = self.parse_or(self.file.as_ref().map(|(_, text)| &**text), &current)?;
+        if baseline.alerts.is_empty() && candidate.alerts.is_empty() {
             return Err(Error::new("nobody gets alerts: the fleet file has no \"alerts\""));
         }
-        let rehearsal = run(data, &in_force, &other, Span { from: self.since, until: self.until })?;
-        let changed = self.before.as_ref().map(|_| ("the changed rules", ["BEFORE", "NOW"]));
-        let file = self.file.as_ref().map(|(name, _)| (&**name, ["NOW", "WITH FILE"]));
-        let titles = changed.or(file);
-        Ok(if self.json { rehearsal.json() } else { rehearsal.text(titles) })
+        // Each set of rules applies to the whole period, so keep only the renames from past edits.
+        baseline.edits = Arc::new(current.edits.only_names());
+        candidate.edits = Arc::clone(&baseline.edits);
+
+        let rehearsal =
+            run(data, &baseline, &candidate, Span { from: self.since, until: self.until })?;
+        if self.json {
+            return Ok(rehearsal.json());
+        }
+        let titles = match (&self.before, &self.file) {
+            (Some(_), _) => Some(("the changed rules", ["BEFORE", "NOW"])),
+            (None, Some((name, _))) => Some((name.as_str(), ["NOW", "WITH FILE"])),
+            (None, None) => None,
+        };
+        Ok(rehearsal.text(titles))
+    }
+
+    /// Parses `text` as a fleet file, or returns a copy of `default` if there is no text.
+    fn parse_or(&self, text: Option<&str>, default: &Fleet) -> Result<Fleet> {
+        match text {
+            Some(text) => {
+                fleet_file::checked(text.as_bytes(), Path::new(&self.path), KeyRule::Waived)
+            }
+            None => Ok(default.clone()),
+        }
     }
 }

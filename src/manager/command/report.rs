@@ -1,4 +1,4 @@
-//! `tcpmon-manager report`: availability and latency of each target over a period.
+//! `tcpmon-manager report`: the availability and latency of each target over a period.
 
 use crate::cli::{Args, Fail, Program};
 use crate::clock;
@@ -10,26 +10,28 @@ use crate::manager::store::invitations;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager report",
-    about: "Tells how available and how fast each target was.",
+    about: "Reports the availability and latency of each target.",
     usage: &[
         "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [--json] [--config FILE] [--data DIR]",
     ],
     opts: &[SINCE, UNTIL, CONFIG_IN_USE, DATA, JSON],
     more: "\
-For each target, group and tag, or only for what PATTERN means, as in silence:
-  UPTIME    of the time in which its state was known, the part without outages
-  OBSERVED  of the time in which it was to be probed, the part that was known
-  OUTAGES   how often it was down, by its rules
-  LONGEST   the longest outage
-  MTTR      the mean length of outages that ended
-FAILED PROBES lists targets without an outage that did not always answer.
---json adds each agent's view.",
+The report covers every target, group and tag, or those that match a PATTERN
+(see silence --help):
+  UPTIME    share of the observed time without an outage
+  OBSERVED  share of the scheduled time in which the state was known
+  OUTAGES   number of outages, according to the target's rules
+  LONGEST   duration of the longest outage
+  MTTR      mean duration of the outages that have ended
+FAILED PROBES lists targets that had failures but no outage.
+--json adds the results of each agent.",
     free_max: PATTERNS_MAX,
 };
 
 pub fn command(args: &Args) -> Result<String, Fail> {
     let (since, until) = args::period(args, clock::wall())?;
-    let (path, data) = (args::fleet_path(args)?, args::data(args)?);
+    let path = args::fleet_path(args)?;
+    let data = args::data(args)?;
     let fleet = invitations::fleet_in_force(&data, &path)?;
     let part = part(args.free(), &fleet)?;
     let report = run(&data, &fleet.into(), since, until)?.cut(&part);

@@ -1,4 +1,5 @@
-//! The manager that runs: with its menu, or as a service that prints each event on stderr.
+//! The two commands that start a manager: the interactive menu, and `serve`, which logs events to
+//! stderr.
 
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
@@ -25,41 +26,62 @@ use crate::net::listen;
 use crate::term::lines;
 use crate::units::size_from;
 
-/// Longest time for `--flush`. Agents keep what came since.
+/// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
 const FLUSH_MAX: Duration = Duration::from_secs(3600);
-/// Longest time between two looks for events. The bell ends it sooner.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Shortest time between two looks for events, as the bell rings for every batch of results.
-const LOOK_GAP: Duration = Duration::from_millis(50);
+/// Maximum time between two checks for new events. A notification triggers a check sooner.
+const EVENT_POLL_MAX: Duration = Duration::from_secs(10);
+/// Minimum time between two checks for new events, since every batch of results sends a
+/// notification.
+const EVENT_POLL_MIN: Duration = Duration::from_millis(50);
 
 pub const MENU: Program = Program {
     name: "tcpmon-manager",
-    about: "Monitors TCP services through its agents; without a command, a menu.",
+    about: "Monitors TCP services through its agents. Without a command, it opens a menu.",
     usage: &[
         "tcpmon-manager [--config FILE] [--data DIR] [options]",
         "tcpmon-manager COMMAND [options]",
     ],
     opts: MONITORING,
-    more: "Commands (each with --help):\n  serve     monitor without prompts; events go to stderr\n  watch     the live view; into a pipe, every record as a line of JSON\n  status    what is up and down now\n  report    availability and latency over a period\n  rehearse  alerts that other rules would have sent\n  audit     whether any record is missing\n  silence   mute targets for a while\n  unsilence lift a silence\n  alert     send a receiver of alerts a test\n  export    print a period of the history\n  add       add targets to the fleet file\n  remove    remove targets from it\n  invite    let an agent join\n  revoke    remove an agent\n  validate  check a fleet file\n  keygen    make keys for links",
+    more: "\
+Commands (each with --help):
+  serve     monitor without the menu, logging events to stderr
+  watch     show the live view, or stream records as JSON into a pipe
+  status    show what is up and down now
+  report    report availability and latency over a period
+  rehearse  show which alerts other rules would have sent
+  audit     check the history for missing records
+  silence   mute alerts for some targets temporarily
+  unsilence lift a silence
+  alert     send a test message to an alert receiver
+  export    print a period of the history
+  add       add targets to the fleet file
+  remove    remove targets from the fleet file
+  invite    let an agent join
+  revoke    remove an agent and delete its key
+  validate  check a fleet file
+  keygen    generate keys for the links to agents",
     free_max: 0,
 };
+
 pub const SERVE: Program = Program {
     name: "tcpmon-manager serve",
-    about: "Monitors without prompts; events go to stderr.",
+    about: "Monitors without the menu, logging events to stderr.",
     usage: &["tcpmon-manager serve [--config FILE] [--data DIR] [options]"],
     opts: MONITORING,
     more: "",
     free_max: 0,
 };
 
-/// The menu: of a manager that runs here, or beside another on the same data directory.
+/// Runs the menu. It attaches to the manager that is using the data directory, or starts one in this
+/// process if there is none.
 pub fn menu(args: &Args) -> Result<String, Fail> {
     let access = Access::read(args)?;
-    let options = options(args)?;
+    let options = parse_options(args)?;
     let data = options.data.clone();
     let core = if Owner::of(&data).is_some() {
-        // Root can't start one there: what it writes would be root's.
-        control::must_ask(&data, &[control::SUMMARY]).map(|_| None)?
+        // Root must not start a manager in another user's directory, as root would own the files.
+        control::must_ask(&data, &[control::SUMMARY])?;
+        None
     } else if files::is_locked(&data)? {
         None
     } else {
@@ -70,21 +92,27 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
         Err(Fail::Usage(_)) => FLEET_FILE.into(),
         path => path?,
     };
+
     if let Some(core) = &core {
-        let loaded = if files::exists(&path) { core.start_with(&path) } else { Ok(()) };
-        if let Err(error) = loaded {
-            error.to_string().lines().for_each(|line| core.notice(line.to_string()));
+        if files::exists(&path) {
+            if let Err(error) = core.start_with(&path) {
+                for line in error.to_string().lines() {
+                    core.notice(line.to_string());
+                }
+            }
         }
-        open(core, access)?;
+        start_listeners(core, access)?;
     } else if access.is_some() || args.flag("--listen") {
-        let text = "--http, --listen: another manager runs on this data directory already";
-        return Err(Fail::Usage(text.to_string()));
+        let message = "--http, --listen: another manager is already running on this data directory";
+        return Err(Fail::Usage(message.to_string()));
     } else {
         cli::print(&format!(
-            "A manager runs on {} already.\nThis menu shows its results and changes its configuration.\n",
+            "A manager is already running on {}.\n\
+             This menu shows its results and changes its configuration.\n",
             data.display()
         ));
     }
+
     let menu = Menu {
         path,
         data: data.clone(),
@@ -93,43 +121,44 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
         ask: &answers::asker(core.as_ref(), &data),
         asks: io::stdin().is_terminal(),
     };
-    // A reader who is gone ends the menu as the end of input does.
+    // A closed stdout ends the menu normally, just like the end of input.
     let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
 
+/// Runs the manager without the menu. Returns only if it fails to start.
 pub fn serve(args: &Args) -> Result<String, Fail> {
     let access = Access::read(args)?;
-    let core = Core::start(options(args)?)?;
-    let printed = core.board().last_event();
+    let core = Core::start(parse_options(args)?)?;
+    let last_event = core.board().last_event();
     core.stay(answers::listen)?;
     let path = own_fleet_path(args)?;
     core.start_with(&path)?;
-    open(&core, access)?;
-    print_events(&core, printed)
+    start_listeners(&core, access)?;
+    log_events(&core, last_event)
 }
 
-/// Prints events for ever, from the one after number `printed` on.
-fn print_events(core: &Core, mut printed: u64) -> ! {
+/// Logs every event whose number is greater than `last_logged`, forever.
+fn log_events(core: &Core, mut last_logged: u64) -> ! {
     log::line(status::at_work(core));
     loop {
-        let heard = core.bell.heard();
-        let events = core.board().events_after(printed);
+        let generation = core.bell.heard();
+        let events = core.board().events_after(last_logged);
         for event in events {
-            // Only so many are kept for those who look.
-            let lost = event.no.saturating_sub(printed + 1);
-            if lost > 0 {
-                log::line(format_args!("{lost} events were skipped: too many at once"));
+            // The board keeps a limited number of events, so a burst can overflow it.
+            let skipped = event.no.saturating_sub(last_logged + 1);
+            if skipped > 0 {
+                log::line(format_args!("{skipped} events were skipped: too many at once"));
             }
-            printed = event.no;
+            last_logged = event.no;
             log::line(&event.text);
         }
-        clock::sleep(LOOK_GAP);
-        core.bell.wait(heard, clock::mono().after(LOOK_EVERY));
+        clock::sleep(EVENT_POLL_MIN);
+        core.bell.wait(generation, clock::mono().after(EVENT_POLL_MAX));
     }
 }
 
-fn options(args: &Args) -> Result<ManagerOptions, Fail> {
+fn parse_options(args: &Args) -> Result<ManagerOptions, Fail> {
     let name = args.parsed("--name", str::parse::<Name>)?;
     Ok(ManagerOptions {
         data: args::data(args)?,
@@ -142,15 +171,16 @@ fn options(args: &Args) -> Result<ManagerOptions, Fail> {
     })
 }
 
-/// Begins to accept agents and to answer HTTP, if that is configured, and to answer commands.
-fn open(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
+/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
+fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
     if core.options.key_rule == KeyRule::Waived {
         log::line(
-            "--insecure: links have no keys, so anyone on the way may read them, and pose as an agent",
+            "--insecure: links have no keys, so anyone on the network path can read them and \
+             impersonate an agent",
         );
     }
     let listens_on = core.options.listen.map(|addr| joining::start(core, addr)).transpose()?;
-    // `invite` needs this address.
+    // Accept commands only after binding, because `invite` needs the listening address.
     answers::listen(core);
     if let Some(addr) = listens_on {
         cli::print(&format!("listening on {addr}\n"));

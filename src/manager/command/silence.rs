@@ -1,4 +1,4 @@
-//! `tcpmon-manager silence` and `unsilence`, which the running manager carries out.
+//! `tcpmon-manager silence` and `unsilence`. Both are forwarded to the running manager.
 
 use std::time::Duration;
 
@@ -12,85 +12,107 @@ use crate::manager::silences::{Ask, LASTING_MAX, Muting, lasting, names, pattern
 use crate::model::Wall;
 use crate::text::columns;
 use crate::units::{parse_moment, parse_utc, utc_text};
+
+/// Maximum length of a silence's note, in bytes.
 const NOTE_LEN_MAX: usize = 200;
+const DAY: Duration = Duration::from_secs(86_400);
 
 pub const SILENCE: Program = Program {
     name: "tcpmon-manager silence",
-    about: "Mutes targets for a while: they are measured and shown, and nobody is alerted.",
+    about: "Mutes alerts for some targets temporarily. The targets are still probed and shown.",
     usage: &[
         "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--data DIR]",
         "tcpmon-manager silence [--json] [--data DIR]",
     ],
     opts: &[
-        "--from WHEN  begin later, at 22:00 or 2026-12-01T22:00Z (UTC) (default: now)",
-        "--for DURATION  how long, at most 30d (default: 1h)",
-        "--until-up  end it when the targets are up again; without --for, after 30d at the latest",
-        "--note TEXT  the reason",
+        "--from WHEN  start time in UTC, such as 22:00 or 2026-12-01T22:00Z (default: now)",
+        "--for DURATION  how long the silence lasts, at most 30d (default: 1h)",
+        "--until-up  end the silence when the targets are up again; without --for, it lasts at \
+         most 30d",
+        "--note TEXT  the reason for the silence",
         JSON,
         DATA,
     ],
-    more: "A PATTERN is a target's name, in which * stands for any characters, its address, or group:NAME, which also means the group's agents. Quote it from the shell: 'db*'. A new silence replaces the one that the PATTERN has. Without a PATTERN, it prints what is muted.",
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME, which includes the group's agents. Quote wildcards in the shell: 'db*'. A \
+           new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
+           command lists what is muted.",
     free_max: PATTERNS_MAX,
 };
 
 pub const UNSILENCE: Program = Program {
     name: "tcpmon-manager unsilence",
-    about: "Lifts silences before their time is over.",
+    about: "Lifts silences before they expire.",
     usage: &["tcpmon-manager unsilence PATTERN...|--all [--data DIR]"],
     opts: &["--all  lift every silence", DATA],
-    more: "Write each PATTERN as you gave it to silence, or one that matches several of these.\nMaintenance ends when the fleet file says.",
+    more: "Give the same PATTERN that you gave to silence, or one that matches several of them.\n\
+           To end a maintenance window, edit the fleet file.",
     free_max: PATTERNS_MAX,
 };
 
-/// The running manager's answer to `silence`.
+/// Handles `silence` in the running manager.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
     if args.free().is_empty() {
         let entries = core.silences().entries(&core.fleet(), core.now());
         return Ok(if args.flag("--json") {
-            json::document(|o| _ = o.field("muted", &entries))
+            json::document(|object| _ = object.field("muted", &entries))
         } else {
-            table(&entries)
+            format_table(&entries)
         });
     }
+
     let targets = patterns(args.free(), &core.fleet())?;
     let until_up = args.flag("--until-up");
-    let lasting =
+    let duration =
         if until_up && !args.flag("--for") { LASTING_MAX } else { args.value("--for", lasting)? };
-    let note = args.parsed("--note", note)?.unwrap_or_default();
+    let note = args.parsed("--note", parse_note)?.unwrap_or_default();
     let now = core.now();
-    let day = Duration::from_secs(86_400);
-    let next = |at: Wall| if at > now { at } else { at.after(day) };
-    let begins = |text: &str| parse_moment(&format!("today {text}"), now).map(next);
-    let from = args.parsed("--from", |text| begins(text).or_else(|_| parse_utc(text)))?;
-    let until = from.unwrap_or(now).after(lasting);
-    let ask = Ask::Silence { targets, from, until, until_up, note };
-    core.mute(&ask, "").map(|done| done + "\n")
+    let from = args.parsed("--from", |text| parse_start(text, now))?;
+    let until = from.unwrap_or(now).after(duration);
+
+    let request = Ask::Silence { targets, from, until, until_up, note };
+    Ok(core.mute(&request, "")? + "\n")
 }
 
-/// The running manager's answer to `unsilence`.
+/// Handles `unsilence` in the running manager.
 pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
-    let which = match (args.free(), args.flag("--all")) {
+    let selection = match (args.free(), args.flag("--all")) {
         ([], true) => None,
         (texts @ [_, ..], false) => Some(patterns(texts, &core.fleet())?),
         _ => return Err(Error::new("expected PATTERN or --all")),
     };
-    core.mute(&Ask::Unsilence(which), "").map(|done| done + "\n")
+    Ok(core.mute(&Ask::Unsilence(selection), "")? + "\n")
 }
 
-fn note(text: &str) -> Result<String, String> {
-    let fits = text.len() <= NOTE_LEN_MAX && !text.contains(char::is_control);
-    let expected = || format!("expected a line of at most {NOTE_LEN_MAX} bytes");
-    fits.then(|| text.to_string()).ok_or_else(expected)
+/// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
+fn parse_start(text: &str, now: Wall) -> Result<Wall, String> {
+    match parse_moment(&format!("today {text}"), now) {
+        Ok(today) if today > now => Ok(today),
+        Ok(today) => Ok(today.after(DAY)),
+        Err(_) => parse_utc(text),
+    }
 }
 
-fn table(entries: &[Muting]) -> String {
+fn parse_note(text: &str) -> Result<String, String> {
+    if text.len() > NOTE_LEN_MAX || text.contains(char::is_control) {
+        return Err(format!("expected a line of at most {NOTE_LEN_MAX} bytes"));
+    }
+    Ok(text.to_string())
+}
+
+fn format_table(entries: &[Muting]) -> String {
     if entries.is_empty() {
         return "Nothing is muted, and no maintenance is planned.\n".to_string();
     }
-    let row = |entry: &Muting| {
-        let (targets, cause) = (names(&entry.targets), entry.cause.as_str().to_string());
-        [targets, cause, utc_text(entry.from), entry.until_text(), entry.note.clone()]
-    };
-    let rows: Vec<_> = entries.iter().map(row).collect();
+    let mut rows = Vec::new();
+    for entry in entries {
+        rows.push([
+            names(&entry.targets),
+            entry.cause.as_str().to_string(),
+            utc_text(entry.from),
+            entry.until_text(),
+            entry.note.clone(),
+        ]);
+    }
     columns::table(["TARGETS", "MUTED BY", "FROM", "UNTIL", "NOTE"], &rows)
 }

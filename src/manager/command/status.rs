@@ -1,4 +1,4 @@
-//! `tcpmon-manager status`: what the running manager knows now.
+//! `tcpmon-manager status`: the current state of targets and agents, from the running manager.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -20,16 +20,17 @@ use crate::term;
 use crate::text::columns::below;
 use crate::units::{age_text, counted, utc_text};
 
-/// Outages of one target.
+/// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
 const SECOND: Duration = Duration::from_secs(1);
-/// Targets in the menu's summary, and the width of their table.
-const WRONG_MAX: usize = 8;
-const WRONG_COLUMNS: usize = 80;
+/// Maximum number of unhealthy targets in the menu's summary.
+const SUMMARY_TARGETS_MAX: usize = 8;
+/// Width of the table in the menu's summary.
+const SUMMARY_COLUMNS: usize = 80;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager status",
-    about: "Tells what is up and what is down now.",
+    about: "Shows what is up and what is down now.",
     usage: &[
         "tcpmon-manager status [--json | --check] [--data DIR]",
         "tcpmon-manager status TARGET|PATTERN [--data DIR]",
@@ -37,125 +38,202 @@ pub const PROGRAM: Program = Program {
     opts: &[
         DATA,
         JSON,
-        "--columns N  make the tables so wide (default: as the terminal is)",
-        "--check  only tell whether a manager runs; exit code 1 if none does, or if its targets have no agent",
+        "--columns N  width of the tables (default: the terminal's width)",
+        "--check  only check that a manager is running; the exit code is 1 if none is, or if it has \
+         no agent to probe its targets",
     ],
-    more: "AGENTS 1/3: of the target's 3 agents, 1 sees it in this STATE.\nEach place has a column: what it gets from the target, or why it gets nothing.",
+    more: "AGENTS 1/3 means that 1 of the target's 3 agents sees it in this STATE.\n\
+           Each location has a column that shows the target's latency from there, or the reason \
+           for the failure.",
     free_max: 1,
 };
 
-/// Asks the running manager for tables that fit the terminal.
+/// Forwards the command to the running manager, adding the terminal's width unless one is given.
 pub fn command(args: &Args) -> Result<String, Fail> {
     let columns = if io::stdout().is_terminal() { term::size().columns } else { usize::MAX };
-    let fitting = format!("--columns={columns}");
-    let fitting = Some(fitting.as_str()).filter(|_| args.get("--columns").is_none());
-    let words = args.words.iter().map(String::as_str);
-    let request: Vec<&str> = ["status"].into_iter().chain(fitting).chain(words).collect();
+    let columns_option = format!("--columns={columns}");
+    let mut request = vec!["status"];
+    if args.get("--columns").is_none() {
+        request.push(&columns_option);
+    }
+    request.extend(args.words.iter().map(String::as_str));
     Ok(control::must_ask(&args::data(args)?, &request)?)
 }
 
-/// What the manager monitors, in a line. Locks the board first: a manager that hangs can't answer.
+/// Describes in one line what the manager is monitoring.
 pub fn at_work(core: &Core) -> String {
+    // This doubles as a health check: a manager that is stuck holding the lock won't answer.
     drop(core.board());
+
     let fleet = core.fleet();
-    let (targets, agents) = (fleet.targets.len(), fleet.agents.len());
-    let path = core.path().filter(|_| core.trouble().is_none());
-    let file = path.map(|path| format!(", as {} says", path.display())).unwrap_or_default();
-    format!("monitoring {} from {}{file}", counted(targets, "target"), counted(agents, "agent"))
+    let targets = counted(fleet.targets.len(), "target");
+    let agents = counted(fleet.agents.len(), "agent");
+    match core.path() {
+        Some(path) if core.trouble().is_none() => {
+            format!("monitoring {targets} from {agents}, as configured in {}", path.display())
+        }
+        _ => format!("monitoring {targets} from {agents}"),
+    }
 }
 
-/// The fleet file, how many agents are connected and how many targets are up, and what is wrong.
+/// Returns the menu's summary: the fleet file, agent and target counts, and unhealthy targets.
 pub fn summary(core: &Core) -> String {
     let Some(path) = core.path() else {
         return format!("No configuration is loaded{}.", control::or_service(""));
     };
-    let now = core.snapshot(core.now());
-    let wrong = now.listed().into_iter().filter(|of| of.is_wrong()).take(WRONG_MAX);
-    let (agents, connected) = (counted(now.agents.len(), "agent"), now.connected().count());
-    let (targets, up, slow, down) = (counted(now.total, "target"), now.up, now.slow, now.down);
+    let snapshot = core.snapshot(core.now());
+    let mut unhealthy = snapshot.listed();
+    unhealthy.retain(|target| target.is_wrong());
+    unhealthy.truncate(SUMMARY_TARGETS_MAX);
+
+    let agents = counted(snapshot.agents.len(), "agent");
+    let connected = snapshot.connected().count();
+    let targets = counted(snapshot.total, "target");
     format!(
-        "Configuration: {}\n{agents} ({connected} connected), {targets} ({up} up, {slow} slow, {down} down)\n{}",
+        "Configuration: {}\n{agents} ({connected} connected), {targets} ({} up, {} slow, {} down)\n{}",
         path.display(),
-        targets_table(&now, &wrong.collect::<Vec<_>>(), WRONG_COLUMNS)
+        snapshot.up,
+        snapshot.slow,
+        snapshot.down,
+        targets_table(&snapshot, &unhealthy, SUMMARY_COLUMNS)
     )
 }
 
-/// The running manager's answer. Errors: with `--check`, nothing probes the targets.
+/// Handles `status` in the running manager. With `--check`, fails if no agent probes the targets.
 pub fn answer(core: &Core, args: &Args) -> Result<String> {
     let unprobed = core.fleet().unprobed();
     if args.flag("--check") {
-        return unprobed.map_or(Ok(at_work(core) + "\n"), |text| Err(Error::new(text)));
+        let description = at_work(core);
+        return match unprobed {
+            Some(problem) => Err(Error::new(problem)),
+            None => Ok(description + "\n"),
+        };
     }
+
     let snapshot = core.snapshot(core.now());
-    let (receivers, exports) = (core.receivers.all(), core.exports.rows());
+    let receivers = core.receivers.all();
+    let exports = core.exports.rows();
     if args.flag("--json") {
         return Ok(json::status(&snapshot, &receivers, &exports));
     }
-    let problems = core.trouble().map_or_else(String::new, |error| {
-        let [copy, file] = [fleet_file::copy_place(core.data()), core.path().unwrap_or_default()];
-        let [copy, file] = [&copy, &file].map(|path| fleet_file::whole(path).display().to_string());
-        format!(
-            "{error}\nThis file is not loaded, the old fleet stays in force. To go back to that:\n  cp {copy} {file}\n\n"
-        )
-    });
-    let number = |text: &str| text.parse().map_err(|_| "expected a number".into());
-    let columns = args.parsed("--columns", number)?.unwrap_or(usize::MAX);
-    if let [name] = args.free() {
-        return of_some(core, snapshot, name, columns);
+
+    let columns =
+        args.parsed("--columns", |text| text.parse().map_err(|_| "expected a number".into()))?;
+    let columns = columns.unwrap_or(usize::MAX);
+    if let [selector] = args.free() {
+        return selected_status(core, snapshot, selector, columns);
     }
-    let unprobed = unprobed.map_or(String::new(), |text| text + "\n\n");
-    Ok(problems + &unprobed + &tables(&snapshot, &receivers, &exports, columns))
+
+    let mut out = load_failure_notice(core).unwrap_or_default();
+    if let Some(problem) = unprobed {
+        out += &format!("{problem}\n\n");
+    }
+    Ok(out + &tables(&snapshot, &receivers, &exports, columns))
 }
 
-/// All of the target with this name or address, or the tables of what a pattern means.
-fn of_some(core: &Core, mut now: Snapshot, text: &str, columns: usize) -> Result<String> {
-    let is_it = |of: &TargetStatus<'_>| of.name.as_str() == text || of.address.to_string() == text;
-    if let Some(found) = now.listed().into_iter().find(is_it) {
-        return Ok(of_target(core, &now, &found, columns));
-    }
-    let part = silences::part(&[text.to_string()], &core.fleet())?;
-    now.rows.retain(|row| part.has_target(&row.target) && part.has_agent(&row.agent));
-    now.agents.retain(|agent| part.has_agent(&agent.name));
-    now.invited.retain(|(agent, _)| part.has_agent(agent));
-    Ok(tables(&now, &[], &[], columns))
+/// If the fleet file was rejected, explains why and how to restore the last valid version.
+fn load_failure_notice(core: &Core) -> Option<String> {
+    let error = core.trouble()?;
+    let copy = fleet_file::whole(&fleet_file::copy_place(core.data()));
+    let file = fleet_file::whole(&core.path().unwrap_or_default());
+    Some(format!(
+        "{error}\n\
+         This file is not loaded, the old fleet stays in force. To restore it:\n  cp {} {}\n\n",
+        copy.display(),
+        file.display()
+    ))
 }
 
-/// Who sees what of a target, its last outages, who is notified, and its settings.
-fn of_target(core: &Core, now: &Snapshot, target: &TargetStatus<'_>, columns: usize) -> String {
-    let outage =
-        |of: &Ended| [utc_text(of.from), utc_text(of.until), age_text(of.until.since(of.from))];
+/// Returns the details of the target whose name or address is `selector`. If there is none,
+/// `selector` is taken as a pattern, and the status tables are filtered by it.
+fn selected_status(
+    core: &Core,
+    mut snapshot: Snapshot,
+    selector: &str,
+    columns: usize,
+) -> Result<String> {
+    for target in snapshot.listed() {
+        if target.name.as_str() == selector || target.address.to_string() == selector {
+            return Ok(target_details(core, &snapshot, &target, columns));
+        }
+    }
+
+    let part = silences::part(&[selector.to_string()], &core.fleet())?;
+    snapshot.rows.retain(|row| part.has_target(&row.target) && part.has_agent(&row.agent));
+    snapshot.agents.retain(|agent| part.has_agent(&agent.name));
+    snapshot.invited.retain(|(agent, _)| part.has_agent(agent));
+    Ok(tables(&snapshot, &[], &[], columns))
+}
+
+/// Formats one target's state, failing agents, recent outages, alert receivers and settings.
+fn target_details(
+    core: &Core,
+    snapshot: &Snapshot,
+    target: &TargetStatus<'_>,
+    columns: usize,
+) -> String {
+    let mut failures = Vec::new();
+    for row in target.rows.iter().filter(|row| row.why.is_some()) {
+        let duration = match row.since {
+            Some(since) if row.state == State::Down => age_text(snapshot.now.since(since)),
+            _ => "-".to_string(),
+        };
+        failures.push([row.agent.to_string(), duration, row.text.to_string()]);
+    }
+
     let outages =
-        core.board().ended(target.name).iter().rev().take(OUTAGES_MAX).map(outage).collect();
-    let mut receivers = core.receivers.all();
-    receivers.retain(|of| of.concerns(&Subject::Target(target.name.clone())));
+        core.board().ended(target.name).iter().rev().take(OUTAGES_MAX).map(outage_row).collect();
+
     let fleet = core.fleet();
-    let receivers = receivers.iter().map(|of| notified(of, target, &fleet, now.now)).collect();
-    let own = fleet.target(target.name).map(|target| settings(&fleet.in_force(target)));
-    let rules = own.unwrap_or_default().into_iter().filter(|[_, value, _]| value != "-");
-    let failing = target.rows.iter().filter(|row| row.why.is_some()).map(|row| {
-        let lasts =
-            row.since.filter(|_| row.state == State::Down).map(|at| age_text(now.now.since(at)));
-        [row.agent.to_string(), lasts.unwrap_or_else(|| "-".to_string()), row.text.to_string()]
-    });
-    targets_table(now, std::slice::from_ref(target), columns)
-        + &below(["FAILS FROM", "FOR", "WHY"], failing.collect())
+    let subject = Subject::Target(target.name.clone());
+    let mut receivers = Vec::new();
+    for receiver in core.receivers.all() {
+        if receiver.concerns(&subject) {
+            receivers.push(receiver_row(&receiver, target, &fleet, snapshot.now));
+        }
+    }
+
+    let mut effective_settings = match fleet.target(target.name) {
+        Some(configured) => settings(&fleet.in_force(configured)),
+        None => Vec::new(),
+    };
+    effective_settings.retain(|[_, value, _]| value != "-");
+
+    targets_table(snapshot, std::slice::from_ref(target), columns)
+        + &below(["FAILS FROM", "FOR", "WHY"], failures)
         + &below(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
         + &below(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
-        + &below(["SETTING", "VALUE", "MEANING"], rules.collect())
+        + &below(["SETTING", "VALUE", "MEANING"], effective_settings)
 }
 
-/// A receiver, what it heard of a target last, and what holds a message back now.
-fn notified(of: &Receiver, target: &TargetStatus<'_>, fleet: &Fleet, now: Wall) -> [String; 3] {
-    let heard = of.latest_of(target.name).map(|said| {
-        let word = said.condition.word(&Subject::Target(target.name.clone()));
-        format!("{word} {} ago", age_text(now.since(said.at)))
-    });
-    let parents = fleet.target(target.name).map_or(&[][..], |own| &own.depends_on);
-    let held = match (target.muted, of.waits_until()) {
-        (Some(cause), _) => format!("muted by {cause}"),
-        _ if target.state == State::Unreachable => format!("behind {}", parents.join(", ")),
-        (_, Some(at)) => format!("waits {} for others", age_text(at.since(now).max(SECOND))),
-        _ => of.kept.failing.clone().map(|(_, why)| why).unwrap_or_default(),
+fn outage_row(outage: &Ended) -> [String; 3] {
+    [utc_text(outage.from), utc_text(outage.until), age_text(outage.until.since(outage.from))]
+}
+
+/// Returns a receiver's name, its last notification about `target`, and the reason why the next
+/// notification is being held back, if any.
+fn receiver_row(
+    receiver: &Receiver,
+    target: &TargetStatus<'_>,
+    fleet: &Fleet,
+    now: Wall,
+) -> [String; 3] {
+    let last_notified = match receiver.latest_of(target.name) {
+        Some(latest) => {
+            let state = latest.condition.word(&Subject::Target(target.name.clone()));
+            format!("{state} {} ago", age_text(now.since(latest.at)))
+        }
+        None => "-".to_string(),
     };
-    [of.rule.name.to_string(), heard.unwrap_or_else(|| "-".to_string()), held]
+    let held_back = if let Some(cause) = target.muted {
+        format!("muted by {cause}")
+    } else if target.state == State::Unreachable {
+        let parents = fleet.target(target.name).map_or(&[][..], |target| &target.depends_on);
+        format!("behind {}", parents.join(", "))
+    } else if let Some(deadline) = receiver.waits_until() {
+        format!("waits {} for others", age_text(deadline.since(now).max(SECOND)))
+    } else {
+        receiver.kept.failing.clone().map(|(_, error)| error).unwrap_or_default()
+    };
+    [receiver.rule.name.to_string(), last_notified, held_back]
 }

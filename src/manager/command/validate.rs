@@ -1,4 +1,4 @@
-//! `tcpmon-manager validate`: checks a fleet file and lists all problems with their places.
+//! `tcpmon-manager validate`: checks a fleet file and lists every problem with its position.
 
 use std::path::PathBuf;
 
@@ -12,19 +12,27 @@ pub const PROGRAM: Program = Program {
     about: "Checks a fleet file and lists every problem with its line and column.",
     usage: &["tcpmon-manager validate [FILE] [--insecure]"],
     opts: &[INSECURE],
-    more: "Problems go to stderr, each as FILE:LINE:COLUMN: PLACE: what is wrong. Then the exit code is 1.",
+    more: "Each problem is printed to stderr as FILE:LINE:COLUMN: KEY: MESSAGE. The exit code is 1 \
+           if there are any.",
     free_max: 1,
 };
 
 pub fn command(args: &Args) -> Result<String, Fail> {
-    let named = args.free().first().map(PathBuf::from);
-    let path = named.map_or_else(|| own_fleet_path(args), Ok)?;
+    let path = match args.free().first() {
+        Some(path) => PathBuf::from(path),
+        None => own_fleet_path(args)?,
+    };
     let fleet = check(&path, key_rule(args))?;
+
+    let file = path.display();
     let agents = counted(fleet.agents.len(), "agent");
     let targets = counted(fleet.targets.len(), "target");
-    let warning = fleet.unprobed().map(|text| format!("warning: {text}\n")).unwrap_or_default();
-    let file = path.display();
-    let hint = format!("tcpmon-manager rehearse {file} tells which alerts it would have sent\n");
-    let hint = if fleet.alerts.is_empty() { String::new() } else { hint };
-    Ok(format!("{file}: ok: {agents}, {targets}\n{warning}{hint}"))
+    let mut out = format!("{file}: ok: {agents}, {targets}\n");
+    if let Some(warning) = fleet.unprobed() {
+        out += &format!("warning: {warning}\n");
+    }
+    if !fleet.alerts.is_empty() {
+        out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
+    }
+    Ok(out)
 }

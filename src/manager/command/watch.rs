@@ -1,6 +1,8 @@
-//! `tcpmon-manager watch`: the live view on a terminal, every record as a line of JSON elsewhere. It
-//! shows what the running manager has. With targets on the command line it probes these itself for as
-//! long as it runs, and leaves nothing behind.
+//! `tcpmon-manager watch`: shows the live view on a terminal, or streams records as JSON lines to
+//! any other output.
+//!
+//! By default the command follows the running manager. If targets are given on the command line, it
+//! starts a temporary manager for them instead, and deletes its data on exit.
 
 use std::io::{self, IsTerminal, Write};
 use std::ops::ControlFlow;
@@ -22,51 +24,60 @@ use crate::model::{Epoch, Name, Wall};
 use crate::term::lines;
 use crate::text;
 
-const POLL_EVERY: Duration = Duration::from_millis(100);
-/// How often targets on the command line are probed: somebody is looking.
-const TRIAL_INTERVAL: Duration = Duration::from_secs(2);
-/// The checksum at a record's end. It is removed, as the agent's name is added.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Probe interval for targets on the command line. It is short because the user is watching.
+const AD_HOC_INTERVAL: Duration = Duration::from_secs(2);
+/// Length of the checksum field and closing brace at the end of a record.
 const CHECKSUM_LEN: usize = 16;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager watch",
-    about: "The live view; into a pipe, every record as it arrives, one line of JSON each.",
+    about: "Shows the live view. If the output is a pipe, prints each new record as a line of JSON.",
     usage: &["tcpmon-manager watch [NAME=]HOST:PORT...", "tcpmon-manager watch [--data DIR]"],
     opts: &[DATA],
-    more: "\
-With targets, it probes these from this host until you press Enter, and keeps
-nothing. Without, it shows what the running manager has.",
+    more: "Targets on the command line are probed from this host until you press Enter, and \
+           nothing is saved. Without targets, the command shows the running manager's results.",
     free_max: TARGETS_MAX,
 };
 
 pub fn command(args: &Args) -> Result<String, Fail> {
-    let is_seen = io::stdout().is_terminal();
-    let trial = if args.free().is_empty() { None } else { Some(trial(args)?) };
-    let data = trial.as_ref().map_or_else(|| args::data(args), |dir| Ok(dir.path.clone()))?;
+    let temporary =
+        if args.free().is_empty() { None } else { Some(start_temporary_manager(args)?) };
+    let data = match &temporary {
+        Some(dir) => dir.path.clone(),
+        None => args::data(args)?,
+    };
     control::must_ask(&data, &[control::SUMMARY])?;
-    if !is_seen && Owner::of(&data).is_some() {
-        return owner::owned(args, command);
-    }
-    if is_seen {
-        live::run(&answers::asker(None, &data), &lines(io::stdin())?);
-    } else {
+
+    if !io::stdout().is_terminal() {
+        if Owner::of(&data).is_some() {
+            return owner::owned(args, command);
+        }
         print_records(&data)?;
+        return Ok(String::new());
+    }
+
+    live::run(&answers::asker(None, &data), &lines(io::stdin())?);
+    if temporary.is_none() {
+        return Ok(String::new());
     }
     let targets = args.free().iter().map(|text| text.replace(char::is_whitespace, "="));
     let targets = targets.collect::<Vec<_>>().join(" ");
-    let more = format!("To keep watching: tcpmon-manager add {targets} && tcpmon-manager serve\n");
-    Ok(if is_seen && trial.is_some() { more } else { String::new() })
+    Ok(format!("To keep watching: tcpmon-manager add {targets} && tcpmon-manager serve\n"))
 }
 
-/// Monitors the targets on the command line, in a directory of its own.
-fn trial(args: &Args) -> Result<TempDir, Fail> {
+/// Starts a manager for the targets on the command line, and returns its temporary data directory.
+fn start_temporary_manager(args: &Args) -> Result<TempDir, Fail> {
     if args.flag("--data") {
-        return Err(Fail::Usage("--data does not go with targets, as nothing is kept".into()));
+        return Err(Fail::Usage(
+            "--data can't be used with targets, because nothing is saved".into(),
+        ));
     }
     let mut fleet = Fleet::default();
-    fleet.defaults.settings.interval = Some(TRIAL_INTERVAL);
+    fleet.defaults.settings.interval = Some(AD_HOC_INTERVAL);
     let rows = add::typed(args.free());
     add::add_rows(&mut fleet, &rows).whole().map_err(|error| error.to_string())?;
+
     let dir = TempDir::new("tcpmon-watch-")?;
     let path = dir.path.join(FLEET_FILE);
     files::replace(&path, fleet.to_json().as_bytes())?;
@@ -84,14 +95,14 @@ fn trial(args: &Args) -> Result<TempDir, Fail> {
     Ok(dir)
 }
 
-/// Every record from now on as a line, until nobody reads them.
+/// Prints each new record as a line of JSON until stdout is closed.
 fn print_records(data: &Path) -> Result<()> {
     let mut tail = Tail::new(data, positions(data, Wall::LAST)?);
     loop {
         let mut out = String::new();
-        tail.poll(usize::MAX, |heard| {
-            if let Some(line) = heard.line {
-                push_line(&mut out, heard.agent, heard.epoch, line);
+        tail.poll(usize::MAX, |entry| {
+            if let Some(line) = entry.line {
+                push_line(&mut out, entry.agent, entry.epoch, line);
             }
             ControlFlow::Continue(())
         })?;
@@ -99,15 +110,17 @@ fn print_records(data: &Path) -> Result<()> {
         if stdout.write_all(out.as_bytes()).and_then(|()| stdout.flush()).is_err() {
             return Ok(());
         }
-        clock::sleep(POLL_EVERY);
+        clock::sleep(POLL_INTERVAL);
     }
 }
 
-/// A record with its agent's name and epoch before its own keys, and without its check. The
-/// agent wrote the line, so what disturbs a terminal is a space.
+/// Appends a stored record to `out` as a line of JSON, with `agent` and `epoch` as its first keys.
+///
+/// The checksum is dropped because it would no longer match. The record comes from an untrusted
+/// agent, so characters that could control a terminal are replaced with spaces.
 pub fn push_line(out: &mut String, agent: &Name, epoch: Epoch, line: &[u8]) {
     let text = String::from_utf8_lossy(line);
-    let Some(keys) = text.get(1..text.len().saturating_sub(CHECKSUM_LEN)) else { return };
-    let keys = keys.replace(text::disturbs, " ");
-    out.push_str(&format!("{{\"agent\":\"{agent}\",\"epoch\":\"{epoch}\",{keys}}}\n"));
+    let Some(fields) = text.get(1..text.len().saturating_sub(CHECKSUM_LEN)) else { return };
+    let fields = fields.replace(text::disturbs, " ");
+    out.push_str(&format!("{{\"agent\":\"{agent}\",\"epoch\":\"{epoch}\",{fields}}}\n"));
 }

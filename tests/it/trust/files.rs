@@ -67,8 +67,8 @@ fn keygen_explains_wrong_arguments() {
     site.keygen(&[]);
     site.keygen(&["--agent", "attic"]);
     for (args, code, text) in [
-        (&["--master", "master.key"][..], 2, "--master goes with --agent NAME"),
-        (&["--agent", "attic", "--rights", "read"], 2, "--rights goes with a master key"),
+        (&["--master", "master.key"][..], 2, "--master requires --agent NAME"),
+        (&["--agent", "attic", "--rights", "read"], 2, "--rights only applies to a master key"),
         (&["--rights", "root"], 2, "expected \"read\" or \"own\""),
         (&["--agent", "a b"], 2, "expected a name"),
         (&["--agnet", "attic"], 2, "did you mean --agent"),

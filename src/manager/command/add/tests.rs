@@ -1,13 +1,13 @@
-//! Lists as people and programs write them, and what is added of them.
+//! Tests for importing target lists in many formats, and for removing targets.
 
 use super::*;
 
-/// The targets that a list adds to a fleet, or what is wrong.
+/// Adds a list to a fleet, and returns the new targets followed by the skipped rows.
 fn added(fleet: &mut Fleet, list: &str) -> String {
     let count = fleet.targets.len();
     let outcome = add_rows(fleet, &rows(list));
     let new = fleet.targets[count..].iter().map(|t| format!("{} {}", t.name, t.address));
-    let new: Vec<String> = new.chain(outcome.left).collect();
+    let new: Vec<String> = new.chain(outcome.skipped).collect();
     new.join(", ")
 }
 
@@ -136,13 +136,14 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = crate::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-    let everywhere = "\nprobed from every site: for one alone, --group takes c3, c7";
+    let everywhere =
+        "\nevery site will probe this target; to use one site, add --group c3 (other sites: c7)";
     for (group, is_named, expected) in [
-        ("c3", false, "1 added, 0 there already\nnew: nas".to_string()),
-        ("c7", true, "1 added, 0 there already\nnew: c7-nas".to_string()),
-        ("c7", true, "0 added, 1 there already".to_string()),
-        ("c7", false, "0 added, 1 there already".to_string()),
-        ("c8", false, format!("1 added, 0 there already\nnew: c8-nas{everywhere}")),
+        ("c3", false, "1 added, 0 already present\nnew: nas".to_string()),
+        ("c7", true, "1 added, 0 already present\nnew: c7-nas".to_string()),
+        ("c7", true, "0 added, 1 already present".to_string()),
+        ("c7", false, "0 added, 1 already present".to_string()),
+        ("c8", false, format!("1 added, 0 already present\nnew: c8-nas{everywhere}")),
     ] {
         let mut rows = rows("nas 192.168.1.10:445");
         (rows[0].group, rows[0].is_named) = (group.parse().ok(), is_named);
@@ -157,13 +158,10 @@ fn typed_names_are_kept_or_refused() {
         ("nas=h:1", Ok("nas")),
         ("copy=h:1", Ok("copy")),
         ("nas h:1", Ok("")),
-        ("nas h 2", Err("\"nas h 2\": target nas is there already, with the address h:1")),
+        ("nas h 2", Err("\"nas h 2\": target nas already exists, with the address h:1")),
         ("nas | h | 2", Ok("nas-2")),
         ("web=https://h https://i", Ok("web, i-443")),
-        (
-            "web=ssh://h",
-            Err("\"web=ssh://h\": target web is there already, with the address h:443"),
-        ),
+        ("web=ssh://h", Err("\"web=ssh://h\": target web already exists, with the address h:443")),
         ("time=udp://h:123", Err("time is UDP")),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
@@ -185,7 +183,7 @@ fn a_text_is_no_list() {
     ] {
         let mut fleet = Fleet::default();
         let outcome = add_rows(&mut fleet, &rows(text));
-        assert!(outcome.added.len() <= outcome.unclear, "{text}: {outcome}");
+        assert!(outcome.added.len() <= outcome.invalid, "{text}: {outcome}");
     }
     let long = io::repeat(b'a').take(FLEET_BYTES_MAX as u64 + 9);
     assert!(read_list(long).unwrap_err().to_string().starts_with("the list is longer than "));
@@ -198,14 +196,14 @@ fn targets_are_removed_by_name_pattern_or_address() {
     added(&mut fleet, "db-1 h:1\ndb-2 h:2\n[::1]:22\nweb h:80\na=https://h/a\nb=https://h/b");
     let mut remove = |texts: &str| {
         let texts: Vec<String> = texts.split(' ').map(str::to_string).collect();
-        let removed = remove_all(&mut fleet, &texts).map_err(|error| error.to_string())?;
+        let removed = remove_targets(&mut fleet, &texts).map_err(|error| error.to_string())?;
         Ok(removed.iter().map(|target| target.name.to_string()).collect::<Vec<_>>().join(" "))
     };
     for (texts, expected) in [
         ("db* [::1]:22 h:80", Ok("db-1 db-2 --1-22 web")),
         ("xyz*", Err("no target is named xyz*")),
         ("h:80", Err("no target is named h:80")),
-        ("h:443", Err("h:443 is the address of a, b: write a name")),
+        ("h:443", Err("h:443 is the address of a, b: use a name instead")),
         ("b", Ok("b")),
         ("h:443", Ok("a")),
     ] {
@@ -221,7 +219,7 @@ fn each_site_has_its_own_addresses() {
         let mut rows = rows("nas 192.168.1.10 445\ncamera 192.168.1.11 80");
         rows.iter_mut().for_each(|row| row.group = group.parse().ok());
         let outcome = add_rows(&mut fleet, &rows);
-        (outcome.added.join(" "), outcome.known)
+        (outcome.added.join(" "), outcome.existing)
     };
     assert_eq!(add("c1"), ("nas camera".to_string(), 0));
     assert_eq!(add("c2"), ("c2-nas c2-camera".to_string(), 0));
@@ -229,6 +227,6 @@ fn each_site_has_its_own_addresses() {
         [add("c1"), add("c2"), add("")],
         [(String::new(), 2), (String::new(), 2), (String::new(), 2)]
     );
-    let removed = remove_all(&mut fleet, &["group:c1".to_string()]).unwrap();
+    let removed = remove_targets(&mut fleet, &["group:c1".to_string()]).unwrap();
     assert_eq!((removed.len(), fleet.targets.len()), (2, 2));
 }

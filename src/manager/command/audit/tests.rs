@@ -1,4 +1,4 @@
-//! Audits of histories: complete, trimmed, damaged, and with lost files.
+//! Tests that audit complete, trimmed and damaged histories, and histories with lost files.
 
 use super::*;
 use crate::manager::store::history::History;
@@ -368,5 +368,5 @@ fn segments_that_vanish_while_they_are_read_are_noticed() {
         std::fs::remove_file(path).unwrap();
     }
     // Then all is listed and read anew.
-    assert!(OnDisk::read(&e.dir, &listed).unwrap().walked.vanished);
+    assert!(EpochScan::read(&e.dir, &listed).unwrap().walked.vanished);
 }

@@ -1,13 +1,14 @@
-//! The menu's "view and modify": the targets, agents and alerts of the fleet file, and lines that
-//! change them.
+//! The menu's "view and modify" screen, which lists the targets, agents and alerts in the fleet file
+//! and accepts commands that change them.
 //!
-//! Always: a number means what the list has shown last, whatever others have done to the file since.
+//! A number always refers to the list as it was last displayed, even if another process has changed
+//! the file since then.
 
 use std::io;
 
 use super::{Console, Menu, add_line};
 use crate::alert::{AlertRule, Form, Way};
-use crate::config::{Entry, Fleet, FleetAgent, FleetTarget, changed, settings};
+use crate::config::{Entry, Fleet, FleetTarget, changed, settings};
 use crate::error::{Error, Result};
 use crate::manager::command::{control, invite, rehearse};
 use crate::manager::fleet_file;
@@ -16,305 +17,458 @@ use crate::model::Name;
 use crate::text;
 use crate::text::columns::table;
 
-/// A page of the list fits a terminal of 24 lines and 80 columns.
+/// Rows per page and maximum cell width, chosen so that a page fits an 80x24 terminal.
 const PAGE_ROWS: usize = 18;
 const CELL_COLUMNS: usize = 23;
 
 const HELP: &[&str] = &[
-    "  NUMBER or NAME         show its settings, and change them",
-    "  NAME SETTING VALUE     change one at once, such as: web interval 30s",
+    "  NUMBER or NAME         show and change its settings",
+    "  NAME SETTING VALUE     change one setting, such as: web interval 30s",
     "  NAME=HOST:PORT         add a target",
     "  remove NAME            remove a target, an agent or an alert",
     "  invite NAME            let an agent join",
     "  agent NAME HOST:PORT   add an agent that the manager connects to",
     "  alert NAME URL FORM    such as: alert phone https://ntfy.sh/my-topic ntfy",
-    "  test NAME              send an alert a test message",
-    "  rehearse               alerts of a week by the old and the new rules",
+    "  test NAME              send a test message to an alert's receiver",
+    "  rehearse               compare a week's alerts under the old and new rules",
 ];
 
-/// What has settings: a `target`, an `agent`, an `alert`, or `all`, and its name.
-type Item = (&'static str, Name);
-
-#[derive(Default)]
-struct Editor {
-    items: Vec<Item>,
-    page: usize,
-    picked: Option<Item>,
-    asked: Option<Prompt>,
-    before: Option<Fleet>,
+#[derive(Clone, Copy, PartialEq)]
+enum ItemKind {
+    Target,
+    Agent,
+    Alert,
+    Defaults,
 }
 
-/// A prompt and its line. The answer is a yes to that, or else the end of it.
-type Prompt = (String, String, bool);
+impl ItemKind {
+    fn label(self) -> &'static str {
+        match self {
+            ItemKind::Target => "target",
+            ItemKind::Agent => "agent",
+            ItemKind::Alert => "alert",
+            ItemKind::Defaults => "all",
+        }
+    }
+}
 
-enum Edited {
-    Nothing,
-    Next(Option<Prompt>),
-    Saved(Option<Prompt>),
-    Said(String),
+/// An entry of the fleet file that has settings.
+#[derive(Clone, PartialEq)]
+struct Item {
+    kind: ItemKind,
+    name: Name,
+}
+
+/// One row of an item's settings table.
+struct SettingRow {
+    /// The row number that the user can type instead of the key.
+    number: String,
+    key: String,
+    meaning: String,
+    value: String,
+}
+
+/// The state of the screen between two lines of input.
+#[derive(Default)]
+struct Editor {
+    /// The list as it was last displayed.
+    items: Vec<Item>,
+    page: usize,
+    /// The item whose settings are displayed instead of the list.
+    selected: Option<Item>,
+    /// The question that the next line of input answers.
+    pending: Option<FollowUp>,
+    /// The fleet before the first change, which `rehearse` uses as its baseline.
+    original: Option<Fleet>,
+}
+
+/// A question that must be answered before a command can run.
+enum FollowUp {
+    /// Runs `command` if the user agrees.
+    Confirm { prompt: String, command: String },
+    /// Runs `command` with the user's answer appended.
+    Value { prompt: String, command: String },
+}
+
+/// The result of one line of input.
+enum EditOutcome {
+    /// The user cancelled the question or left the current view.
+    Back,
+    /// The fleet file is unchanged.
+    Unchanged(Option<FollowUp>),
+    /// The fleet file was saved.
+    Saved(Option<FollowUp>),
+    /// The command produced text to print.
+    Output(String),
 }
 
 impl Menu<'_> {
-    /// Shows what the file has, or the settings of one, and takes lines that change them until the
-    /// user goes back.
-    pub(super) fn edit(&self, talk: &mut Console<'_>) -> io::Result<()> {
-        let mut view = Editor::default();
-        HELP.iter().try_for_each(|line| talk.say(line))?;
-        self.list(talk, &mut view)?;
+    /// Runs the "view and modify" screen until the user goes back.
+    pub(super) fn edit(&self, console: &mut Console<'_>) -> io::Result<()> {
+        let mut editor = Editor::default();
+        console.print_lines(HELP.iter().copied())?;
+        self.print_view(console, &mut editor)?;
         loop {
-            let prompt = view.asked.as_ref().map_or("> ", |asked| &asked.0).to_string();
-            let done = talk.ask(&prompt, HELP, |text| self.carry_out(text, &mut view))?;
-            let was_asked = view.asked.take().is_some();
-            match done.unwrap_or(Edited::Nothing) {
-                Edited::Nothing if !was_asked && view.picked.take().is_none() => return Ok(()),
-                Edited::Nothing => {}
-                Edited::Next(next) => view.asked = next,
-                Edited::Saved(next) => {
-                    self.saved(talk, &self.file())?;
-                    view.asked = next;
+            let prompt = match &editor.pending {
+                Some(FollowUp::Confirm { prompt, .. } | FollowUp::Value { prompt, .. }) => {
+                    prompt.clone()
                 }
-                Edited::Said(text) => {
-                    text.lines().try_for_each(|line| talk.say(line))?;
+                None => "> ".to_string(),
+            };
+            let outcome =
+                console.prompt(&prompt, HELP, |text| self.handle_input(text, &mut editor))?;
+            let was_question = editor.pending.take().is_some();
+            match outcome.unwrap_or(EditOutcome::Back) {
+                EditOutcome::Back if was_question => {}
+                EditOutcome::Back if editor.selected.is_some() => editor.selected = None,
+                EditOutcome::Back => return Ok(()),
+                EditOutcome::Unchanged(follow_up) => editor.pending = follow_up,
+                EditOutcome::Saved(follow_up) => {
+                    self.apply_saved(console, &self.fleet_path())?;
+                    editor.pending = follow_up;
+                }
+                EditOutcome::Output(text) => {
+                    console.print_lines(text.lines())?;
                     continue;
                 }
             }
-            if view.asked.is_none() {
-                self.list(talk, &mut view)?;
+            if editor.pending.is_none() {
+                self.print_view(console, &mut editor)?;
             }
         }
     }
 
-    /// Shows the settings of the one that is picked; a page of all if it is gone.
-    fn list(&self, talk: &mut Console<'_>, view: &mut Editor) -> io::Result<()> {
-        let mut fleet = match fleet_file::read(&self.file()) {
-            Ok(fleet) => in_force(&fleet),
-            Err(error) => return talk.refuse(&error),
+    /// Prints the selected item's settings, or a page of the list if no existing item is selected.
+    fn print_view(&self, console: &mut Console<'_>, editor: &mut Editor) -> io::Result<()> {
+        let mut fleet = match fleet_file::read(&self.fleet_path()) {
+            Ok(fleet) => with_effective_settings(&fleet),
+            Err(error) => return console.print_error(&error),
         };
-        let picked = view.picked.take_if(|item| set(&mut fleet, item, None).is_err());
-        if let (None, Some(item)) = (picked, &view.picked) {
-            let settings = set(&mut fleet, item, None).unwrap_or_default();
-            let table = table(["#", "SETTING", "MEANING", "VALUE"], &settings);
-            table.lines().try_for_each(|line| talk.say(line))?;
-            return talk.say("Type a number and the new value; - is the default. Enter goes back.");
+        if let Some(item) = &editor.selected {
+            match item_settings(&mut fleet, item, None) {
+                Ok(settings) => return print_settings(console, settings),
+                Err(_) => editor.selected = None,
+            }
         }
-        let items = items_of(&fleet);
-        // What has changed is on the page.
-        let changed = view.items.iter().zip(&items).position(|(was, is)| was != is);
-        let pages = items.len().div_ceil(PAGE_ROWS).max(1);
-        view.page = changed.map_or(view.page, |at| at / PAGE_ROWS).min(pages - 1);
-        view.items = items;
-        let row = |(no, item): (usize, &Item)| {
-            let settings = set(&mut fleet, item, None).unwrap_or_default();
-            let setting = |key: &str| {
-                let found = settings.iter().find(|setting| setting[1] == key);
-                found.map_or("", |[.., value]| value)
-            };
-            let (no, address) = (no.to_string(), [setting("address"), setting("webhook")].concat());
-            let cells = [&no, item.0, item.1.as_str(), &address, setting("interval")];
-            cells.map(|cell| text::fit(cell, CELL_COLUMNS.min(text::width(cell))))
-        };
-        let rows = (1..).zip(&view.items).skip(view.page * PAGE_ROWS).take(PAGE_ROWS).map(row);
-        let titles = ["#", "", "NAME", "ADDRESS", "INTERVAL"];
-        table(titles, &rows.collect::<Vec<_>>()).lines().try_for_each(|line| talk.say(line))?;
-        let page = (pages > 1).then(|| format!("Page {} of {pages}: n, p. ", view.page + 1));
-        talk.say(&(page.unwrap_or_default() + "Type ? for help. Enter goes back."))
+        editor.print_page(console, &mut fleet)
     }
 
-    fn carry_out(&self, text: &str, view: &mut Editor) -> Result<Edited> {
-        let (text, is_agreed) = match (&view.asked, &*text.to_lowercase()) {
-            (Some((_, line, true)), "" | "y" | "yes") => (line.clone(), true),
-            (Some((_, _, true)), "n" | "no") | (_, "") => return Ok(Edited::Nothing),
-            (Some((_, line, false)), _) => (format!("{line} {text}"), false),
-            _ => (text.to_string(), false),
+    /// Handles one line of input, and saves the fleet file if the line changes it.
+    fn handle_input(&self, input: &str, editor: &mut Editor) -> Result<EditOutcome> {
+        let mut is_confirmed = false;
+        let command = match (&editor.pending, &*input.to_lowercase()) {
+            (Some(FollowUp::Confirm { command, .. }), "" | "y" | "yes") => {
+                is_confirmed = true;
+                command.clone()
+            }
+            (Some(FollowUp::Confirm { .. }), "n" | "no") | (_, "") => return Ok(EditOutcome::Back),
+            (Some(FollowUp::Value { command, .. }), _) => format!("{command} {input}"),
+            _ => input.to_string(),
         };
-        fleet_file::change(&self.file(), self.key_rule, |fleet| {
+
+        fleet_file::change(&self.fleet_path(), self.key_rule, |fleet| {
             let before = fleet.clone();
-            if let Some(done) = self.change(view, fleet, &text)? {
-                return Ok(done);
+            if let Some(outcome) = self.execute(editor, fleet, &command)? {
+                return Ok(outcome);
             }
-            let is_lost = |agent: &&FleetAgent| {
-                invitations::key_file_of(&self.data, agent).is_some()
-                    && fleet.agents.iter().all(|other| other.name != agent.name)
-            };
-            let lost = before.agents.iter().find(is_lost).map(|agent| agent.name.clone());
-            if let Some(name) = lost.filter(|_| self.asks && !is_agreed) {
-                *fleet = before;
-                let asked =
-                    format!("This locks out {name} until you invite it again. Go on? [Y/n] ");
-                return Ok(Edited::Next(Some((asked, text.clone(), true))));
+
+            if self.asks && !is_confirmed {
+                if let Some(name) = self.locked_out_agent(&before, fleet) {
+                    *fleet = before;
+                    return Ok(EditOutcome::Unchanged(Some(FollowUp::Confirm {
+                        prompt: format!(
+                            "This locks out {name} until you invite it again. Continue? [Y/n] "
+                        ),
+                        command: command.clone(),
+                    })));
+                }
             }
-            let alert = fleet.alerts.iter().find(|rule| !before.alerts.contains(rule));
-            let test = alert.map(|AlertRule { name, .. }| {
-                (format!("Send a test message to {name}? [Y/n] "), format!("test {name}"), true)
+
+            let changed_alert = fleet.alerts.iter().find(|rule| !before.alerts.contains(rule));
+            let offer_test = changed_alert.map(|AlertRule { name, .. }| FollowUp::Confirm {
+                prompt: format!("Send a test message to {name}? [Y/n] "),
+                command: format!("test {name}"),
             });
-            view.before.get_or_insert(before);
-            Ok(Edited::Saved(test))
+            editor.original.get_or_insert(before);
+            Ok(EditOutcome::Saved(offer_test))
         })
     }
 
-    /// Changes the fleet as a line says. Returns what else there is to do if it says something else.
-    fn change(&self, view: &mut Editor, fleet: &mut Fleet, text: &str) -> Result<Option<Edited>> {
-        let words: Vec<&str> = text.split_whitespace().collect();
+    /// Returns an agent that joined by invitation and that the change removes. Its key would be lost.
+    fn locked_out_agent(&self, before: &Fleet, after: &Fleet) -> Option<Name> {
+        let agent = before.agents.iter().find(|agent| {
+            invitations::key_file_of(&self.data, agent).is_some()
+                && after.agents.iter().all(|other| other.name != agent.name)
+        })?;
+        Some(agent.name.clone())
+    }
+
+    /// Executes a command. Returns `None` if the command edited `fleet`, and its outcome otherwise.
+    fn execute(
+        &self,
+        editor: &mut Editor,
+        fleet: &mut Fleet,
+        command: &str,
+    ) -> Result<Option<EditOutcome>> {
+        let words: Vec<&str> = command.split_whitespace().collect();
         let first = words.first().copied().unwrap_or_default();
-        if let Some(item) = &view.picked {
-            let settings = set(&mut in_force(fleet), item, None)?;
-            if first.parse::<u64>().is_ok() || settings.iter().any(|[_, key, ..]| key == first) {
-                return setting(fleet, item, &words, text);
+        if let Some(item) = &editor.selected {
+            let settings = item_settings(&mut with_effective_settings(fleet), item, None)?;
+            if first.parse::<u64>().is_ok() || settings.iter().any(|row| row.key == first) {
+                return edit_setting(fleet, item, &words, command);
             }
         }
-        let item = |word: &str| view.named(fleet, word, "");
-        let said = match words[..] {
-            ["add", _, ..] if item("add").is_err() => return add_line(fleet, text).map(|()| None),
-            ["agent", _, _] => return add_line(fleet, text).map(|()| None),
+
+        // An item's name takes precedence over the commands `add`, `rehearse`, `n` and `p`.
+        let find = |word: &str| editor.find_item(fleet, word, None);
+        match words[..] {
+            ["add", _, ..] if find("add").is_err() => add_line(fleet, command)?,
+            ["agent", _, _] => add_line(fleet, command)?,
             ["alert", name, url, ref form @ ..] if url.contains("://") => {
-                let body =
-                    if form.is_empty() { Form::default() } else { form.join(" ").parse()? };
-                let (name, way) = (name.parse()?, Way::Webhook { url: url.parse()?, body });
-                fleet.alerts.push(AlertRule { name, way, ..AlertRule::default() });
-                return Ok(None);
+                add_alert(fleet, name, url, form)?;
             }
-            ["remove", name] => return remove(fleet, &item(name)?).map(|()| None),
-            ["rehearse"] if item("rehearse").is_err() => {
-                rehearse::changed(&self.data, view.before.as_ref(), &self.file())?
+            ["remove", name] => remove_item(fleet, &find(name)?)?,
+            ["rehearse"] if find("rehearse").is_err() => {
+                let text =
+                    rehearse::changed(&self.data, editor.original.as_ref(), &self.fleet_path())?;
+                return Ok(Some(EditOutcome::Output(text)));
             }
-            ["test", name] if view.named(fleet, name, "alert").is_ok() => {
-                let (_, name) = view.named(fleet, name, "alert")?;
-                (self.ask)(&["alert", "test", name.as_str()])?
+            ["test", name] if editor.find_item(fleet, name, Some(ItemKind::Alert)).is_ok() => {
+                let alert = editor.find_item(fleet, name, Some(ItemKind::Alert))?;
+                let text = (self.ask)(&["alert", "test", alert.name.as_str()])?;
+                return Ok(Some(EditOutcome::Output(text)));
             }
             ["invite", name] if !name.contains(':') => {
-                let name = match view.named(fleet, name, "agent") {
-                    Ok((_, name)) => name,
-                    Err(error) if name.parse::<u64>().is_ok() => return Err(error),
-                    Err(_) => name.parse()?,
-                };
-                let line = (self.ask)(&[control::INVITE, name.as_str()])?;
-                invite::join(self.ask, &self.file(), &name, None, &line)?
+                return Ok(Some(EditOutcome::Output(self.invite_agent(editor, fleet, name)?)));
             }
             [name] if !name.contains([':', ';', ',']) => {
-                match (name, item(name)) {
-                    ("n", Err(_)) => view.page += 1,
-                    ("p", Err(_)) => view.page = view.page.saturating_sub(1),
-                    (_, item) => view.picked = Some(item?),
+                match (name, find(name)) {
+                    ("n", Err(_)) => editor.page += 1,
+                    ("p", Err(_)) => editor.page = editor.page.saturating_sub(1),
+                    (_, item) => editor.selected = Some(item?),
                 }
-                return Ok(Some(Edited::Next(None)));
+                return Ok(Some(EditOutcome::Unchanged(None)));
             }
             [key, value] if settings(&fleet.defaults).iter().any(|[name, ..]| name == key) => {
-                return Err(format!("whose {key}? Type NAME {key} {value}").into());
+                return Err(format!("the name is missing: type NAME {key} {value}").into());
             }
             [name, key, ref value @ ..]
-                if !text.contains('|')
+                if !command.contains('|')
                     && !key.contains(['.', ':', '='])
-                    && (!value.is_empty() || item(name).is_ok()) =>
+                    && (!value.is_empty() || find(name).is_ok()) =>
             {
-                return setting(fleet, &item(name)?, &words[1..], text);
+                return edit_setting(fleet, &find(name)?, &words[1..], command);
             }
-            _ => {
-                let added = add_line(fleet, text);
-                added.map_err(|error| form_of(first).map_or(error, Error::new))?;
-                return Ok(None);
-            }
+            _ => add_line(fleet, command)
+                .map_err(|error| usage_of(first).map_or(error, Error::new))?,
+        }
+        Ok(None)
+    }
+
+    /// Invites a new agent by name, or an existing one by name or number. Returns the join command.
+    fn invite_agent(&self, editor: &Editor, fleet: &Fleet, word: &str) -> Result<String> {
+        let name = match editor.find_item(fleet, word, Some(ItemKind::Agent)) {
+            Ok(agent) => agent.name,
+            Err(error) if word.parse::<u64>().is_ok() => return Err(error),
+            Err(_) => word.parse()?,
         };
-        Ok(Some(Edited::Said(said)))
+        let invitation = (self.ask)(&[control::INVITE, name.as_str()])?;
+        invite::join(self.ask, &self.fleet_path(), &name, None, &invitation)
     }
 }
 
 impl Editor {
-    /// What a name stands for, or a number if the list was shown last. It may have to be of one `kind`.
-    fn named(&self, fleet: &Fleet, word: &str, kind: &str) -> Result<Item> {
-        let fits = |item: &&Item| kind.is_empty() || item.0 == kind;
-        let number = word.parse::<usize>().unwrap_or_default();
-        let listed = self.items.get(number.wrapping_sub(1)).filter(|_| self.picked.is_none());
-        let (listed, all) = (listed.filter(fits), items_of(fleet));
-        let named = all.iter().filter(fits).find(|(_, name)| name.as_str() == word);
-        match (listed, named) {
-            (Some(listed), Some(named)) if listed != named => {
-                Err(format!("{word} is a name, and the number of {}", listed.1).into())
+    /// Refreshes the list from `fleet` and prints the current page.
+    fn print_page(&mut self, console: &mut Console<'_>, fleet: &mut Fleet) -> io::Result<()> {
+        let items = all_items(fleet);
+        // Turn to the page with the first change, so that the user sees it.
+        if let Some(changed) = self.items.iter().zip(&items).position(|(old, new)| old != new) {
+            self.page = changed / PAGE_ROWS;
+        }
+        let pages = items.len().div_ceil(PAGE_ROWS).max(1);
+        self.page = self.page.min(pages - 1);
+        self.items = items;
+
+        let mut rows = Vec::new();
+        for (number, item) in (1..).zip(&self.items).skip(self.page * PAGE_ROWS).take(PAGE_ROWS) {
+            rows.push(list_row(fleet, number, item));
+        }
+        console.print_lines(table(["#", "", "NAME", "ADDRESS", "INTERVAL"], &rows).lines())?;
+
+        let mut footer = String::new();
+        if pages > 1 {
+            footer = format!("Page {} of {pages}: n, p. ", self.page + 1);
+        }
+        console.print_line(&(footer + "Type ? for help. Enter goes back."))
+    }
+
+    /// Finds an item by name or, while the list is displayed, by number. `kind` restricts the search.
+    fn find_item(&self, fleet: &Fleet, word: &str, kind: Option<ItemKind>) -> Result<Item> {
+        let has_kind = |item: &&Item| kind.is_none_or(|kind| item.kind == kind);
+        let by_number = match word.parse::<usize>() {
+            Ok(number @ 1..) if self.selected.is_none() => {
+                self.items.get(number - 1).filter(has_kind)
+            }
+            _ => None,
+        };
+        let items = all_items(fleet);
+        let by_name = items.iter().filter(has_kind).find(|item| item.name.as_str() == word);
+
+        match (by_number, by_name) {
+            (Some(numbered), Some(named)) if numbered != named => {
+                Err(format!("{word} is both a name and the number of {}", numbered.name).into())
             }
             (Some(item), _) | (None, Some(item)) => Ok(item.clone()),
             (None, None) => {
-                let more = if word.contains('.') { "; a new one needs its port, too" } else { "" };
-                let unknown = || format!("no target or agent is named {word}{more}");
-                Err(form_of(word).unwrap_or_else(unknown).into())
+                if let Some(usage) = usage_of(word) {
+                    return Err(usage.into());
+                }
+                let hint =
+                    if word.contains('.') { "; to add a target, include its port" } else { "" };
+                Err(format!("no target or agent is named {word}{hint}").into())
             }
         }
     }
 }
 
-/// Changes a setting, given by its name or its number, or asks for the value that is missing in `text`.
-fn setting(fleet: &mut Fleet, item: &Item, words: &[&str], text: &str) -> Result<Option<Edited>> {
-    let settings = set(&mut in_force(fleet), item, None)?;
-    let found = settings.into_iter().find(|[no, key, ..]| words[0] == no || words[0] == key);
-    match found {
-        Some([_, key, _, now]) if words.len() == 1 => {
-            Ok(Some(Edited::Next(Some((format!("{key} [{now}]: "), text.to_string(), false)))))
+fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
+    let settings = item_settings(fleet, item, None).unwrap_or_default();
+    let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
+    let number = number.to_string();
+    // An item has at most one of these two settings.
+    let address = [value("address"), value("webhook")].concat();
+    let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];
+    cells.map(|cell| text::fit(cell, CELL_COLUMNS.min(text::width(cell))))
+}
+
+fn print_settings(console: &mut Console<'_>, settings: Vec<SettingRow>) -> io::Result<()> {
+    let rows: Vec<_> =
+        settings.into_iter().map(|row| [row.number, row.key, row.meaning, row.value]).collect();
+    console.print_lines(table(["#", "SETTING", "MEANING", "VALUE"], &rows).lines())?;
+    console.print_line("Type a number and the new value, or - for the default. Enter goes back.")
+}
+
+/// Changes the setting whose key or number is `words[0]` to the value in the remaining words.
+///
+/// If the value is missing, returns a follow-up question that completes `command`.
+fn edit_setting(
+    fleet: &mut Fleet,
+    item: &Item,
+    words: &[&str],
+    command: &str,
+) -> Result<Option<EditOutcome>> {
+    let settings = item_settings(&mut with_effective_settings(fleet), item, None)?;
+    let found = settings.into_iter().find(|row| words[0] == row.number || words[0] == row.key);
+    let key = match found {
+        Some(row) if words.len() == 1 => {
+            let prompt = format!("{} [{}]: ", row.key, row.value);
+            let question = FollowUp::Value { prompt, command: command.to_string() };
+            return Ok(Some(EditOutcome::Unchanged(Some(question))));
         }
-        found => {
-            let key = found.map_or(words[0].to_string(), |[_, key, ..]| key);
-            set(fleet, item, Some((&key, &words[1..].join(" ")))).map(|_| None)
+        Some(row) => row.key,
+        None => words[0].to_string(),
+    };
+    item_settings(fleet, item, Some((&key, &words[1..].join(" "))))?;
+    Ok(None)
+}
+
+fn add_alert(fleet: &mut Fleet, name: &str, url: &str, form: &[&str]) -> Result<()> {
+    let body = if form.is_empty() { Form::default() } else { form.join(" ").parse()? };
+    let name = name.parse()?;
+    let way = Way::Webhook { url: url.parse()?, body };
+    fleet.alerts.push(AlertRule { name, way, ..AlertRule::default() });
+    Ok(())
+}
+
+/// Returns the help line for the command that starts with `verb`.
+fn usage_of(verb: &str) -> Option<String> {
+    let mut lines = HELP.iter().map(|line| line.trim_start());
+    lines.find(|line| line.split(' ').next() == Some(verb)).map(str::to_string)
+}
+
+fn all_items(fleet: &Fleet) -> Vec<Item> {
+    let targets = fleet.targets.iter().map(|target| (ItemKind::Target, target.name.clone()));
+    let agents = fleet.agents.iter().map(|agent| (ItemKind::Agent, agent.name.clone()));
+    let alerts = fleet.alerts.iter().map(|rule| (ItemKind::Alert, rule.name.clone()));
+    let defaults = "defaults".parse().map(|name| (ItemKind::Defaults, name));
+    let all = targets.chain(agents).chain(alerts).chain(defaults);
+    all.map(|(kind, name)| Item { kind, name }).collect()
+}
+
+/// Returns a copy of the fleet for display, with inherited and default settings filled in.
+fn with_effective_settings(fleet: &Fleet) -> Fleet {
+    let mut effective = fleet.clone();
+    effective.defaults.settings = fleet.in_force(&FleetTarget::default()).settings;
+    for target in &mut effective.targets {
+        *target = fleet.in_force(target);
+    }
+    effective
+}
+
+/// Applies `update`, a key and a value, to an item if one is given, and returns the item's settings.
+fn item_settings(
+    fleet: &mut Fleet,
+    item: &Item,
+    update: Option<(&str, &str)>,
+) -> Result<Vec<SettingRow>> {
+    let name = &item.name;
+    match item.kind {
+        ItemKind::Target => entry_settings(
+            fleet.targets.iter_mut().find(|target| target.name == *name),
+            name,
+            update,
+        ),
+        ItemKind::Agent => {
+            entry_settings(fleet.agents.iter_mut().find(|agent| agent.name == *name), name, update)
         }
+        ItemKind::Alert => {
+            entry_settings(fleet.alerts.iter_mut().find(|rule| rule.name == *name), name, update)
+        }
+        ItemKind::Defaults => entry_settings(Some(&mut fleet.defaults), name, update),
     }
 }
 
-/// How a command is typed.
-fn form_of(verb: &str) -> Option<String> {
-    let mut forms = HELP.iter().map(|line| line.trim_start());
-    forms.find(|form| form.split(' ').next() == Some(verb)).map(str::to_string)
-}
-
-fn items_of(fleet: &Fleet) -> Vec<Item> {
-    let targets = fleet.targets.iter().map(|target| ("target", target.name.clone()));
-    let agents = fleet.agents.iter().map(|agent| ("agent", agent.name.clone()));
-    let alerts = fleet.alerts.iter().map(|rule| ("alert", rule.name.clone()));
-    let all = "defaults".parse().map(|name| ("all", name));
-    targets.chain(agents).chain(alerts).chain(all).collect()
-}
-
-fn in_force(fleet: &Fleet) -> Fleet {
-    let mut shown = fleet.clone();
-    shown.defaults.settings = fleet.in_force(&FleetTarget::default()).settings;
-    shown.targets.iter_mut().for_each(|target| *target = fleet.in_force(target));
-    shown
-}
-
-/// Changes a setting, if one is given. Returns all: number, key, meaning and value.
-fn set(fleet: &mut Fleet, item: &Item, new: Option<(&str, &str)>) -> Result<Vec<[String; 4]>> {
-    type New<'n> = Option<(&'n str, &'n str)>;
-    fn of<T: Entry>(entry: Option<&mut T>, name: &Name, new: New<'_>) -> Result<Vec<[String; 3]>> {
-        let entry = entry.ok_or_else(|| format!("{name} is no longer in the file"))?;
-        if let Some((key, value)) = new {
-            *entry = changed(entry, key, value)?;
-        }
-        Ok(settings(entry))
+/// Implements [`item_settings`] for one type of entry. `entry` is `None` if the item was removed.
+fn entry_settings<T: Entry>(
+    entry: Option<&mut T>,
+    name: &Name,
+    update: Option<(&str, &str)>,
+) -> Result<Vec<SettingRow>> {
+    let entry = entry.ok_or_else(|| format!("{name} is no longer in the file"))?;
+    if let Some((key, value)) = update {
+        *entry = changed(entry, key, value)?;
     }
-    let name = &item.1;
-    let settings = match item.0 {
-        "target" => of(fleet.targets.iter_mut().find(|target| target.name == *name), name, new)?,
-        "agent" => of(fleet.agents.iter_mut().find(|agent| agent.name == *name), name, new)?,
-        "alert" => of(fleet.alerts.iter_mut().find(|rule| rule.name == *name), name, new)?,
-        _ => of(Some(&mut fleet.defaults), name, new)?,
-    };
-    let row = |(no, [key, value, meaning]): (usize, [String; 3])| {
-        // The manual has the whole of it.
-        let meaning = meaning.split([':', ';', '.']).next().unwrap_or_default().replace('`', "");
-        [no.to_string(), key, meaning, value]
-    };
-    Ok((1..).zip(settings).map(row).collect())
+
+    let mut rows = Vec::new();
+    for (index, [key, value, description]) in settings(entry).into_iter().enumerate() {
+        // Show only the first clause. The manual has the full description.
+        let meaning =
+            description.split([':', ';', '.']).next().unwrap_or_default().replace('`', "");
+        rows.push(SettingRow { number: (index + 1).to_string(), key, meaning, value });
+    }
+    Ok(rows)
 }
 
-/// Removes a target, an agent or an alert, also from the lists of others.
-fn remove(fleet: &mut Fleet, item: &Item) -> Result<()> {
-    set(fleet, item, None)?;
-    let name = &item.1;
-    match item.0 {
-        "target" => {
+/// Removes a target, an agent or an alert, along with any references to it.
+fn remove_item(fleet: &mut Fleet, item: &Item) -> Result<()> {
+    // This fails if another process has already removed the item.
+    item_settings(fleet, item, None)?;
+    let name = &item.name;
+    match item.kind {
+        ItemKind::Target => {
             fleet.targets.retain(|target| target.name != *name);
-            let parents = fleet.targets.iter_mut().map(|target| &mut target.depends_on);
-            let anchors = fleet.agents.iter_mut().map(|agent| &mut agent.anchors);
-            parents.chain(anchors).for_each(|names| names.retain(|other| other != name));
+            for target in &mut fleet.targets {
+                target.depends_on.retain(|other| other != name);
+            }
+            for agent in &mut fleet.agents {
+                agent.anchors.retain(|other| other != name);
+            }
         }
-        "alert" => fleet.alerts.retain(|rule| rule.name != *name),
-        "agent" => drop(fleet.remove_agent(name)?),
-        _ => return Err(Error::new("the defaults have to stay")),
+        ItemKind::Alert => fleet.alerts.retain(|rule| rule.name != *name),
+        ItemKind::Agent => {
+            fleet.remove_agent(name)?;
+        }
+        ItemKind::Defaults => return Err(Error::new("the defaults can't be removed")),
     }
     Ok(())
 }

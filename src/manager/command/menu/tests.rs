@@ -1,7 +1,8 @@
-//! Whole sessions with the menu. The answers in `tests/data/menu/NAME.in` give the transcript in
-//! `NAME.txt`, which ends with the files that were written. `TCPMON_BLESS=1` rewrites the
-//! transcripts. `DIR` stands for a directory with the files of `tests/data/menu/start`. No agent
-//! was reached yet. An empty line ends the live view, which shows nothing here.
+//! Tests of complete menu sessions.
+//!
+//! The input in `tests/data/menu/NAME.in` must produce the transcript in `NAME.txt`, which ends with
+//! the files that were written. `TCPMON_BLESS=1` rewrites the transcripts. `DIR` stands for a copy of
+//! `tests/data/menu/start`. No agent is connected, and the live view is a stub that an empty line ends.
 
 use std::fs;
 
@@ -17,7 +18,7 @@ fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/menu")
 }
 
-fn files_of(dir: &Path) -> Vec<(String, String)> {
+fn read_files(dir: &Path) -> Vec<(String, String)> {
     let entries = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<(String, String)> = entries
         .filter(|path| path.is_file())
@@ -30,7 +31,12 @@ fn files_of(dir: &Path) -> Vec<(String, String)> {
     files
 }
 
-fn menu(core: &Arc<Core>, path: &Path, found: &str, talk: &mut Console<'_>) -> io::Result<()> {
+fn run_menu(
+    core: &Arc<Core>,
+    path: &Path,
+    found: &str,
+    console: &mut Console<'_>,
+) -> io::Result<()> {
     let ask = answers::asker(Some(core), core.data());
     let state = |words: &[&str]| match words {
         // The built-in agent may be connected by then or not.
@@ -41,14 +47,14 @@ fn menu(core: &Arc<Core>, path: &Path, found: &str, talk: &mut Console<'_>) -> i
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
     Menu { path, data, key_rule: KeyRule::Required, core: Some(core), ask: &state, asks: true }
-        .run(talk)
+        .run(console)
 }
 
 /// Runs the menu with these answers, where `found` is an agent without a manager. Returns what it prints,
 /// and the files that it wrote.
 fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     let dir = TempDir::new().unwrap();
-    let start = files_of(&data().join("start"));
+    let start = read_files(&data().join("start"));
     for (name, text) in &start {
         fs::write(dir.path().join(name), text).unwrap();
     }
@@ -61,14 +67,14 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     files::write_keys(&data.join("keys/attic.key"), &[Key::new(attic, [7; 32])]).unwrap();
     let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
     let mut out = Vec::new();
-    menu(&core, &dir.path().join("fleet.json"), found, &mut Console::new(&input, &mut out))
+    run_menu(&core, &dir.path().join("fleet.json"), found, &mut Console::new(&input, &mut out))
         .unwrap();
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
     // What the link to an agent notices comes when it comes.
     let out = out.split_inclusive('\n').filter(|line| !line.starts_with("agent attic"));
     let out: String = out.collect();
     assert!(!out.contains('\x1b'), "{out:?}");
-    let mut written = files_of(dir.path());
+    let mut written = read_files(dir.path());
     written.retain(|file| !start.contains(file));
     (out, written)
 }
@@ -136,7 +142,7 @@ fn a_closed_output_ends_the_menu() {
     let dir = TempDir::new().unwrap();
     let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
     let input = lines(&b"1\n"[..]).unwrap();
-    let error = menu(&core, dir.path(), "", &mut Console::new(&input, &mut Gone)).unwrap_err();
+    let error = run_menu(&core, dir.path(), "", &mut Console::new(&input, &mut Gone)).unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::BrokenPipe);
 }
 
