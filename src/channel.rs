@@ -1,11 +1,11 @@
-//! An encrypted connection between a manager and an agent, after the handshake. Either side may
-//! have made it.
+//! An authenticated, encrypted connection between a manager and an agent.
 //!
-//! Always: before it is authenticated, a peer can send only [`HELLO_BYTES_MAX`] bytes, within
+//! Either side may initiate it: [`dial`] runs the handshake as the initiator, and [`answer`] as the
+//! responder. An unauthenticated peer is limited to [`HELLO_BYTES_MAX`] bytes and
 //! [`HELLO_WITHIN_S`] seconds.
 
 use std::io::{self, ErrorKind::TimedOut, Write};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,34 +25,37 @@ use crate::proto::{
 use crate::text;
 use crate::units::HostPort;
 
-const DIAL_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A write that makes no progress for this long ends the connection.
-const WRITE_STALL_MAX: Duration = Duration::from_secs(30);
+/// The connection is closed if a write makes no progress for this long.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// A connection whose handshake has completed.
 pub struct Channel {
-    /// The other side's hello. Its id is proved; its name only by a key.
+    /// The peer's hello. Its ID is always verified, but its name only if the link uses a key.
     pub peer: Hello,
     pub key: Option<Key>,
-    /// A secret that both sides have and nobody else, new in every session.
+    /// A secret that is unique to this session and known only to its two ends.
     pub fresh: [u8; 32],
-    /// When the peer was asked for its hello, and when that had come: its clock was
-    /// read in between.
+    /// The time at which this side sent the message that the peer's hello answers.
     pub asked: Mono,
+    /// The time at which the peer's hello arrived. The peer read its clock during this round trip.
     pub heard: Mono,
     pub reader: ChannelReader,
     pub writer: ChannelWriter,
 }
 
 impl Channel {
+    /// Sends the peer a `bye` message with the reason, and closes the connection.
     pub fn refuse(&mut self, text: &str) {
         let bye = Message::Bye { text: text.into() };
-        // The peer may be gone already; whoever refuses tells of it here, too.
+        // The peer may already have disconnected. The caller logs the reason in any case.
         let _ = self.writer.write(bye.line().as_bytes());
         cut(&self.writer.stream);
     }
 }
 
+/// The receiving half of a [`Channel`].
 pub struct ChannelReader {
     lines: LineReader<TimedStream>,
     opener: Direction,
@@ -60,31 +63,38 @@ pub struct ChannelReader {
 }
 
 impl ChannelReader {
-    /// Waits for the next line, which is then in [`ChannelReader::line`]. Returns false if there is none at
-    /// `until`. Errors: why the connection to this `peer` is over: `closed by the agent`.
+    /// Reads and decrypts the next line, which [`ChannelReader::line`] then returns.
+    ///
+    /// Returns `false` if no complete line has arrived by `until`. `peer` names the other side in
+    /// errors, as in `closed by the agent`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the connection is closed or idle for too long, or if a line cannot be decrypted.
+    /// The channel must not be read again after an error.
     pub fn wait(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
-        let silence = Duration::from_secs(SILENCE_MAX_S);
-        self.stream().deadline = until.min(self.stream().heard.after(silence));
+        let idle_timeout = Duration::from_secs(SILENCE_MAX_S);
+        self.stream().deadline = until.min(self.stream().heard.after(idle_timeout));
         match self.lines.step() {
-            // One that does not open is an error, after which nothing more is to be read.
             Ok(LineEnd::Whole) => {
-                Ok(self.opener.open(self.lines.line(), &mut self.plain).map(|()| true)?)
+                self.opener.open(self.lines.line(), &mut self.plain)?;
+                Ok(true)
             }
             Ok(LineEnd::End) => Err(Error::new(format!("closed by the {peer}"))),
             Ok(LineEnd::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
             Err(error) if error.kind() != TimedOut => Err(Error::new(plain(&error.to_string()))),
-            // A part of a line may have come.
-            Err(_) if clock::mono() < self.stream().heard.after(silence) => Ok(false),
+            // A partial line may have arrived and reset the idle timer.
+            Err(_) if clock::mono() < self.stream().heard.after(idle_timeout) => Ok(false),
             Err(_) => Err(Error::new(format!("silent for {SILENCE_MAX_S} s"))),
         }
     }
 
-    /// The last line, without its newline.
+    /// Returns the most recently decrypted line, without its newline.
     pub fn line(&self) -> &[u8] {
         &self.plain
     }
 
-    /// Whether a whole line is at hand without reading.
+    /// Returns whether a complete line is already buffered.
     pub fn ready(&self) -> bool {
         self.lines.ready()
     }
@@ -94,13 +104,14 @@ impl ChannelReader {
     }
 }
 
+/// The sending half of a [`Channel`].
 pub struct ChannelWriter {
     pub stream: TcpStream,
     sealer: Direction,
 }
 
 impl ChannelWriter {
-    /// Writes whole lines, each with its newline.
+    /// Encrypts and sends complete lines, each of which ends with a newline.
     pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
         let mut sealed = Vec::new();
         let mut lines = lines.split_inclusive(|b| *b == b'\n').peekable();
@@ -115,18 +126,19 @@ impl ChannelWriter {
     }
 }
 
-/// Ends a connection for both sides, whatever their threads wait for.
+/// Shuts down a connection in both directions, which wakes any thread that is blocked on it.
 pub fn cut(stream: &TcpStream) {
-    // One that has ended already needs no end.
+    // This fails only if the connection is already closed.
     let _ = stream.shutdown(Shutdown::Both);
 }
 
+/// The reason why an incoming connection did not become a channel.
 #[derive(Debug)]
 pub enum NoChannel {
-    /// It was closed before a byte came: a port scan, or someone's probe.
+    /// The peer closed the connection without sending anything, as port scans and TCP probes do.
     Left,
     Failed(Error),
-    /// The peer has proved who it is, but is refused.
+    /// The peer was authenticated but not admitted.
     Refused(Error),
 }
 
@@ -136,117 +148,125 @@ impl From<Error> for NoChannel {
     }
 }
 
-/// Who this side is on a link.
+/// The local end of a link: its identity, role and name.
 pub struct Me<'m> {
     pub identity: &'m Identity,
     pub role: Role,
     pub name: &'m Name,
-    /// Made anew by every process.
+    /// A random value that each process generates at startup.
     pub instance: Id,
 }
 
 impl Me<'_> {
-    /// What it says of itself now. With a key, an agent has the name that the key is for.
+    /// Builds this side's hello. An agent with a key uses the name that the key was issued for.
     pub fn hello(&self, key: Option<&Key>) -> Hello {
-        let named = key.and_then(|key| key.agent.as_ref()).filter(|_| self.role == Role::Agent);
+        let name = match key.and_then(|key| key.agent.as_ref()) {
+            Some(key_owner) if self.role == Role::Agent => key_owner,
+            _ => self.name,
+        };
         Hello {
             role: self.role,
             id: self.identity.id,
-            name: named.unwrap_or(self.name).clone(),
+            name: name.clone(),
             instance: self.instance,
             at: clock::wall(),
         }
     }
 }
 
-/// Connects to the peer at `address` and does the handshake. The peer may know only one of several
-/// keys: `turn` says which to try, and moves on when the handshake fails. Without a key, a loopback
-/// name such as `localhost` has to resolve to a loopback address.
+/// Connects to `address` and runs the handshake as the initiator.
+///
+/// The peer may know only one of several `keys`. `key_index` selects the key to try, and is
+/// advanced when the handshake fails so that the next attempt uses the next key. Without a key, a
+/// loopback name such as `localhost` must resolve to a loopback address.
 pub fn dial(
     resolver: &Resolver,
     address: &HostPort,
     keys: Option<Vec<Key>>,
-    turn: &mut usize,
+    key_index: &mut usize,
     me: &Me<'_>,
 ) -> Result<Channel, Error> {
     let key = match keys {
         None => None,
-        Some(keys) if keys.is_empty() => return Err(Error::new("no key for it")),
-        Some(keys) => Some(keys[*turn % keys.len()].clone()),
+        Some(keys) if keys.is_empty() => return Err(Error::new("no key is available for this peer")),
+        Some(keys) => Some(keys[*key_index % keys.len()].clone()),
     };
-    let deadline = clock::mono().after(DIAL_WITHIN);
+    let deadline = clock::mono().after(CONNECT_TIMEOUT);
     let dialled = dial_once(resolver, address, deadline);
     let stream = dialled.outcome.map_err(|f| Error::new(f.text))?;
-    let strays = |addr: SocketAddr| !addr.ip().to_canonical().is_loopback();
-    if key.is_none() && address.is_loopback() && dialled.addr.is_some_and(strays) {
+    let is_remote = dialled.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
+    if key.is_none() && address.is_loopback() && is_remote {
         return Err(Error::new(format!(
             "{address} is not a loopback address here, and the link has no key"
         )));
     }
     greet(stream, me, key)
-        .inspect_err(|_| *turn = turn.wrapping_add(1))
+        .inspect_err(|_| *key_index = key_index.wrapping_add(1))
         .context(|| format!("handshake with {address}"))
 }
 
-/// Does the handshake with a peer that this side has reached.
+/// Runs the handshake as the initiator on an established connection.
 pub fn greet(stream: TimedStream, me: &Me<'_>, key: Option<Key>) -> Result<Channel, Error> {
-    let mut greeting = Greeting::new(stream);
+    let mut handshake = Handshake::new(stream);
     let hello = me.hello(key.as_ref());
     let agent = (me.role == Role::Agent).then_some(&hello.name);
     let opening = Opening::new(Side::Dialler, agent, key.clone(), files::secret()?);
-    greeting.send(&opening.line)?;
-    let line = greeting.next()?;
+    handshake.send(&opening.line)?;
+    let line = handshake.read_line()?;
     let agreed = read_opening(&line).and_then(|open| opening.agree(&open, &line));
-    greeting.secrets = Some(greeting.or_refuse(agreed)?);
-    greeting.introduce(me, key.as_ref())?;
-    let peer = greeting.meet(me.role)?;
-    greeting.done(peer, key)
+    handshake.secrets = Some(handshake.or_refuse(agreed)?);
+    handshake.send_hello(me, key.as_ref())?;
+    let peer = handshake.read_hello(me.role)?;
+    handshake.into_channel(peer, key)
 }
 
-/// Does the handshake with a peer that has connected. `pick` finds the key that the peer's first
-/// line names. `admit` accepts or refuses the peer once it has proved who it is, before it learns
-/// anything of this side. It gets the key, and the session's fresh secret.
+/// Runs the handshake as the responder on an accepted connection.
+///
+/// `select_key` looks up the key that the peer's opening refers to. `admit` decides whether to
+/// accept the peer once it is authenticated, before it learns anything about this side. It is
+/// passed the peer's hello, the key and the session secret, and its result is returned with the
+/// channel.
 pub fn answer<T>(
     stream: impl Into<Arc<TcpStream>>,
     me: &Me<'_>,
-    pick: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
+    select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
     admit: impl FnOnce(&Hello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
 ) -> Result<(Channel, T), NoChannel> {
-    let mut greeting = Greeting::new(TimedStream::new(stream, clock::mono()));
-    let Some(line) = greeting.first()? else {
+    let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
+    let Some(line) = handshake.read_first_line()? else {
         return Err(NoChannel::Left);
     };
-    let picked = read_opening(&line).and_then(|open| Ok((pick(&open)?, open)));
-    let (key, open) = greeting.or_refuse(picked)?;
+    let open = handshake.or_refuse(read_opening(&line))?;
+    let key = handshake.or_refuse(select_key(&open))?;
     let opening = Opening::new(Side::Dialled, None, key.clone(), files::secret()?);
     let our_line = opening.line.clone();
-    let secrets = greeting.or_refuse(opening.agree(&open, &line))?;
-    greeting.send(&our_line)?;
-    greeting.secrets = Some(secrets);
-    greeting.asked = clock::mono();
-    let peer = greeting.meet(me.role)?;
-    let fresh = greeting.secrets().fresh;
+    let secrets = handshake.or_refuse(opening.agree(&open, &line))?;
+    handshake.send(&our_line)?;
+    handshake.secrets = Some(secrets);
+    handshake.asked = clock::mono();
+    let peer = handshake.read_hello(me.role)?;
+    let fresh = handshake.secrets().fresh;
     let admitted = admit(&peer, key.as_ref(), &fresh);
-    let admitted = greeting.or_refuse(admitted).map_err(NoChannel::Refused)?;
-    greeting.introduce(me, key.as_ref())?;
-    Ok((greeting.done(peer, key)?, admitted))
+    let admitted = handshake.or_refuse(admitted).map_err(NoChannel::Refused)?;
+    handshake.send_hello(me, key.as_ref())?;
+    Ok((handshake.into_channel(peer, key)?, admitted))
 }
 
-/// A connection on its way to being a channel.
-struct Greeting {
+/// A connection whose handshake is in progress.
+struct Handshake {
     lines: LineReader<TimedStream>,
-    /// Once both sides have opened: lines are sealed from then on.
+    /// The session's secrets, once both openings have been exchanged. Later lines are encrypted.
     secrets: Option<Secrets>,
     asked: Mono,
     heard: Mono,
 }
 
-impl Greeting {
-    fn new(mut stream: TimedStream) -> Greeting {
+impl Handshake {
+    fn new(mut stream: TimedStream) -> Handshake {
         let now = clock::mono();
         stream.deadline = now.after(Duration::from_secs(HELLO_WITHIN_S));
-        Greeting {
-            // It sends two lines.
+        Handshake {
+            // The limit is shared between the peer's opening and its hello.
             lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
             secrets: None,
             asked: now,
@@ -266,75 +286,77 @@ impl Greeting {
         self.lines.source().write_all(bytes).context(|| "send the handshake".to_string())
     }
 
-    /// The peer's first line, if it says anything at all.
-    fn first(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    /// Reads the peer's first line. Returns `None` if the peer disconnects without sending
+    /// anything.
+    fn read_first_line(&mut self) -> Result<Option<Vec<u8>>, Error> {
         match self.lines.step() {
             Ok(LineEnd::End) => Ok(None),
             Err(error) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
-            step => self.took(step).map(Some),
+            step => self.line_or_error(step).map(Some),
         }
     }
 
-    fn next(&mut self) -> Result<Vec<u8>, Error> {
+    fn read_line(&mut self) -> Result<Vec<u8>, Error> {
         let step = self.lines.step();
-        self.took(step)
+        self.line_or_error(step)
     }
 
-    fn took(&self, step: io::Result<LineEnd>) -> Result<Vec<u8>, Error> {
-        Err(Error::new(match step {
+    fn line_or_error(&self, step: io::Result<LineEnd>) -> Result<Vec<u8>, Error> {
+        let message = match step {
             Ok(LineEnd::Whole) => return Ok(self.lines.line().to_vec()),
             Ok(LineEnd::End | LineEnd::Torn) => "closed before its hello".to_string(),
             Err(error) if error.kind() == TimedOut => format!("no hello within {HELLO_WITHIN_S} s"),
             Err(error) => format!("hello: {}", plain(&error.to_string())),
-        }))
+        };
+        Err(Error::new(message))
     }
 
-    /// Tells the peer of a refusal, as far as it is to know.
+    /// Converts a refusal to an error, after sending the peer its reply if there is one.
     fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
         outcome.map_err(|refusal| {
-            if let Some(text) = refusal.told {
-                // It may be gone already; what matters is the reason here.
+            if let Some(text) = refusal.reply {
+                // The peer may already have disconnected, and the refusal is the more useful error.
                 let _ = self.send(&Message::Bye { text }.line());
             }
-            Error::new(text::cut(&refusal.text, TEXT_LEN_MAX))
+            Error::with_kind(refusal.kind, text::cut(&refusal.text, TEXT_LEN_MAX))
         })
     }
 
-    fn introduce(&mut self, me: &Me<'_>, key: Option<&Key>) -> Result<(), Error> {
+    fn send_hello(&mut self, me: &Me<'_>, key: Option<&Key>) -> Result<(), Error> {
         let line = self.secrets().introduce(&me.hello(key), me.identity);
         self.asked = clock::mono();
         self.send(&line)
     }
 
-    /// The peer's hello, the first line that it seals.
-    fn meet(&mut self, ours: Role) -> Result<Hello, Error> {
-        let line = self.next()?;
+    /// Reads and verifies the peer's hello, which is its first encrypted line.
+    fn read_hello(&mut self, ours: Role) -> Result<Hello, Error> {
+        let line = self.read_line()?;
         self.heard = clock::mono();
         if let Ok(Message::Bye { text }) = Message::parse(&line) {
-            return Err(Error::new(text::cut(&format!("refused: {text}"), TEXT_LEN_MAX)));
+            return self.or_refuse(Err(Refusal::from_peer(&text)));
         }
         let mut plain = Vec::new();
         if self.secrets().opener.open(&line, &mut plain).is_err() {
-            // Who has another key could not read a sealed refusal.
+            // Send the refusal in plaintext, because a peer with another key could not decrypt it.
             self.secrets = None;
             return self.or_refuse(Err(Refusal::unauthentic(
                 "its hello can't be decrypted: it has another key, or its first line was changed on the way",
             )));
         }
-        let met = self.secrets().meet(&plain, ours);
-        self.or_refuse(met)
+        let hello = self.secrets().meet(&plain, ours);
+        self.or_refuse(hello)
     }
 
     fn secrets(&mut self) -> &mut Secrets {
-        self.secrets.as_mut().expect("both sides have opened")
+        self.secrets.as_mut().expect("the openings have been exchanged")
     }
 
-    fn done(mut self, peer: Hello, key: Option<Key>) -> Result<Channel, Error> {
-        let doing = || "set up the connection".to_string();
-        let stream = self.lines.source().handle().context(doing)?;
-        stream.set_write_timeout(Some(WRITE_STALL_MAX)).context(doing)?;
+    fn into_channel(mut self, peer: Hello, key: Option<Key>) -> Result<Channel, Error> {
+        let operation = || "set up the connection".to_string();
+        let stream = self.lines.source().handle().context(operation)?;
+        stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
-        let Secrets { opener, sealer, fresh, .. } = self.secrets.expect("both sides have opened");
+        let Secrets { opener, sealer, fresh, .. } = self.secrets.expect("the openings have been exchanged");
         Ok(Channel {
             peer,
             key,

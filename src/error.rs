@@ -1,64 +1,138 @@
-//! The one error type that crosses module boundaries: one line with the operation, its object and the
-//! cause, in lower case without a final dot: `open /var/lib/x: permission denied`.
+//! The error type that crosses module boundaries.
+//!
+//! An [`Error`] prints as one line that names the operation, its object and the cause, in lower
+//! case and without a final period: `open /var/lib/x: permission denied`. The wording is for people
+//! only. Code that handles a particular failure tests the error's kind, never its text.
 
-use std::fmt;
+use std::sync::Arc;
+use std::{fmt, io};
 
-/// What failed and why, ready to print.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Error(Box<str>);
-
-/// What the systems say of a full disk or quota, and std itself.
-const FULL: [&str; 3] = ["no space left on device", "quota exceeded", "no storage space"];
-/// Windows says it in the user's language, so only these codes tell: `ERROR_HANDLE_DISK_FULL` and
-/// `ERROR_DISK_FULL` of `<winerror.h>`.
-const FULL_ON_WINDOWS: [&str; 2] = [" (os error 39)", " (os error 112)"];
-
-/// A result whose error is ready to print, unless it is another one.
+/// A result whose error type defaults to [`Error`].
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-impl Error {
-    pub fn new(message: impl Into<String>) -> Error {
-        Error(message.into().into_boxed_str())
-    }
+type Source = dyn std::error::Error + Send + Sync;
 
-    /// Whether a disk, or the user's part of it, is full.
-    pub fn is_of_full_disk(&self) -> bool {
-        FULL.iter().any(|text| self.0.ends_with(text))
+/// The failures that some caller handles specially.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ErrorKind {
+    /// The disk is full, or the user's quota is exhausted.
+    DiskFull,
+    /// The operating system denied access.
+    PermissionDenied,
+    /// The peer of a link did not accept this side's key.
+    AuthenticationFailed,
+    Other,
+}
+
+impl ErrorKind {
+    /// Returns the kind of the first error in the chain that has a specific one.
+    fn classify(error: &(dyn std::error::Error + 'static)) -> ErrorKind {
+        if let Some(error) = error.downcast_ref::<Error>() {
+            return error.kind();
+        }
+        // `io::Error::source` skips the wrapped error itself, so it is fetched with `get_ref`.
+        let cause: Option<&dyn std::error::Error> = match error.downcast_ref::<io::Error>() {
+            Some(error) => match error.kind() {
+                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+                    return ErrorKind::DiskFull;
+                }
+                io::ErrorKind::PermissionDenied => return ErrorKind::PermissionDenied,
+                _ => error.get_ref().map(|wrapped| wrapped as _),
+            },
+            None => error.source(),
+        };
+        cause.map_or(ErrorKind::Other, ErrorKind::classify)
     }
 }
 
-/// Parsers return a text as their error.
+/// A failure with a printable message, a kind and, if another error caused it, a source.
+///
+/// The message is complete: it already includes the text of the source. Two errors are equal if
+/// their kinds and messages are.
+#[derive(Debug, Clone)]
+pub struct Error(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    kind: ErrorKind,
+    message: String,
+    source: Option<Box<Source>>,
+}
+
+impl Error {
+    /// Creates an error that no caller handles specially.
+    pub fn new(message: impl Into<String>) -> Error {
+        Error::with_kind(ErrorKind::Other, message)
+    }
+
+    /// Creates an error that callers can recognise by its kind.
+    pub(crate) fn with_kind(kind: ErrorKind, message: impl Into<String>) -> Error {
+        Error(Arc::new(Inner { kind, message: message.into(), source: None }))
+    }
+
+    pub(crate) fn kind(&self) -> ErrorKind {
+        self.0.kind
+    }
+
+    /// Returns whether the disk is full or the user's quota is exhausted.
+    pub fn is_of_full_disk(&self) -> bool {
+        self.kind() == ErrorKind::DiskFull
+    }
+}
+
+impl PartialEq for Error {
+    fn eq(&self, other: &Error) -> bool {
+        self.0.kind == other.0.kind && self.0.message == other.0.message
+    }
+}
+
+impl Eq for Error {}
+
+/// Lets `?` convert the plain messages that parsers return.
 impl From<String> for Error {
-    fn from(text: String) -> Error {
-        Error::new(text)
+    fn from(message: String) -> Error {
+        Error::new(message)
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.0.message)
     }
 }
 
-impl std::error::Error for Error {}
+impl std::error::Error for Error {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.0.source.as_deref().map(|source| source as _)
+    }
+}
 
 /// Adds the operation and its object to a failure: `open fleet.json: no such file`.
 pub trait Context<T> {
-    /// Puts `doing()` and a colon before the failure's own text.
-    fn context(self, doing: impl FnOnce() -> String) -> Result<T>;
+    /// Prefixes the error's message with `operation()` and a colon.
+    ///
+    /// The original error becomes the source of the new one and determines its kind.
+    fn context(self, operation: impl FnOnce() -> String) -> Result<T>;
 }
 
-impl<T, E: fmt::Display> Context<T> for std::result::Result<T, E> {
-    fn context(self, doing: impl FnOnce() -> String) -> Result<T> {
-        self.map_err(|cause| Error::new(format!("{}: {}", doing(), plain(&cause.to_string()))))
+impl<T, E: Into<Box<Source>>> Context<T> for std::result::Result<T, E> {
+    fn context(self, operation: impl FnOnce() -> String) -> Result<T> {
+        self.map_err(|cause| wrap(&operation(), cause.into()))
     }
 }
 
-/// Drops the ` (os error N)` that std adds and the capital letter the system's texts start with.
+/// The non-generic part of [`Context::context`], which is compiled only once.
+fn wrap(operation: &str, source: Box<Source>) -> Error {
+    let kind = ErrorKind::classify(&*source);
+    let message = format!("{operation}: {}", plain(&source.to_string()));
+    Error(Arc::new(Inner { kind, message, source: Some(source) }))
+}
+
+/// Adapts an operating system's error message for use inside one of ours.
+///
+/// Removes the ` (os error N)` suffix that std adds, and lower-cases the first letter unless the
+/// message starts with an acronym.
 pub fn plain(text: &str) -> String {
-    if cfg!(windows) && FULL_ON_WINDOWS.iter().any(|code| text.ends_with(code)) {
-        return FULL[0].to_string();
-    }
     let text = match text.find(" (os error ") {
         Some(end) => &text[..end],
         None => text,
@@ -74,30 +148,53 @@ pub fn plain(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::error::Error as _;
+
     use super::*;
+
+    fn write_failed(cause: impl Into<Box<Source>>) -> Error {
+        Err::<(), _>(cause).context(|| "write x".to_string()).unwrap_err()
+    }
 
     #[test]
     fn an_error_says_operation_object_and_cause_once() {
-        let cause = std::io::Error::from_raw_os_error(2);
+        let cause = io::Error::from_raw_os_error(2);
         let error = Err::<(), _>(cause).context(|| "open fleet.json".to_string()).unwrap_err();
         assert_eq!(error.to_string(), "open fleet.json: no such file or directory");
-        assert!(std::error::Error::source(&error).is_none());
     }
 
-    #[cfg(unix)]
     #[test]
-    fn a_full_disk_and_a_full_quota_are_recognised() {
-        // `ENOSPC`, which is the same everywhere; `EIO`.
-        for (code, is_full) in [(28, true), (5, false)] {
-            let cause = std::io::Error::from_raw_os_error(code);
-            let error = Err::<(), _>(cause).context(|| "write x".to_string()).unwrap_err();
-            assert_eq!(error.is_of_full_disk(), is_full, "{error}");
+    fn context_keeps_the_source() {
+        let error = write_failed(io::Error::from_raw_os_error(2));
+        let source = error.source().unwrap().downcast_ref::<io::Error>().unwrap();
+        assert_eq!(source.raw_os_error(), Some(2));
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn operating_system_errors_are_classified_by_their_code() {
+        for (name, code, kind) in [
+            ("ENOSPC", 28, ErrorKind::DiskFull),
+            ("EDQUOT", 122, ErrorKind::DiskFull),
+            ("EACCES", 13, ErrorKind::PermissionDenied),
+            ("EIO", 5, ErrorKind::Other),
+        ] {
+            assert_eq!(write_failed(io::Error::from_raw_os_error(code)).kind(), kind, "{name}");
         }
-        // glibc; FreeBSD; musl.
-        for text in ["Disk quota exceeded", "Disc quota exceeded", "Quota exceeded"] {
-            let error = Err::<(), _>(text).context(|| "write x".to_string()).unwrap_err();
-            assert!(error.is_of_full_disk(), "{error}");
-        }
+    }
+
+    #[test]
+    fn the_kind_survives_wrapping() {
+        let full = write_failed(io::Error::new(io::ErrorKind::StorageFull, "disque plein"));
+        assert!(full.is_of_full_disk());
+        assert!(write_failed(full.clone()).is_of_full_disk());
+        assert!(write_failed(io::Error::other(full)).is_of_full_disk());
+    }
+
+    #[test]
+    fn the_message_does_not_determine_the_kind() {
+        assert!(!Error::new("read /no space left on device").is_of_full_disk());
+        assert!(!write_failed("quota exceeded").is_of_full_disk());
     }
 
     #[test]

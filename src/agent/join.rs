@@ -8,14 +8,13 @@ use std::process::ExitCode;
 use crate::channel::{self, Me};
 use crate::cli::{self, Args, Fail, Program};
 use crate::clock;
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorKind, Result};
 use crate::files;
 use crate::invitation::Invitation;
 use crate::key::Key;
 use crate::model::Id;
 use crate::net::resolve::Resolver;
 use crate::proto::Role;
-use crate::proto::handshake::UNAUTHENTIC;
 use crate::text::saved;
 use crate::units::HostPort;
 
@@ -83,7 +82,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
 }
 
 fn explained(error: Error, dir: &Path, invitation: &Invitation) -> Error {
-    if !error.to_string().contains(UNAUTHENTIC) {
+    if error.kind() != ErrorKind::AuthenticationFailed {
         return error;
     }
     let Invitation { manager, agent, .. } = invitation;

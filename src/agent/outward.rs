@@ -8,11 +8,10 @@ use super::session::{self, Session};
 use super::{Agent, INVITE};
 use crate::channel::{self, Channel};
 use crate::clock;
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorKind, Result};
 use crate::log;
 use crate::net::back_off::back_off;
 use crate::net::resolve::Resolver;
-use crate::proto::handshake::UNAUTHENTIC;
 use crate::threads::{self, STACK_BYTES};
 use crate::units::HostPort;
 
@@ -38,7 +37,7 @@ fn keep(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
             Err(error) => {
                 // A manager that can't be reached is reported once, not at every try.
                 let mut text = error.to_string();
-                let is_unauthentic = text.contains(UNAUTHENTIC);
+                let is_unauthentic = error.kind() == ErrorKind::AuthenticationFailed;
                 if is_unauthentic {
                     text += &format!("; to join again, {INVITE}");
                 }

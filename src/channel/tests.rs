@@ -1,4 +1,4 @@
-//! Whom a side without a key connects to.
+//! Tests of the addresses that a side without a key may connect to.
 
 use super::*;
 use crate::net::listen;

@@ -44,6 +44,8 @@ impl fmt::Display for SyntaxError {
     }
 }
 
+impl std::error::Error for SyntaxError {}
+
 /// Line and column of byte `at`, both from 1. Lines end with a line feed; a column
 /// is a character, in invalid UTF-8 a byte that does not continue one. An offset
 /// beyond the end means the end.

@@ -1,103 +1,114 @@
-//! Limits how much a session sends ahead: enough to use the link, but so little that urgent
-//! messages do not wait long.
+//! Flow control for bulk data: a send window that fills the link without delaying urgent messages.
 //!
-//! The operating system accepts megabytes even for a slow connection. So records, repeated states
-//! and parts of a configuration wait while more than a window's worth is sent and not acknowledged.
-//! The window grows up to four times what was under way while acknowledgements come soon, and
-//! shrinks to what the link has carried within [`SOON`] when they come late.
+//! The operating system buffers megabytes even for a slow connection, and an urgent message would
+//! queue behind all of it. Records, repeated states and configuration parts are therefore held back
+//! while a full window is unacknowledged. When an acknowledgement arrives promptly, the window
+//! grows to four times the data that was in flight. When one arrives late, the window shrinks to
+//! the amount that the link carries in [`SOON`].
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::model::{Epoch, Mono};
 
-/// The window of a new session, in bytes.
+/// The initial window, in bytes.
 pub const WINDOW_START: u64 = 64 * 1024;
 /// The smallest window, in bytes.
 pub const WINDOW_MIN: u64 = 16 * 1024;
-/// Acknowledgements that take no longer let the window grow; a manager's come half a second
-/// late even where the link takes no time.
+/// An acknowledgement that arrives within this time lets the window grow. It allows for the half
+/// second by which a manager delays acknowledgements even on a fast link.
 pub const SOON: Duration = Duration::from_secs(2);
-/// Those that take longer make it smaller.
+/// An acknowledgement that takes longer than this shrinks the window.
 pub const LATE: Duration = Duration::from_secs(4);
-/// Everything sent within this time counts as one.
-const TOGETHER: Duration = Duration::from_millis(50);
+/// Data sent within this interval is tracked as a single batch.
+const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Bulk that is under way.
+/// A batch of data that has been sent but not yet acknowledged.
 #[derive(Debug, Clone, Copy)]
-struct SentBulk {
-    /// The last record of it.
+struct Batch {
+    /// The epoch and sequence number of the batch's last record.
     epoch: Epoch,
     seq: u64,
-    /// When the first of it was sent.
+    /// The time at which the start of the batch was sent.
     at: Mono,
-    /// All bytes sent by then.
+    /// The total number of bytes sent in the session, up to the end of the batch.
     sent: u64,
-    /// Bytes under way then.
-    under_way: u64,
+    /// The number of bytes in flight at the end of the batch.
+    in_flight: u64,
 }
 
+/// The send window of one session.
 #[derive(Debug)]
 pub struct Flow {
     window: u64,
-    /// Bytes sent, and those of them that must have arrived.
+    /// The total number of bytes sent.
     sent: u64,
+    /// The number of sent bytes that are known to have arrived.
     arrived: u64,
-    marks: VecDeque<SentBulk>,
+    batches: VecDeque<Batch>,
 }
 
 impl Default for Flow {
     fn default() -> Flow {
-        Flow { window: WINDOW_START, sent: 0, arrived: 0, marks: VecDeque::new() }
+        Flow { window: WINDOW_START, sent: 0, arrived: 0, batches: VecDeque::new() }
     }
 }
 
 impl Flow {
-    /// How many bytes may be sent now; 0 if it is not worth it yet.
+    /// Returns the number of bytes that may be sent now.
+    ///
+    /// To avoid small writes, this is 0 until at least a quarter of the window is free.
     pub fn room(&self) -> u64 {
-        let under_way = self.under_way();
-        if under_way > self.window * 3 / 4 { 0 } else { self.window - under_way }
+        let in_flight = self.in_flight();
+        if in_flight > self.window * 3 / 4 { 0 } else { self.window - in_flight }
     }
 
-    /// Bytes that may not have arrived; nothing is known of what came after the last mark.
-    fn under_way(&self) -> u64 {
-        if self.marks.is_empty() { 0 } else { self.sent - self.arrived }
+    /// Returns the number of unacknowledged bytes, or 0 if no acknowledgement is expected.
+    fn in_flight(&self) -> u64 {
+        if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Bytes sent since the last mark, for which no acknowledgement will come.
+    /// Returns the number of bytes sent since the last [`Flow::mark`]. No pending acknowledgement
+    /// covers them.
     pub fn unmarked(&self) -> u64 {
-        self.sent - self.marks.back().map_or(self.arrived, |mark| mark.sent)
+        self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
     }
 
+    /// Records that `bytes` more bytes were sent.
     pub fn sent(&mut self, bytes: usize) {
         self.sent += bytes as u64;
     }
 
-    /// The last bytes end with this record.
+    /// Records that the data sent so far ends with record `seq`, whose acknowledgement will cover
+    /// it.
     pub fn mark(&mut self, epoch: Epoch, seq: u64, now: Mono) {
-        let under_way = self.sent - self.arrived;
-        let last = self.marks.back_mut();
-        if let Some(last) = last.filter(|last| now.since(last.at) < TOGETHER) {
-            *last = SentBulk { epoch, seq, at: last.at, sent: self.sent, under_way };
+        let in_flight = self.sent - self.arrived;
+        let last = self.batches.back_mut();
+        if let Some(last) = last.filter(|last| now.since(last.at) < BATCH_INTERVAL) {
+            *last = Batch { epoch, seq, at: last.at, sent: self.sent, in_flight };
             return;
         }
-        self.marks.push_back(SentBulk { epoch, seq, at: now, sent: self.sent, under_way });
+        self.batches.push_back(Batch { epoch, seq, at: now, sent: self.sent, in_flight });
     }
 
-    /// Everything up to this record has arrived. Returns whether there is room now that was not
-    /// there before.
+    /// Handles the acknowledgement of all records up to `seq`, and adjusts the window.
+    ///
+    /// Returns whether this reopened a window that was full.
     pub fn acknowledged(&mut self, epoch: Epoch, seq: u64, now: Mono) -> bool {
         let was_full = self.room() == 0;
-        let last = self.marks.iter().rposition(|mark| mark.epoch == epoch && mark.seq <= seq);
-        let Some(mark) = last.and_then(|last| self.marks.drain(..=last).next_back()) else {
+        let newest = self.batches.iter().rposition(|batch| batch.epoch == epoch && batch.seq <= seq);
+        let Some(index) = newest else {
             return false;
         };
-        self.arrived = if self.marks.is_empty() { self.sent } else { mark.sent };
-        let took = now.since(mark.at);
-        if took <= SOON {
-            self.window = self.window.max(mark.under_way.saturating_mul(4));
-        } else if took > LATE {
-            let carried = u128::from(mark.under_way) * SOON.as_millis() / took.as_millis();
+        let batch = self.batches[index];
+        self.batches.drain(..=index);
+        self.arrived = if self.batches.is_empty() { self.sent } else { batch.sent };
+
+        let round_trip = now.since(batch.at);
+        if round_trip <= SOON {
+            self.window = self.window.max(batch.in_flight.saturating_mul(4));
+        } else if round_trip > LATE {
+            let carried = u128::from(batch.in_flight) * SOON.as_millis() / round_trip.as_millis();
             self.window = u64::try_from(carried).unwrap_or(u64::MAX).max(WINDOW_MIN);
         }
         was_full && self.room() > 0

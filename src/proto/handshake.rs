@@ -1,52 +1,69 @@
-//! The handshake: proves who the two sides are, and makes the session's keys. Pure: random numbers
-//! are arguments.
+//! The handshake, which authenticates both sides and derives the session keys.
 //!
-//! Each side first sends a new X25519 key. The session's keys are derived from their shared secret,
-//! the pre-shared key if there is one, and both first lines. Then the hellos follow, encrypted. So
-//! a hello that can be decrypted proves the pre-shared key. The side that was called says nothing
-//! about itself before the caller has proved the key. In its hello, each side also proves its id:
-//! see [`Identity`].
+//! Each side first sends an ephemeral X25519 public key. The session keys are derived from the
+//! resulting shared secret, the pre-shared key (if any) and both opening lines. The hellos that
+//! follow are encrypted, so a hello that decrypts proves that its sender has the pre-shared key.
+//! The responder reveals nothing about itself until the initiator has given that proof. Each hello
+//! also proves that the sender owns its ID (see [`Identity`]).
 //!
-//! Always: a side with a key never talks without it, and a peer with a wrong key only gets
-//! "authentication failed". A key that is stolen later does not decrypt recorded traffic.
+//! The handshake guarantees that:
+//!
+//! - a side that has a key never falls back to a session without one;
+//! - a peer with the wrong key learns nothing but "authentication failed";
+//! - a key that is stolen later does not decrypt recorded traffic (forward secrecy).
+//!
+//! This module does no I/O, and takes its random numbers as arguments.
 
 use super::seal::Direction;
 use super::{Hello, Introduction, Message, Open, Role, VERSION};
 use crate::crypto::{Hash, hkdf_expand, hmac_sha256, same, x25519_public, x25519_shared};
+use crate::error::ErrorKind;
 use crate::json::{self, Value};
 use crate::key::{Identity, Key, id_of};
 use crate::model::Name;
 use crate::words::words;
 
-/// The only answer to a peer with a wrong key.
+/// The only reply that a peer with the wrong key receives.
+///
+/// The wording is part of the protocol, because a `bye` message has no error code.
 pub const UNAUTHENTIC: &str = "authentication failed";
 
-/// Why there is no session: a text for the own log, and one for the peer.
+/// The reason why a handshake failed.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
+    /// The message for this side's log.
     pub text: String,
-    pub told: Option<String>,
+    /// The message to send to the peer, if any.
+    pub reply: Option<String>,
+    pub(crate) kind: ErrorKind,
 }
 
 impl Refusal {
-    /// A refusal with the same text for the peer.
+    /// Creates a refusal whose reason is also sent to the peer.
     pub fn explained(text: String) -> Refusal {
-        Refusal { told: Some(text.clone()), text }
+        Refusal { reply: Some(text.clone()), text, kind: ErrorKind::Other }
     }
 
-    /// A refusal whose reason is only logged here.
+    /// Creates a refusal whose reason is only logged. The peer receives [`UNAUTHENTIC`].
     pub fn unauthentic(text: impl Into<String>) -> Refusal {
-        Refusal { text: text.into(), told: Some(UNAUTHENTIC.to_string()) }
+        Refusal { text: text.into(), reply: Some(UNAUTHENTIC.to_string()), kind: ErrorKind::Other }
     }
 
-    /// A refusal without an answer to the peer.
+    /// Creates a refusal that sends nothing to the peer.
     pub fn silent(text: impl Into<String>) -> Refusal {
-        Refusal { text: text.into(), told: None }
+        Refusal { text: text.into(), reply: None, kind: ErrorKind::Other }
+    }
+
+    /// Classifies the text of a `bye` message that the peer sent during the handshake.
+    pub(crate) fn from_peer(text: &str) -> Refusal {
+        let kind =
+            if text == UNAUTHENTIC { ErrorKind::AuthenticationFailed } else { ErrorKind::Other };
+        Refusal { text: format!("refused: {text}"), reply: None, kind }
     }
 }
 
 words! {
-    /// Which end of the connection speaks.
+    /// An end of the connection: the initiator or the responder.
     pub enum Side {
         Dialler = "dialler",
         Dialled = "dialled",
@@ -62,7 +79,7 @@ impl Side {
     }
 }
 
-/// This side's first line, and the secret behind it.
+/// The first stage of the handshake: this side's opening line and its ephemeral secret key.
 pub struct Opening {
     side: Side,
     key: Option<Key>,
@@ -71,21 +88,21 @@ pub struct Opening {
 }
 
 impl Opening {
-    /// `secret` is 32 random bytes, never the same twice. The caller names its key, and an agent
-    /// its name, too, so that the manager finds the key.
+    /// Creates the opening for `side`. `secret` must be 32 fresh random bytes.
+    ///
+    /// Only the initiator's line includes the key's ID and the `agent` name, which the responder
+    /// uses to look up the key.
     pub fn new(side: Side, agent: Option<&Name>, key: Option<Key>, secret: [u8; 32]) -> Opening {
-        let is_dialler = side == Side::Dialler;
-        let open = Open {
-            version: VERSION,
-            agent: agent.filter(|_| is_dialler).cloned(),
-            key: key.as_ref().filter(|_| is_dialler).map(Key::id),
-            public: x25519_public(&secret),
-        };
+        let mut open = Open { version: VERSION, agent: None, key: None, public: x25519_public(&secret) };
+        if side == Side::Dialler {
+            open.agent = agent.cloned();
+            open.key = key.as_ref().map(Key::id);
+        }
         Opening { side, key, secret, line: Message::Open(open).line() }
     }
 
-    /// The session's secrets; `their_line` is the peer's opening as it came, without its
-    /// newline.
+    /// Derives the session's secrets. `their_line` is the peer's opening line exactly as received,
+    /// without the newline.
     pub fn agree(self, theirs: &Open, their_line: &[u8]) -> Result<Secrets, Refusal> {
         let shared = x25519_shared(&self.secret, &theirs.public);
         let shared = shared.ok_or_else(|| Refusal::silent("its public key is invalid"))?;
@@ -96,11 +113,10 @@ impl Opening {
         };
         let key = self.key.as_ref().map_or([0; 32], Key::link_secret);
         let session = hmac_sha256(&key, &[&openings[..], &shared].concat());
-        let lines_of = |side: Side| expand(&session, "lines", side);
         Ok(Secrets {
-            fresh: expand(&session, "key", Side::Dialler),
-            sealer: Direction::new(lines_of(self.side)),
-            opener: Direction::new(lines_of(self.side.other())),
+            fresh: derive_key(&session, "key", Side::Dialler),
+            sealer: Direction::new(derive_key(&session, "lines", self.side)),
+            opener: Direction::new(derive_key(&session, "lines", self.side.other())),
             opening: self,
             their_public: theirs.public,
             openings,
@@ -108,53 +124,54 @@ impl Opening {
     }
 }
 
-/// Derives a key for one purpose of one side.
-fn expand(secret: &[u8; 32], what: &str, side: Side) -> [u8; 32] {
+/// Derives a key with HKDF-Expand, using a label that is unique to `purpose` and `side`.
+fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
     let mut out = [0; 32];
-    let label = format!("tcpmon {VERSION} {what} {}", side.as_str());
+    let label = format!("tcpmon {VERSION} {purpose} {}", side.as_str());
     hkdf_expand(Hash::Sha256, secret, label.as_bytes(), &mut out);
     out
 }
 
-/// The secrets that both sides have agreed on.
+/// The second stage of the handshake: the secrets that both sides have derived.
 pub struct Secrets {
-    /// A secret of this session alone. Joining makes the agent's key of it.
+    /// A secret unique to this session. When an agent joins, it becomes the agent's permanent key.
     pub fresh: [u8; 32],
     pub sealer: Direction,
     pub opener: Direction,
     opening: Opening,
     their_public: [u8; 32],
+    /// The transcript: both opening lines, the initiator's first.
     openings: Vec<u8>,
 }
 
 impl Secrets {
-    /// This side's hello with the proof of its id, to be sealed.
+    /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
         let shared = identity.shared_with(&self.their_public);
         let introduction = Introduction {
             hello: hello.clone(),
             public: identity.public(),
-            // The peer's public key was checked.
+            // `Opening::agree` has already rejected an invalid public key, so the default is never
+            // used.
             proof: self.proof(shared.unwrap_or_default(), self.opening.side),
         };
         Message::Hello(introduction).line()
     }
 
-    /// Checks the peer's decrypted hello. `ours` is this side's role.
+    /// Parses the peer's decrypted hello, and verifies its ID, role and name. `ours` is this side's
+    /// role.
     pub fn meet(&self, line: &[u8], ours: Role) -> Result<Hello, Refusal> {
         let theirs = match Message::parse(line) {
             Ok(Message::Hello(theirs)) => theirs,
-            Ok(Message::Bye { text }) => return Err(Refusal::silent(format!("refused: {text}"))),
+            Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
             Ok(_) => return Err(Refusal::silent("expected a hello, got another message")),
             Err(text) => return Err(Refusal::silent(format!("expected a hello: {text}"))),
         };
-        let shared = x25519_shared(&self.opening.secret, &theirs.public);
-        let proof = shared.map(|shared| self.proof(shared, self.opening.side.other()));
-        let hello = theirs.hello;
-        if id_of(&theirs.public) != hello.id || !proof.is_some_and(|p| same(&p, &theirs.proof)) {
-            let id = hello.id;
+        if !self.proves_id(&theirs) {
+            let id = theirs.hello.id;
             return Err(Refusal::explained(format!("the id {id} is not its own")));
         }
+        let hello = theirs.hello;
         if hello.role == ours {
             let (this, others) = match ours {
                 Role::Agent => ("an agent", "managers"),
@@ -163,8 +180,8 @@ impl Secrets {
             let text = format!("this is {this}: only {others} talk to it, not {ours}s");
             return Err(Refusal::explained(text));
         }
-        let named = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
-        if hello.role == Role::Agent && named.is_some_and(|named| *named != hello.name) {
+        let key_owner = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
+        if hello.role == Role::Agent && key_owner.is_some_and(|owner| *owner != hello.name) {
             let name = &hello.name;
             let text = format!("the key is not that of an agent named {name}");
             return Err(Refusal::explained(text));
@@ -172,13 +189,26 @@ impl Secrets {
         Ok(hello)
     }
 
-    /// The proof of an id, for these first lines.
+    /// Returns whether the peer holds the private key from which its claimed ID is derived.
+    fn proves_id(&self, theirs: &Introduction) -> bool {
+        let Some(shared) = x25519_shared(&self.opening.secret, &theirs.public) else {
+            return false;
+        };
+        let expected = self.proof(shared, self.opening.side.other());
+        id_of(&theirs.public) == theirs.hello.id && same(&expected, &theirs.proof)
+    }
+
+    /// Computes the proof of `side`'s ID. It is bound to the transcript, so it cannot be replayed.
     fn proof(&self, shared: [u8; 32], side: Side) -> [u8; 32] {
-        expand(&hmac_sha256(&shared, &self.openings), "id", side)
+        derive_key(&hmac_sha256(&shared, &self.openings), "id", side)
     }
 }
 
-/// Reads the first line of a peer, which may be a `bye` instead.
+/// Parses the peer's first line.
+///
+/// # Errors
+///
+/// Fails if the line is malformed, has another protocol version, or is a `bye` message.
 pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
     if let Some(theirs) = other_version(line) {
         return Err(Refusal::explained(format!(
@@ -187,21 +217,27 @@ pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
     }
     match Message::parse(line) {
         Ok(Message::Open(open)) => Ok(open),
-        Ok(Message::Bye { text }) => Err(Refusal::silent(format!("refused: {text}"))),
+        Ok(Message::Bye { text }) => Err(Refusal::from_peer(&text)),
         Ok(_) => Err(Refusal::silent("expected an opening, got another message")),
         Err(text) => Err(Refusal::silent(format!("expected an opening: {text}"))),
     }
 }
 
-/// The version in a first line, if it is another than ours.
+/// Returns the protocol version of an opening line if it differs from ours.
+///
+/// The rest of the line is not validated, because another version may use other fields.
 fn other_version(line: &[u8]) -> Option<u64> {
     let value = json::parse(line).ok()?;
-    value.get("msg").and_then(Value::str).filter(|m| *m == "open")?;
-    value.get("version")?.u64().filter(|v| *v != VERSION)
+    if value.get("msg").and_then(Value::str) != Some("open") {
+        return None;
+    }
+    value.get("version")?.u64().filter(|version| *version != VERSION)
 }
 
-/// Finds the key that a caller names. `keys` is `None` if this side has no key, and empty if none
-/// is valid any more.
+/// Looks up the key that the initiator's opening refers to. Returns `None` if neither side uses a
+/// key.
+///
+/// `keys` is `None` if this side uses no key, and empty if none of its keys is still valid.
 pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
     match (keys, theirs.key) {
         (None, None) => Ok(None),
@@ -210,12 +246,10 @@ pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal>
             let text = "talks without a key, and this side has one";
             Err(Refusal::unauthentic(text))
         }
-        (Some(keys), Some(id)) => {
-            let found = keys.iter().find(|key| key.id() == id);
-            let unknown =
-                || Refusal::unauthentic(format!("names the key {id}, which is not known here"));
-            found.cloned().map(Some).ok_or_else(unknown)
-        }
+        (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {
+            Some(key) => Ok(Some(key.clone())),
+            None => Err(Refusal::unauthentic(format!("uses the key {id}, which is not known here"))),
+        },
     }
 }
 

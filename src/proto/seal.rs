@@ -1,7 +1,8 @@
-//! Encrypts and decrypts lines. After the first lines of a connection, each line is encrypted and
-//! authenticated (ChaCha20-Poly1305, RFC 8439) and written in base64. The nonce is the line's
-//! number in its direction. So a line that was changed, repeated, removed or moved is noticed, and
-//! ends the session.
+//! Authenticated encryption of protocol lines.
+//!
+//! Every line after the openings is encrypted with ChaCha20-Poly1305 (RFC 8439) and encoded in
+//! base64. The nonce is a per-direction line counter, so a line that is modified, replayed, dropped
+//! or reordered fails authentication and ends the session.
 
 use crate::crypto::{base64_decode, base64_encode, open, seal};
 
@@ -9,12 +10,12 @@ const KEY_LEN: usize = 32;
 const NONCE_LEN: usize = 12;
 const TAG_LEN: usize = 16;
 
-/// Length of a sealed line around `len` bytes, newline included.
+/// Returns the encoded length of a line with `len` bytes of plaintext, including the newline.
 pub const fn sealed_len(len: usize) -> usize {
     (len + TAG_LEN).div_ceil(3) * 4 + 1
 }
 
-/// What one side sends: its key, and how many lines were sealed or opened.
+/// The cipher state for one direction of a session: its key and line counter.
 #[derive(Clone)]
 pub struct Direction {
     key: [u8; KEY_LEN],
@@ -26,15 +27,16 @@ impl Direction {
         Direction { key, lines: 0 }
     }
 
-    /// The nonce of the next line: its number, from 0, little-endian, behind 4 zero
-    /// bytes. 2^64 lines are never reached.
+    /// Returns the next line's nonce: four zero bytes followed by the little-endian line counter,
+    /// which starts at 0. A 64-bit counter cannot overflow in practice.
     fn nonce(&self) -> [u8; NONCE_LEN] {
         let mut nonce = [0; NONCE_LEN];
         nonce[NONCE_LEN - 8..].copy_from_slice(&self.lines.to_le_bytes());
         nonce
     }
 
-    /// Appends the sealed form of a line without its newline; that has one.
+    /// Encrypts `line`, which must not contain a newline, and appends the result and a newline to
+    /// `out`.
     pub fn seal(&mut self, line: &[u8], out: &mut Vec<u8>) {
         let mut sealed = Vec::with_capacity(line.len() + TAG_LEN);
         sealed.extend_from_slice(line);
@@ -45,16 +47,17 @@ impl Direction {
         self.lines += 1;
     }
 
-    /// Opens the next line, without its newline, into `plain`. What `plain` holds after
-    /// an error means nothing, and the session is over.
+    /// Decrypts the next line, given without its newline, into `plain`.
+    ///
+    /// After an error, the contents of `plain` are unspecified and the caller must end the session.
     pub fn open(&mut self, line: &[u8], plain: &mut Vec<u8>) -> Result<(), String> {
         let number = self.lines + 1;
         plain.clear();
-        let is_encrypted = base64_decode(line, plain);
-        let Some((_, tag)) = plain.split_last_chunk::<TAG_LEN>().filter(|_| is_encrypted) else {
-            return Err(format!("line {number} is not encrypted"));
+        let is_base64 = base64_decode(line, plain);
+        let tag = match plain.last_chunk::<TAG_LEN>() {
+            Some(tag) if is_base64 => *tag,
+            _ => return Err(format!("line {number} is not encrypted")),
         };
-        let tag = *tag;
         plain.truncate(plain.len() - TAG_LEN);
         if !open(&self.key, &self.nonce(), b"", plain, &tag) {
             return Err(format!(

@@ -1,4 +1,4 @@
-//! Messages written and read back.
+//! Round-trip tests for protocol messages.
 
 use super::*;
 

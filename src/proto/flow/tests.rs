@@ -1,4 +1,4 @@
-//! How much a session sends ahead on fast and slow links.
+//! Tests of the send window on fast and slow links.
 
 use super::*;
 
@@ -8,7 +8,7 @@ const RUN: Epoch = Epoch(1);
 /// Sends as much as the window allows, for `seconds`, over a link that carries `rate` bytes a
 /// second. Each piece is acknowledged `late` ms after it has arrived. Returns the window at the
 /// end, and the longest time in ms that a piece took to arrive, from second `warm` on.
-fn over(rate: u64, late: u64, seconds: u64, warm: u64) -> (u64, u64) {
+fn simulate_link(rate: u64, late: u64, seconds: u64, warm: u64) -> (u64, u64) {
     let mut flow = Flow::default();
     let (mut free_at, mut seq, mut worst) = (0, 0, 0);
     let mut acks = VecDeque::new();
@@ -44,7 +44,7 @@ fn the_window_fits_the_speed_of_the_link() {
         (1024, 500, WINDOW_MIN, 17_000),
         (50 << 20, 500, 50 << 20, 4_000),
     ] {
-        let (window, worst) = over(rate, late, 60, 20);
+        let (window, worst) = simulate_link(rate, late, 60, 20);
         assert!(window >= least, "{rate}: {window}");
         assert!(worst <= waits, "{rate}: {worst} ms");
     }

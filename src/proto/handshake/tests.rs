@@ -1,4 +1,4 @@
-//! Handshakes and the lines after them, with an attacker between the two sides.
+//! Tests of the handshake and the encrypted lines that follow it, including tampering in transit.
 
 use std::collections::VecDeque;
 use std::sync::LazyLock;
@@ -402,7 +402,7 @@ fn a_hello_is_valid_only_on_its_own_connection() {
 
 #[test]
 fn a_peer_with_another_protocol_version_gets_the_reason() {
-    let answer = |line: &str| read_opening(line.as_bytes()).unwrap_err().told;
+    let answer = |line: &str| read_opening(line.as_bytes()).unwrap_err().reply;
     for line in
         ["{\"msg\":\"open\",\"version\":2}", "{\"version\":2,\"public\":[],\"msg\":\"open\"}"]
     {
@@ -413,11 +413,22 @@ fn a_peer_with_another_protocol_version_gets_the_reason() {
         assert_eq!(answer(line), None);
     }
     let refusal = read_opening(b"{\"msg\":\"bye\",\"text\":\"no\"}").unwrap_err();
-    assert_eq!((refusal.text.as_str(), refusal.told), ("refused: no", None));
+    assert_eq!((refusal.text.as_str(), refusal.reply), ("refused: no", None));
     // With this public key, the shared secret would be the same for everybody.
     let opening = Opening::new(Side::Dialled, None, None, [1; 32]);
     let worthless = Open { version: VERSION, agent: None, key: None, public: [0; 32] };
     assert!(opening.agree(&worthless, b"").is_err());
+}
+
+#[test]
+fn only_the_peers_exact_reply_means_that_authentication_failed() {
+    let kind = |text: &str| {
+        let bye = Message::Bye { text: text.to_string() }.line();
+        read_opening(bye.trim_end().as_bytes()).unwrap_err().kind
+    };
+    assert_eq!(kind("authentication failed"), ErrorKind::AuthenticationFailed);
+    assert_eq!(kind("too many managers"), ErrorKind::Other);
+    assert_eq!(kind("unknown message \"authentication failed\""), ErrorKind::Other);
 }
 
 /// The manual's example: a handshake whose random numbers repeat one byte.

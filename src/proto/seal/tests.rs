@@ -1,4 +1,4 @@
-//! Sealed lines that were changed, repeated, dropped or moved.
+//! Tests that modified, replayed, dropped and reordered lines are rejected.
 
 use super::*;
 
