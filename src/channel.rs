@@ -188,7 +188,9 @@ pub fn dial(
 ) -> Result<Channel, Error> {
     let key = match keys {
         None => None,
-        Some(keys) if keys.is_empty() => return Err(Error::new("no key is available for this peer")),
+        Some(keys) if keys.is_empty() => {
+            return Err(Error::new("no key is available for this peer"));
+        }
         Some(keys) => Some(keys[*key_index % keys.len()].clone()),
     };
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
@@ -356,7 +358,8 @@ impl Handshake {
         let stream = self.lines.source().handle().context(operation)?;
         stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
-        let Secrets { opener, sealer, fresh, .. } = self.secrets.expect("the openings have been exchanged");
+        let Secrets { opener, sealer, fresh, .. } =
+            self.secrets.expect("the openings have been exchanged");
         Ok(Channel {
             peer,
             key,

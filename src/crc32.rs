@@ -1,24 +1,28 @@
-//! CRC-32 as in zlib, Ethernet and PNG (RFC 1952, section 8): polynomial
-//! 0x04C11DB7, reflected, all ones before and after. Finds damage, stops no forger.
+//! CRC-32 as used by zlib, Ethernet and PNG (RFC 1952, section 8).
 //!
-//! Eight bytes a step ("slicing by 8"), over tables that are made when they are first
-//! needed: in the programs, they would take 8 KiB.
+//! The polynomial is 0x04C11DB7, reflected, with an initial value and final XOR of all ones. The
+//! checksum detects accidental corruption, not tampering.
+//!
+//! The implementation uses the slicing-by-8 algorithm. Its tables are built on first use, because
+//! as constants they would add 8 KiB to each binary.
 
 use std::sync::LazyLock;
 
 /// 0x04C11DB7 with its bits reversed.
 const POLYNOMIAL: u32 = 0xedb8_8320;
 
-/// `TABLES[k][b]`: the CRC's change for byte `b` with `k` zero bytes behind it.
+/// `TABLES[k][b]` is the CRC contribution of byte `b` followed by `k` zero bytes.
 static TABLES: LazyLock<Box<Tables>> = LazyLock::new(|| {
     let mut tables = [[0; 256]; 8];
-    for (byte, change) in (0..).zip(&mut tables[0]) {
-        let shift = |crc, _| (crc >> 1) ^ (POLYNOMIAL * (crc & 1));
-        *change = (0..8).fold(byte, shift);
+    for (byte, entry) in (0..).zip(&mut tables[0]) {
+        *entry = byte;
+        for _ in 0..8 {
+            *entry = (*entry >> 1) ^ (POLYNOMIAL * (*entry & 1));
+        }
     }
     for slot in 256..8 * 256 {
-        let before = tables[slot / 256 - 1][slot % 256];
-        tables[slot / 256][slot % 256] = (before >> 8) ^ tables[0][(before & 0xff) as usize];
+        let previous = tables[slot / 256 - 1][slot % 256];
+        tables[slot / 256][slot % 256] = (previous >> 8) ^ tables[0][(previous & 0xff) as usize];
     }
     Box::new(tables)
 });
@@ -28,14 +32,17 @@ type Tables = [[u32; 256]; 8];
 pub fn crc32(bytes: &[u8]) -> u32 {
     let tables: &Tables = &TABLES;
     let mut crc = !0;
-    let mut eights = bytes.chunks_exact(8);
-    for eight in &mut eights {
-        let word = u64::from_le_bytes(eight.try_into().expect("eight bytes")) ^ u64::from(crc);
-        let change = |at: usize| tables[7 - at][(word >> (8 * at)) as usize & 0xff];
-        // Backwards, as the first four bytes wait for the CRC before.
-        crc = (0..8).rev().fold(0, |crc, at| crc ^ change(at));
+    let mut chunks = bytes.chunks_exact(8);
+    for chunk in &mut chunks {
+        let word =
+            u64::from_le_bytes(chunk.try_into().expect("chunks have eight bytes")) ^ u64::from(crc);
+        // Look up the last bytes first: they do not depend on the previous CRC, so the CPU can
+        // start on them early.
+        crc = (0..8)
+            .rev()
+            .fold(0, |crc, index| crc ^ tables[7 - index][(word >> (8 * index)) as usize & 0xff]);
     }
-    for &byte in eights.remainder() {
+    for &byte in chunks.remainder() {
         crc = (crc >> 8) ^ tables[0][usize::from(crc as u8 ^ byte)];
     }
     !crc

@@ -1,11 +1,10 @@
-//! Enums whose values have words, in files, on command lines and on the wire: each value
-//! stands beside its word, and reading, writing and errors follow from that.
+//! Enums whose variants are represented by keywords in files, on command lines and on the wire.
 
-/// Declares such an enum:
+/// Declares an enum with a keyword per variant, and derives its parsing, formatting and JSON form.
 ///
 /// ```text
 /// words! {
-///     /// Which program speaks.
+///     /// The kind of program that sent a message.
 ///     pub enum Role {
 ///         Agent = "agent",
 ///         Manager = "manager",
@@ -19,7 +18,7 @@ macro_rules! words {
         pub enum $name { $($(#[$meta])* $value,)* }
 
         impl $name {
-            /// All there are, in order.
+            /// All variants, in declaration order.
             pub const ALL: [$name; [$($word),*].len()] = [$($name::$value),*];
 
             pub fn as_str(self) -> &'static str {
@@ -51,7 +50,7 @@ macro_rules! words {
 
 pub(crate) use words;
 
-/// `expected "a", "b" or "c"`.
+/// Formats an error that lists the valid keywords: `expected "a", "b" or "c"`.
 pub fn expected(words: &[&str]) -> String {
     let words: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
     let [first @ .., last] = &words[..] else {

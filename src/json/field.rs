@@ -1,5 +1,7 @@
-//! Fields with a type, for what programs say to each other and keep in small files:
-//! [`Value::field`] reads one, or says what is wrong with it; [`Object::field`] writes it.
+//! Typed serialization for protocol messages and small state files.
+//!
+//! Types implement [`Field`]. [`Value::field`] reads a field of an object, and [`Object::field`]
+//! writes one.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,10 +10,12 @@ use std::sync::Arc;
 
 use super::{Kind, Member, Object, Value, array, string};
 
+/// A type that can be serialized to and deserialized from JSON.
 pub trait Field: Sized {
-    /// Errors: what was expected, and what is there instead.
+    /// Deserializes a value. An error states what was expected and what was found.
     fn read(value: &Value<'_>) -> Result<Self, String>;
 
+    /// Appends the value's JSON to `out`.
     fn write(&self, out: &mut String);
 
     fn json(&self) -> String {
@@ -20,35 +24,41 @@ pub trait Field: Sized {
         out
     }
 
-    /// What it is when its key is not there, if it may be absent.
+    /// Returns the value to use when the key is missing, or `None` if the key is required.
     fn absent() -> Option<Self> {
         None
     }
 
+    /// Returns whether the key should be omitted when this value is serialized.
     fn is_absent(&self) -> bool {
         false
     }
 
-    /// What a limit is about: a number itself, the bytes of a text, the entries of a list.
+    /// Returns the quantity that [`at_most`] limits: a number's value, a string's length in bytes
+    /// or a list's number of items.
     fn size(&self) -> u64 {
         0
     }
 }
 
-/// The value of `key`, if it is within its limit.
-pub fn at_most<T: Field>(key: &str, value: T, most: u64) -> Result<T, String> {
-    check_size(key, value.size(), most).map(|()| value)
+/// Returns `value` if its [`Field::size`] is at most `max`, and otherwise an error that names `key`.
+pub fn at_most<T: Field>(key: &str, value: T, max: u64) -> Result<T, String> {
+    check_size(key, value.size(), max)?;
+    Ok(value)
 }
 
-/// Apart, so that all types share its code.
-fn check_size(key: &str, size: u64, most: u64) -> Result<(), String> {
-    let wrong = || format!("{key} is beyond its limit: {size}, at most {most}");
-    (size <= most).then_some(()).ok_or_else(wrong)
+/// The non-generic part of [`at_most`], which is compiled only once.
+fn check_size(key: &str, size: u64, max: u64) -> Result<(), String> {
+    if size > max {
+        return Err(format!("{key} is beyond its limit: {size}, at most {max}"));
+    }
+    Ok(())
 }
 
 impl Value<'_> {
+    /// Deserializes the member `key` of this object. An error names the key.
     pub fn field<T: Field>(&self, key: &str) -> Result<T, String> {
-        found(self.get(key), key)
+        read_field(self.get(key), key)
     }
 
     fn expected<T>(&self, found: Option<T>, expected: &str) -> Result<T, String> {
@@ -56,26 +66,26 @@ impl Value<'_> {
     }
 }
 
-fn found<T: Field>(value: Option<Value<'_>>, key: &str) -> Result<T, String> {
+fn read_field<T: Field>(value: Option<Value<'_>>, key: &str) -> Result<T, String> {
     match value {
-        Some(value) => T::read(&value).map_err(|text| wrong(key, &text)),
-        None => T::absent().ok_or_else(|| wrong(key, "")),
+        Some(value) => T::read(&value).map_err(|text| field_error(key, &text)),
+        None => T::absent().ok_or_else(|| field_error(key, "")),
     }
 }
 
-/// What is wrong with a field, if it is there at all.
-fn wrong(key: &str, text: &str) -> String {
+/// Formats an error about the field `key`. An empty `text` means that the field is missing.
+fn field_error(key: &str, text: &str) -> String {
     if text.is_empty() { format!("{key} is missing") } else { format!("{key}: {text}") }
 }
 
-/// The same of an object whose members are known already.
+/// Like [`Value::field`], but searches members that have already been collected.
 pub fn field_of<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
     let member = members.iter().rfind(|member| member.key == key);
-    found(member.map(|member| member.value), key)
+    read_field(member.map(|member| member.value), key)
 }
 
 impl Object<'_> {
-    /// A field; nothing when the value is absent.
+    /// Writes a field, unless the value is absent.
     pub fn field(&mut self, key: &str, value: &impl Field) -> &mut Self {
         if !value.is_absent() {
             value.write(self.key(key));
@@ -83,14 +93,14 @@ impl Object<'_> {
         self
     }
 
-    /// All fields of another object.
+    /// Writes all fields of `object`, which must serialize as a non-empty object, into this one.
     pub fn fields_of(&mut self, object: &impl Field) -> &mut Self {
         let json = object.json();
         self.next().push_str(&json[1..json.len() - 1]);
         self
     }
 
-    /// A field that is `null` where there is no value.
+    /// Writes a field, with `null` for `None`.
     pub fn or_null(&mut self, key: &str, value: Option<impl Field>) -> &mut Self {
         match value {
             Some(value) => self.field(key, &value),
@@ -98,20 +108,19 @@ impl Object<'_> {
         }
     }
 
-    /// A list of objects, which `write` fills.
+    /// Writes an array with one object per item. `write` fills in each object.
     pub fn objects<T>(
         &mut self,
         key: &str,
         items: impl IntoIterator<Item = T>,
         mut write: impl FnMut(&mut Object<'_>, T),
     ) -> &mut Self {
-        let object = |out: &mut String, item| super::object(out, |o| write(o, item));
-        array(self.key(key), items, object);
+        array(self.key(key), items, |out, item| super::object(out, |object| write(object, item)));
         self
     }
 }
 
-/// An object as a document of its own, a newline at its end.
+/// Serializes an object as a complete document with a trailing newline.
 pub fn document(fill: impl FnOnce(&mut Object<'_>)) -> String {
     let mut out = String::new();
     super::object(&mut out, fill);
@@ -170,7 +179,8 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-/// Numbers, of which another release may have more or fewer.
+/// Missing elements are read as 0 and extra ones are ignored, because other releases may write a
+/// different number of them.
 impl<const COUNT: usize> Field for [u64; COUNT] {
     fn read(value: &Value<'_>) -> Result<[u64; COUNT], String> {
         let mut numbers = Vec::read(value)?.into_iter();
@@ -201,7 +211,9 @@ impl<T: Field> Field for Option<T> {
     }
 
     fn write(&self, out: &mut String) {
-        self.iter().for_each(|value| value.write(out));
+        if let Some(value) = self {
+            value.write(out);
+        }
     }
 
     fn absent() -> Option<Option<T>> {
@@ -231,7 +243,7 @@ impl Field for i64 {
     }
 }
 
-/// A pair is a list of two.
+/// A pair is serialized as an array of two elements.
 impl<A: Field, B: Field> Field for (A, B) {
     fn read(value: &Value<'_>) -> Result<Self, String> {
         match value.array().as_deref() {
@@ -253,7 +265,7 @@ fn write_pair(out: &mut String, (a, b): (&impl Field, &impl Field)) {
     out.push(']');
 }
 
-/// A list of pairs: a key and its value.
+/// A map is serialized as an array of `[key, value]` pairs.
 impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     fn read(value: &Value<'_>) -> Result<BTreeMap<K, V>, String> {
         Vec::read(value).map(BTreeMap::from_iter)
@@ -264,12 +276,17 @@ impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     }
 }
 
-/// Makes fields of structs that are written as objects, with a key for each field. `seq <= SEQ_MAX` has a limit,
-/// and `more or false` is absent if it is false. Those after a semicolon are not written.
+/// Implements [`Field`] for a struct, as an object whose keys are the names of its fields.
+///
+/// | Syntax | Meaning |
+/// |---|---|
+/// | `seq <= SEQ_MAX` | Reading fails if the field's [`Field::size`] exceeds the limit. |
+/// | `more or false` | The field has this default, and is omitted when it equals the default. |
+/// | `; up` | Fields after the semicolon are not serialized, and are read as `Default::default()`. |
 macro_rules! object_fields {
     (
-        $type:ty: $($name:ident $(<= $most:ident)? $(or $usual:expr)?),*
-        $(; $($unwritten:ident),*)?
+        $type:ty: $($name:ident $(<= $max:ident)? $(or $default:expr)?),*
+        $(; $($skipped:ident),*)?
     ) => {
         impl $crate::json::Field for $type {
             fn read(value: &$crate::json::Value<'_>) -> std::result::Result<$type, String> {
@@ -277,17 +294,17 @@ macro_rules! object_fields {
                 Ok(Self {
                     $($name: {
                         let value = $crate::json::field_of(&members, stringify!($name))?;
-                        $(let value = $crate::json::at_most(stringify!($name), value, $most as u64)?;)?
-                        $(let value = Option::unwrap_or(value, $usual);)?
+                        $(let value = $crate::json::at_most(stringify!($name), value, $max as u64)?;)?
+                        $(let value = Option::unwrap_or(value, $default);)?
                         value
                     },)*
-                    $($($unwritten: Default::default(),)*)?
+                    $($($skipped: Default::default(),)*)?
                 })
             }
 
             fn write(&self, out: &mut String) {
                 $crate::json::object(out, |o| {
-                    $($(if self.$name != $usual)? {
+                    $($(if self.$name != $default)? {
                         o.field(stringify!($name), &self.$name);
                     })*
                 });
@@ -298,7 +315,7 @@ macro_rules! object_fields {
 
 pub(crate) use object_fields;
 
-/// Makes fields of types that are written as the text that they print and parse.
+/// Implements [`Field`] for types that are serialized as strings, using `Display` and `FromStr`.
 macro_rules! text_fields {
     ($($type:ty),*) => {$(
         impl $crate::json::Field for $type {
@@ -315,7 +332,7 @@ macro_rules! text_fields {
 
 pub(crate) use text_fields;
 
-/// What a text stands for.
+/// Deserializes a JSON string with `FromStr`.
 pub fn read_text<T: FromStr<Err = String>>(value: &Value<'_>) -> Result<T, String> {
     let text = value.expected(value.str(), "a text")?;
     text.parse().map_err(|expected| format!("{expected}, found {}", value.brief()))

@@ -1,12 +1,12 @@
-//! JSON as RFC 8259 says it, and nothing beside it: values that are read on demand, and a compact
-//! writer. What a document means is the caller's matter.
+//! A strict JSON (RFC 8259) parser with lazily decoded values, and a compact writer.
 //!
-//! Always: no input panics, recursion ends at [`DEPTH_MAX`], an error knows its
-//! byte offset. What the RFC leaves open is decided here:
-//! - a number keeps its source text; beyond `u64` or `f64` the accessors say `None`;
-//! - a lone surrogate (`"\ud800"`) is grammatical and becomes U+FFFD;
-//! - duplicate keys are kept in order, [`Value::get`] answers with the last;
-//! - a byte order mark and invalid UTF-8 are errors.
+//! No input causes a panic, nesting is limited to [`DEPTH_MAX`], and every syntax error has a byte
+//! offset. Where the RFC leaves a choice:
+//!
+//! - A number keeps its source text. Accessors return `None` if it is out of their range.
+//! - A lone surrogate (`"\ud800"`) is accepted and becomes U+FFFD.
+//! - Duplicate keys are kept in order, and [`Value::get`] returns the last one.
+//! - A byte order mark and invalid UTF-8 are errors.
 
 mod field;
 mod reader;
@@ -26,15 +26,15 @@ use reader::Reader;
 pub use value::{Member, Value, brief_text, parse};
 pub use writer::{Object, array, object, quote, string};
 
-/// How many arrays and objects may lie within each other; one more is an error.
+/// Maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = 32;
 
-/// Why a text is not the JSON that was expected, and where.
+/// A JSON syntax error and its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// Byte offset into the text; [`line_column`] turns it into what an editor shows.
+    /// The byte offset of the error. [`line_column`] converts it to a line and column.
     pub at: usize,
-    /// What is wrong: lower case, no final dot, no position.
+    /// The message, in lower case and without the position or a final period.
     pub text: Cow<'static, str>,
 }
 
@@ -46,14 +46,15 @@ impl fmt::Display for SyntaxError {
 
 impl std::error::Error for SyntaxError {}
 
-/// Line and column of byte `at`, both from 1. Lines end with a line feed; a column
-/// is a character, in invalid UTF-8 a byte that does not continue one. An offset
-/// beyond the end means the end.
+/// Converts a byte offset to a 1-based line and column.
+///
+/// Columns count characters, or more precisely bytes other than UTF-8 continuation bytes, so the
+/// text need not be valid UTF-8. An offset past the end is treated as the end.
 pub fn line_column(text: &[u8], at: usize) -> (usize, usize) {
     let before = &text[..at.min(text.len())];
     let line_start = before.iter().rposition(|&b| b == b'\n').map_or(0, |i| i + 1);
     let line = 1 + before.iter().filter(|&&b| b == b'\n').count();
-    let continues = |b: u8| b & 0b1100_0000 == 0b1000_0000;
-    let column = 1 + before[line_start..].iter().filter(|&&b| !continues(b)).count();
+    let is_continuation = |b: u8| b & 0b1100_0000 == 0b1000_0000;
+    let column = 1 + before[line_start..].iter().filter(|&&b| !is_continuation(b)).count();
     (line, column)
 }

@@ -1,5 +1,7 @@
-//! Reads a text from front to back, or says where it is wrong. Strings without escapes are borrowed from
-//! the text. `pos` always stands on a token or at the end, never on white space.
+//! A recursive-descent JSON parser.
+//!
+//! Strings without escapes are borrowed from the input. Between tokens, the reader's position is
+//! always at the next token or the end of the input, never at whitespace.
 
 use std::borrow::Cow;
 
@@ -7,18 +9,19 @@ use super::{DEPTH_MAX, SyntaxError};
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
+/// The type of a JSON value, with its contents if it is a scalar.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind<'a> {
     Null,
     Bool(bool),
-    /// As written: no range or precision is lost.
+    /// The number's source text, so that no range or precision is lost.
     Number(&'a str),
     String(Cow<'a, str>),
     Array,
     Object,
 }
 
-/// Reads one JSON text from front to back. After an error it is spent.
+/// A cursor over a JSON text. It must not be used again after an error.
 #[derive(Debug)]
 pub struct Reader<'a> {
     pub(super) text: &'a str,
@@ -27,7 +30,7 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Begins with the first token from `pos` on.
+    /// Creates a reader at the first token at or after byte `pos`.
     pub fn new(text: &'a str, pos: usize) -> Reader<'a> {
         let mut reader = Reader { text, pos, depth: 0 };
         reader.skip_space();
@@ -38,29 +41,28 @@ impl<'a> Reader<'a> {
         SyntaxError { at: self.pos, text: text.into() }
     }
 
-    /// Reads an array; `each` is called before every item and must consume it whole.
-    /// Errors: the text's, and those of `each`.
+    /// Reads an array. `each` is called at every item and must consume it completely.
     pub fn array(&mut self, each: impl FnMut(&mut Self) -> Result<()>) -> Result<()> {
-        self.between(b'[', b']', "expected ',' or ']'", each)
+        self.delimited(b'[', b']', "expected ',' or ']'", each)
     }
 
-    /// The same for an object; `each` gets a key and its offset.
+    /// Reads an object. `each` receives every key with its offset, and must consume the value.
     pub fn object(
         &mut self,
         mut each: impl FnMut(&mut Self, Cow<'a, str>, usize) -> Result<()>,
     ) -> Result<()> {
-        self.between(b'{', b'}', "expected ',' or '}'", |reader| {
+        self.delimited(b'{', b'}', "expected ',' or '}'", |reader| {
             let at = reader.pos;
             let key = reader.string()?;
-            if !reader.take(b':') {
+            if !reader.consume(b':') {
                 return Err(reader.expected("expected ':'"));
             }
             each(reader, key, at)
         })
     }
 
-    /// Reads what stands between two brackets, with a comma after all but the last.
-    fn between(
+    /// Reads a comma-separated sequence between `open` and `close`.
+    fn delimited(
         &mut self,
         open: u8,
         close: u8,
@@ -70,18 +72,18 @@ impl<'a> Reader<'a> {
         if self.depth == DEPTH_MAX {
             return Err(self.error(format!("nested deeper than {DEPTH_MAX}")));
         }
-        if !self.take(open) {
+        if !self.consume(open) {
             return Err(self.expected("expected a value"));
         }
         self.depth += 1;
-        let mut is_over = self.take(close);
-        while !is_over {
+        let mut is_closed = self.consume(close);
+        while !is_closed {
             each(self)?;
-            is_over = self.take(close);
-            if !is_over && !self.take(b',') {
+            is_closed = self.consume(close);
+            if !is_closed && !self.consume(b',') {
                 return Err(self.expected(expected));
             }
-            if !is_over && self.peek() == Some(close) {
+            if !is_closed && self.peek() == Some(close) {
                 return Err(self.error("trailing comma"));
             }
         }
@@ -89,7 +91,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Passes over one value of any kind.
+    /// Validates and skips one value of any type.
     pub fn skip(&mut self) -> Result<()> {
         match self.kind()? {
             Kind::Object => self.object(|reader, _, _| reader.skip()),
@@ -98,7 +100,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads one value. Of an array or an object, it does not go beyond the bracket.
+    /// Reads a scalar value. For an array or object, returns its kind and consumes nothing.
     pub fn kind(&mut self) -> Result<Kind<'a>> {
         match self.peek() {
             Some(b'{') => Ok(Kind::Object),
@@ -115,11 +117,12 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Checks that the whole input has been consumed.
     pub fn end(&self) -> Result<()> {
         if self.pos < self.text.len() { Err(self.error("text after the value")) } else { Ok(()) }
     }
 
-    /// Reads a string; it is borrowed from the text unless it has escapes.
+    /// Reads a string, which is borrowed from the input unless it contains escapes.
     fn string(&mut self) -> Result<Cow<'a, str>> {
         if self.peek() != Some(b'"') {
             return Err(self.expected("expected a key in quotes"));
@@ -129,7 +132,7 @@ impl<'a> Reader<'a> {
         let mut string = Cow::Borrowed("");
         loop {
             let rest = &self.text[self.pos..];
-            // Any other byte stands for itself (RFC 8259, section 7).
+            // All other bytes are taken literally (RFC 8259, section 7).
             let is_special = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
             let Some(len) = rest.bytes().position(is_special) else {
                 return Err(SyntaxError { at: open, text: "unterminated string".into() });
@@ -162,17 +165,12 @@ impl<'a> Reader<'a> {
         Ok(char)
     }
 
-    /// Reads `\uXXXX`, or a surrogate pair of two such. A surrogate without its other half becomes U+FFFD.
+    /// Reads a `\uXXXX` escape or a surrogate pair. A lone surrogate becomes U+FFFD.
     fn unicode(&mut self) -> Result<char> {
-        let unit = |at: usize| {
-            let digits = self.text.get(at..)?.strip_prefix("\\u")?.get(..4)?;
-            // It would take a sign, too.
-            let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-            u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)
+        let Some(first) = self.code_unit_at(self.pos) else {
+            return Err(self.error("expected four hex digits after \\u"));
         };
-        let expected = || self.error("expected four hex digits after \\u");
-        let first = unit(self.pos).ok_or_else(expected)?;
-        let (code, len) = match (first, unit(self.pos + 6)) {
+        let (code, len) = match (first, self.code_unit_at(self.pos + 6)) {
             (0xd800..=0xdbff, Some(low @ 0xdc00..=0xdfff)) => {
                 (0x1_0000 + ((first - 0xd800) << 10) + (low - 0xdc00), 12)
             }
@@ -182,18 +180,27 @@ impl<'a> Reader<'a> {
         Ok(char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER))
     }
 
+    /// Returns the UTF-16 code unit of the `\uXXXX` escape at byte `pos`, if there is one.
+    fn code_unit_at(&self, pos: usize) -> Option<u32> {
+        let digits = self.text.get(pos..)?.strip_prefix("\\u")?.get(..4)?;
+        // `from_str_radix` alone would also accept a sign.
+        if !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return None;
+        }
+        u32::from_str_radix(digits, 16).ok()
+    }
+
     /// Scans a number token (RFC 8259, section 6).
     fn number(&mut self) -> Result<&'a str> {
         let start = self.pos;
         let rest = &self.text[start..];
-        let belongs = |b: &u8| b.is_ascii_digit() || b"+-.eE".contains(b);
-        let len = rest.bytes().take_while(belongs).count();
+        let len = rest.bytes().take_while(|b| b.is_ascii_digit() || b"+-.eE".contains(b)).count();
         let (whole, exponent) = rest[..len].split_once(['e', 'E']).unwrap_or((&rest[..len], "0"));
         let (whole, fraction) = whole.split_once('.').unwrap_or((whole, "0"));
         let whole = whole.strip_prefix('-').unwrap_or(whole);
         let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-        let is_number = |s: &str| !s.is_empty() && s.bytes().all(|b| b.is_ascii_digit());
-        if ![whole, fraction, exponent].into_iter().all(is_number)
+        let is_digits = |s: &str| !s.is_empty() && s.bytes().all(|b| b.is_ascii_digit());
+        if ![whole, fraction, exponent].into_iter().all(is_digits)
             || (whole.len() > 1 && whole.starts_with('0'))
         {
             return Err(self.error("not a number"));
@@ -214,8 +221,8 @@ impl<'a> Reader<'a> {
         self.text.as_bytes().get(self.pos).copied()
     }
 
-    /// Passes over `token` if it comes next.
-    fn take(&mut self, token: u8) -> bool {
+    /// Consumes `token` if it comes next, and returns whether it did.
+    fn consume(&mut self, token: u8) -> bool {
         let found = self.peek() == Some(token);
         if found {
             self.advance(1);
@@ -223,7 +230,7 @@ impl<'a> Reader<'a> {
         found
     }
 
-    /// Goes past a token of `len` bytes and the white space behind it.
+    /// Skips a token of `len` bytes and any whitespace after it.
     fn advance(&mut self, len: usize) {
         self.pos += len;
         self.skip_space();
@@ -235,7 +242,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// An error at the next token that says what should be there, or that nothing is.
+    /// Builds an error about the next token, with a hint for single quotes and comments.
     fn expected(&self, text: &'static str) -> SyntaxError {
         match self.text[self.pos..].chars().next() {
             Some(quote @ ('\'' | '‘' | '’' | '`')) => {

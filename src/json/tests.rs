@@ -1,4 +1,4 @@
-//! Tests of the whole module: a table of texts, mutations of them, and reading what was written.
+//! End-to-end JSON tests: a table of inputs, mutations of those inputs, and round trips.
 
 use super::*;
 

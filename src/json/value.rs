@@ -1,28 +1,31 @@
-//! A value of a JSON text. It is read only when it is asked for, and then forgotten: so a text takes no
-//! more memory than itself, whatever is in it. Each value and key knows where it stands, so that an error
-//! about its meaning can point at it.
+//! Lazily decoded JSON values.
 //!
-//! Always: the text of the value is valid, as [`Value::next_of`] has checked it.
+//! A [`Value`] is only a position in the source text, and is decoded again on each access. Parsing
+//! therefore builds no tree, whatever the document contains. Values and keys keep their offsets so
+//! that semantic errors can point at them.
+//!
+//! Invariant: a value's text is valid JSON, because [`Value::skip_next`] has checked it.
 
 use std::borrow::Cow;
-use std::str::Utf8Error;
 
 use super::{Kind, Reader, SyntaxError};
 use crate::text;
 
-/// Longest text that [`Value::brief`] gives, in characters.
+/// Maximum length of the result of [`Value::brief`], in characters.
 const BRIEF_LEN_MAX: usize = 40;
 
-/// As of a file in the code page of an older Windows.
+/// The error for invalid UTF-8, which usually means a file in a legacy Windows code page.
 const NOT_UTF8: &str = "no UTF-8 here: save the file as UTF-8";
 
+/// A reference to a value in a validated JSON text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Value<'a> {
     text: &'a str,
-    /// Byte offset of its first character.
+    /// The byte offset of the value's first character.
     pub at: usize,
 }
 
+/// A key and its value in an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member<'a> {
     /// Byte offset of the key's opening quote.
@@ -31,29 +34,31 @@ pub struct Member<'a> {
     pub value: Value<'a>,
 }
 
-/// Reads a text that is one JSON value. Errors: see [`SyntaxError`].
+/// Validates a JSON document and returns its top-level value.
 pub fn parse(text: &[u8]) -> Result<Value<'_>, SyntaxError> {
-    let not_utf8 =
-        |error: Utf8Error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() };
-    let mut reader = Reader::new(std::str::from_utf8(text).map_err(not_utf8)?, 0);
-    let value = Value::next_of(&mut reader)?;
+    let text = std::str::from_utf8(text)
+        .map_err(|error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() })?;
+    let mut reader = Reader::new(text, 0);
+    let value = Value::skip_next(&mut reader)?;
     reader.end()?;
     Ok(value)
 }
 
 impl<'a> Value<'a> {
-    /// Passes over the next value of a text. It can be read later.
-    pub(super) fn next_of(reader: &mut Reader<'a>) -> Result<Value<'a>, SyntaxError> {
+    /// Validates and skips the reader's next value, and returns a reference to it.
+    pub(super) fn skip_next(reader: &mut Reader<'a>) -> Result<Value<'a>, SyntaxError> {
         let value = Value { text: reader.text, at: reader.pos };
-        reader.skip().map(|()| value)
+        reader.skip()?;
+        Ok(value)
     }
 
     pub fn kind(self) -> Kind<'a> {
         Reader::new(self.text, self.at).kind().unwrap_or(Kind::Null)
     }
 
-    /// The value of `key`, of the last one when it occurs more than once; `None` when it is absent or this
-    /// is no object.
+    /// Returns the value of `key`, or its last value if the key is repeated.
+    ///
+    /// Returns `None` if the key is absent or this value is not an object.
     pub fn get(self, key: &str) -> Option<Value<'a>> {
         let mut found = None;
         self.each_member(|member| {
@@ -71,11 +76,11 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// A whole number from 0 to 2^64 - 1, written in digits alone: `7` is one, `7.0`,
-    /// `1e3`, `-1` and 2^64 are not.
+    /// Returns the value as a `u64` if it is written as plain digits and is in range. `7.0`, `1e3`
+    /// and `-1` all give `None`.
     pub fn u64(self) -> Option<u64> {
         match self.kind() {
-            // The grammar has no '+', the only other character that parse would take.
+            // `parse` would also accept a leading `+`, but JSON's grammar has ruled that out.
             Kind::Number(text) => text.parse().ok(),
             _ => None,
         }
@@ -94,28 +99,30 @@ impl<'a> Value<'a> {
         (self.kind() == Kind::Array).then_some(items)
     }
 
-    /// The members of an object, in the text's order, duplicates too.
+    /// Returns an object's members in source order, including duplicates.
     pub fn object(self) -> Option<Vec<Member<'a>>> {
         let mut members = Vec::new();
         self.each_member(|member| members.push(member));
         (self.kind() == Kind::Object).then_some(members)
     }
 
-    /// Passes each item of an array to `each`. There may be more than fit in memory.
+    /// Calls `each` for every item of an array, without collecting the items in memory.
     pub fn each_item(self, mut each: impl FnMut(Value<'a>)) {
-        // Anything else has no items.
+        // This fails only if the value is not an array, in which case it has no items.
         let _ =
-            Reader::new(self.text, self.at).array(|reader| Value::next_of(reader).map(&mut each));
+            Reader::new(self.text, self.at).array(|reader| Value::skip_next(reader).map(&mut each));
     }
 
+    /// Calls `each` for every member of an object. Does nothing for other values.
     pub fn each_member(self, mut each: impl FnMut(Member<'a>)) {
         let _ = Reader::new(self.text, self.at).object(|reader, key, at| {
-            Value::next_of(reader).map(|value| each(Member { at, key, value }))
+            Value::skip_next(reader).map(|value| each(Member { at, key, value }))
         });
     }
 
-    /// How an error names what was found: `10`, `"abc"`, `true`, `null`, `a list`,
-    /// `an object`. Safe to print, at most 40 characters.
+    /// Describes the value for an error message: `10`, `"abc"`, `null`, `a list`, `an object`.
+    ///
+    /// The result is safe to print and has at most 40 characters.
     pub fn brief(self) -> String {
         match self.kind() {
             Kind::Null => "null".to_string(),
@@ -128,19 +135,27 @@ impl<'a> Value<'a> {
     }
 }
 
-/// `text`, escaped and between two `quote`s; what is too long ends with an ellipsis.
+/// Escapes, truncates and quotes `text` for an error message. Secrets in a URL are redacted.
 pub fn brief_text(text: &str, quote: &str) -> String {
-    // A URL may have a password before its host, and a key behind it.
-    let shown = text.split_once("://").map(|(scheme, rest)| {
-        let (user, rest) = rest.split_once('@').map_or(("", rest), |(_, rest)| ("…@", rest));
-        let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        let key = if rest.len() > end + 1 { "/…" } else { &rest[end..] };
-        format!("{scheme}://{user}{}{key}", &rest[..end])
-    });
-    let text = text::escape(shown.as_deref().unwrap_or(text));
+    let redacted = redact_url(text);
+    let text = text::escape(redacted.as_deref().unwrap_or(text));
     let len_max = BRIEF_LEN_MAX - 2 * quote.len();
     let len = text::width(&text).min(len_max);
     format!("{quote}{}{quote}", text::fit(&text, len))
+}
+
+/// Hides a URL's credentials, path and query, which may contain a password or an API key.
+///
+/// Returns `None` if `text` is not a URL.
+fn redact_url(text: &str) -> Option<String> {
+    let (scheme, rest) = text.split_once("://")?;
+    let (credentials, rest) = match rest.split_once('@') {
+        Some((_, rest)) => ("…@", rest),
+        None => ("", rest),
+    };
+    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let path = if path.len() > 1 { "/…" } else { path };
+    Some(format!("{scheme}://{credentials}{host}{path}"))
 }
 
 #[cfg(test)]

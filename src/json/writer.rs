@@ -1,34 +1,36 @@
-//! Writes JSON into a `String`: compact, one line, keys in the order given. What
-//! comes out is valid as long as keys are not repeated and `raw` gets valid JSON.
+//! Writes compact, single-line JSON into a `String`, with keys in the order given.
 //!
-//! A string is written as it is, save for the quote, the backslash and what
-//! [`disturbs`] a terminal or an editor: those are escaped (RFC 8259, section 7).
+//! The output is valid as long as no key is repeated and [`Object::raw`] is given valid JSON. In
+//! strings, only quotes, backslashes and the characters for which [`disturbs`] is true are escaped
+//! (RFC 8259, section 7).
 
 use std::fmt::Write;
 
 use crate::text::disturbs;
 
+/// A writer for the members of a JSON object.
 #[derive(Debug)]
 pub struct Object<'a> {
     out: &'a mut String,
     empty: bool,
 }
 
+/// Appends an object whose members are written by `fill`.
 pub fn object(out: &mut String, fill: impl FnOnce(&mut Object<'_>)) {
     out.push('{');
     fill(&mut Object { out, empty: true });
     out.push('}');
 }
 
-/// Appends an array of what `write` appends for each item.
+/// Appends an array, calling `write` to serialize each item.
 pub fn array<T>(
     out: &mut String,
     items: impl IntoIterator<Item = T>,
     mut write: impl FnMut(&mut String, T),
 ) {
     out.push('[');
-    for (place, item) in items.into_iter().enumerate() {
-        if place > 0 {
+    for (index, item) in items.into_iter().enumerate() {
+        if index > 0 {
             out.push(',');
         }
         write(out, item);
@@ -36,6 +38,7 @@ pub fn array<T>(
     out.push(']');
 }
 
+/// Appends `s` as a JSON string.
 pub fn string(out: &mut String, s: &str) {
     out.push('"');
     let is_plain = |b: u8| (b' '..0x7f).contains(&b) && !matches!(b, b'"' | b'\\');
@@ -47,6 +50,7 @@ pub fn string(out: &mut String, s: &str) {
     out.push('"');
 }
 
+/// Returns `s` as a JSON string.
 pub fn quote(s: &str) -> String {
     let mut out = String::with_capacity(s.len() + 2);
     string(&mut out, s);
@@ -60,13 +64,13 @@ fn push_char(out: &mut String, char: char) {
         '\n' => out.push_str("\\n"),
         '\r' => out.push_str("\\r"),
         '\t' => out.push_str("\\t"),
-        // All of them lie below U+10000.
+        // These characters are all below U+10000, so no surrogate pair is needed.
         _ if disturbs(char) => push_fmt(out, format_args!("\\u{:04x}", u32::from(char))),
         _ => out.push(char),
     }
 }
 
-/// The shortest text that reads back as the same number, `null` when there is none.
+/// Appends the shortest text that parses back to `value`, or `null` if the value is not finite.
 fn push_f64(out: &mut String, value: f64) {
     let plain = value == 0.0 || (1e-5..1e16).contains(&value.abs());
     if !value.is_finite() {
@@ -94,7 +98,7 @@ impl Object<'_> {
         self
     }
 
-    /// A number; `null` when it is not finite, for which JSON has no word.
+    /// Writes a number, or `null` for NaN and infinity, which JSON cannot represent.
     pub fn f64(&mut self, key: &str, value: f64) -> &mut Self {
         push_f64(self.key(key), value);
         self
@@ -105,7 +109,7 @@ impl Object<'_> {
         self
     }
 
-    /// A value that is JSON already; the caller answers for that.
+    /// Writes a value that is already serialized. The caller must ensure that it is valid JSON.
     pub fn raw(&mut self, key: &str, json: &str) -> &mut Self {
         self.key(key).push_str(json);
         self
@@ -118,7 +122,7 @@ impl Object<'_> {
         out
     }
 
-    /// Puts a comma before all but the first member.
+    /// Starts a new member, writing a comma unless it is the first.
     pub(super) fn next(&mut self) -> &mut String {
         if !std::mem::take(&mut self.empty) {
             self.out.push(',');

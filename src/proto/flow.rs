@@ -96,7 +96,8 @@ impl Flow {
     /// Returns whether this reopened a window that was full.
     pub fn acknowledged(&mut self, epoch: Epoch, seq: u64, now: Mono) -> bool {
         let was_full = self.room() == 0;
-        let newest = self.batches.iter().rposition(|batch| batch.epoch == epoch && batch.seq <= seq);
+        let newest =
+            self.batches.iter().rposition(|batch| batch.epoch == epoch && batch.seq <= seq);
         let Some(index) = newest else {
             return false;
         };

@@ -93,7 +93,8 @@ impl Opening {
     /// Only the initiator's line includes the key's ID and the `agent` name, which the responder
     /// uses to look up the key.
     pub fn new(side: Side, agent: Option<&Name>, key: Option<Key>, secret: [u8; 32]) -> Opening {
-        let mut open = Open { version: VERSION, agent: None, key: None, public: x25519_public(&secret) };
+        let mut open =
+            Open { version: VERSION, agent: None, key: None, public: x25519_public(&secret) };
         if side == Side::Dialler {
             open.agent = agent.cloned();
             open.key = key.as_ref().map(Key::id);
@@ -248,7 +249,9 @@ pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal>
         }
         (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {
             Some(key) => Ok(Some(key.clone())),
-            None => Err(Refusal::unauthentic(format!("uses the key {id}, which is not known here"))),
+            None => {
+                Err(Refusal::unauthentic(format!("uses the key {id}, which is not known here")))
+            }
         },
     }
 }

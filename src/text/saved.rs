@@ -1,68 +1,82 @@
-//! Text as other programs save it, turned into plain UTF-8: with a byte order mark, in UTF-16 as
-//! PowerShell's `>` writes it, with the line ends of other systems; and JSON in which an editor has put
-//! curly quotes or no-break spaces.
+//! Normalizes text files that other programs have saved.
 //!
-//! Pure. Always: each character stays one, so that a place in the result is the place in the file.
+//! Handles byte order marks, UTF-16 (which PowerShell's `>` writes), CR and CRLF line endings, and
+//! the curly quotes and non-breaking spaces that editors put into JSON. Lines and columns are
+//! preserved, so a position in the result is also a position in the original file.
 
 use std::borrow::Cow;
 
 use super::QUOTES;
 
-/// The text without its mark, in UTF-8, with `\n` at the end of each line. Bytes that are no text stay,
-/// for whoever reads them to name.
+/// Converts text to UTF-8 with LF line endings and no byte order mark.
+///
+/// Invalid UTF-8 is passed through, so that the caller's parser can report its position.
 pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let units = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        let text: String = char::decode_utf16(units).map(|c| c.unwrap_or('\u{fffd}')).collect();
-        Cow::Owned(text.into_bytes())
-    };
-    // Without a mark, every other byte of English text is a zero.
+    // UTF-16 without a byte order mark is recognised by the zero byte in each ASCII character.
     let text = match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
-        [0xff, 0xfe, rest @ ..] => units(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => units(rest, u16::from_be_bytes),
-        [(1..), 0, (1..), 0, ..] => units(bytes, u16::from_le_bytes),
-        [0, (1..), 0, (1..), ..] => units(bytes, u16::from_be_bytes),
+        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
+        [(1..), 0, (1..), 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
+        [0, (1..), 0, (1..), ..] => decode_utf16(bytes, u16::from_be_bytes),
         _ => Cow::Borrowed(bytes),
     };
     if !text.contains(&b'\r') {
         return text;
     }
-    let ends_line = |at: usize| text[at] != b'\r' || text.get(at + 1) != Some(&b'\n');
-    let bytes = (0..text.len()).filter(|at| ends_line(*at)).map(|at| text[at]);
-    Cow::Owned(bytes.map(|byte| if byte == b'\r' { b'\n' } else { byte }).collect())
+    let mut out = Vec::with_capacity(text.len());
+    for (index, &byte) in text.iter().enumerate() {
+        if byte != b'\r' {
+            out.push(byte);
+        } else if text.get(index + 1) != Some(&b'\n') {
+            out.push(b'\n');
+        }
+    }
+    Cow::Owned(out)
 }
 
-/// The same for a text that is JSON. Outside of strings, curly quotes are straight ones, and special
-/// spaces are spaces. Strings keep what they have.
+/// Converts UTF-16 to UTF-8. `from_bytes` determines the byte order.
+fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, [u8]> {
+    let units = bytes.chunks_exact(2).map(|pair| from_bytes([pair[0], pair[1]]));
+    let text: String =
+        char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
+    Cow::Owned(text.into_bytes())
+}
+
+/// Like [`plain`], but also repairs JSON that was edited in a word processor.
+///
+/// Curly quotes that delimit a string become straight quotes, and Unicode spaces between tokens
+/// become ASCII spaces. The contents of strings are unchanged.
 pub fn json(bytes: &[u8]) -> Cow<'_, [u8]> {
     let plain = plain(bytes);
     let Some(text) = std::str::from_utf8(&plain).ok().filter(|text| !text.is_ascii()) else {
         return plain;
     };
     let mut out = String::with_capacity(text.len());
-    // The quote that began the string in which the next character stands.
-    let (mut begun, mut is_escaped) = (None, false);
+    // The quote character that opened the current string, or `None` outside a string.
+    let mut opening_quote = None;
+    let mut is_escaped = false;
     for char in text.chars() {
-        let is_quote = char == '"' || begun != Some('"') && "“”„‟″".contains(char);
-        out.push(match char {
-            _ if std::mem::take(&mut is_escaped) => char,
-            _ if is_quote => {
-                begun = if begun.is_some() { None } else { Some(char) };
-                '"'
-            }
-            _ if begun.is_some() => {
-                is_escaped = char == '\\';
-                char
-            }
-            _ if char == '\u{200b}' || char.is_whitespace() && !char.is_ascii() => ' ',
-            _ => char,
-        });
+        let is_quote = char == '"' || (opening_quote != Some('"') && "“”„‟″".contains(char));
+        if is_escaped {
+            is_escaped = false;
+            out.push(char);
+        } else if is_quote {
+            opening_quote = if opening_quote.is_some() { None } else { Some(char) };
+            out.push('"');
+        } else if opening_quote.is_some() {
+            is_escaped = char == '\\';
+            out.push(char);
+        } else if char == '\u{200b}' || (char.is_whitespace() && !char.is_ascii()) {
+            out.push(' ');
+        } else {
+            out.push(char);
+        }
     }
     Cow::Owned(out.into_bytes())
 }
 
-/// The only word of a file, such as a token, without the spaces and quotes around it.
+/// Returns the single value in a file, such as a token, without surrounding whitespace or quotes.
 pub fn word(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&plain(bytes)).trim().trim_matches(QUOTES).to_string()
 }

@@ -1,4 +1,4 @@
-//! Escaping, cutting and padding texts.
+//! Tests of escaping, truncation and padding.
 
 use super::*;
 

@@ -1,5 +1,7 @@
-//! Where to connect to: a host and a port, as text. An address that was parsed is
-//! fit to dial or to hand to a resolver; whether anything answers is not asked here.
+//! Hosts and `HOST:PORT` addresses.
+//!
+//! Parsing checks only the syntax: a parsed address can be passed to a resolver or connected to,
+//! but need not exist.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -12,26 +14,27 @@ use crate::words::words;
 
 text_fields!(HostPort);
 
-/// A host name or IP address, and a port from 1 to 65535, checked by parsing.
+/// A host name or IP address with a port from 1 to 65535.
 ///
-/// Written `HOST:PORT`, an IPv6 address in brackets: `[::1]:80`. A name is made of
-/// letters, digits, `-` and `_` in labels between dots, and kept as the DNS has it; one whose last
-/// label is digits alone would be taken for an IPv4 address by resolvers and must be one.
+/// The text form is `HOST:PORT`, with an IPv6 address in brackets: `[::1]:80`. A name consists of
+/// dot-separated labels of letters, digits, `-` and `_`, and is stored in its ASCII (Punycode)
+/// form. If the last label is numeric, the host must be a valid IPv4 address, because resolvers
+/// would interpret it as one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostPort {
     pub host: Host,
-    /// Never 0.
+    /// The port, which is never 0.
     pub port: u16,
 }
 
-/// A placeholder, until an address is read.
+/// The default is a placeholder for use until the real address has been parsed.
 impl Default for HostPort {
     fn default() -> HostPort {
         HostPort { host: "blank".into(), port: 1 }
     }
 }
 
-/// A host, by its address or by its name. Shown without brackets.
+/// An IP address or a host name. An IPv6 address is displayed without brackets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Host {
     Ip(IpAddr),
@@ -54,15 +57,16 @@ impl fmt::Display for Host {
 }
 
 impl HostPort {
-    /// The address to connect to when the host is an IP address, needing no resolver.
+    /// Returns the socket address if the host is an IP address, which needs no name resolution.
     pub fn literal(&self) -> Option<SocketAddr> {
         let Host::Ip(ip) = self.host else { return None };
         Some(SocketAddr::new(ip, self.port))
     }
 
-    /// Whether the host stands for this machine by what it is called: a loopback IP
-    /// address, or `localhost` and the names below it (RFC 6761, section 6.3). A resolver
-    /// that does not keep to that may still answer such a name with another address.
+    /// Returns whether the host is a loopback address, `localhost` or a subdomain of `localhost`
+    /// (RFC 6761, section 6.3).
+    ///
+    /// A non-conforming resolver may still resolve such a name to another address.
     pub fn is_loopback(&self) -> bool {
         let name = match &self.host {
             Host::Ip(ip) => return ip.to_canonical().is_loopback(),
@@ -74,7 +78,7 @@ impl HostPort {
 }
 
 words! {
-    /// Which of a name's addresses are meant.
+    /// The IP address family to use when a name resolves to several addresses.
     #[derive(Default)]
     pub enum Family {
         #[default]
@@ -105,8 +109,10 @@ impl FromStr for HostPort {
         if port.is_empty() || !port.bytes().all(|b| b.is_ascii_digit()) {
             return Err(ADDRESS_EXPECTED.into());
         }
-        let port = port.parse().ok().filter(|_| !port.starts_with('0'));
-        let port = port.ok_or("expected HOST:PORT with a port from 1 to 65535")?;
+        let port = match port.parse() {
+            Ok(number) if !port.starts_with('0') => number,
+            _ => return Err("expected HOST:PORT with a port from 1 to 65535".into()),
+        };
         let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         let host = match in_brackets.map(str::parse::<Ipv6Addr>) {
             Some(Ok(ip)) => Host::Ip(ip.into()),
@@ -120,15 +126,17 @@ impl FromStr for HostPort {
     }
 }
 
-/// Whether a text can be the host of a [`HostPort`] without brackets.
+/// Returns whether `host` is a valid ASCII host name or IPv4 address.
 pub fn is_host(host: &str) -> bool {
+    let has_valid_bytes =
+        host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'));
     let labels = host.strip_suffix('.').unwrap_or(host);
-    let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_');
-    let numeric = |l: &str| l.bytes().all(|b| b.is_ascii_digit());
-    host.len() <= HOST_LEN_MAX
-        && host.bytes().all(allowed)
-        && !labels.split('.').any(str::is_empty)
-        && (!labels.rsplit('.').next().is_some_and(numeric) || host.parse::<Ipv4Addr>().is_ok())
+    if host.len() > HOST_LEN_MAX || !has_valid_bytes || labels.split('.').any(str::is_empty) {
+        return false;
+    }
+    let last_label = labels.rsplit('.').next().unwrap_or(labels);
+    let looks_numeric = last_label.bytes().all(|b| b.is_ascii_digit());
+    !looks_numeric || host.parse::<Ipv4Addr>().is_ok()
 }
 
 impl fmt::Display for HostPort {

@@ -1,19 +1,20 @@
-//! Networks as rules (RFC 4632, RFC 4291 section 2.3), and what an agent may be told
-//! to probe by them: `--allow` and `--deny`.
+//! CIDR networks (RFC 4632; RFC 4291, section 2.3), and the `--allow` and `--deny` rules that
+//! restrict which addresses an agent may probe.
 //!
-//! Pure: whoever resolves names and connects asks here about each address. An
-//! IPv4-mapped IPv6 address counts as the IPv4 address, in rules and in what is
-//! checked; the unspecified address counts as the loopback that it connects to, too.
+//! Callers check each address after name resolution. An IPv4-mapped IPv6 address is treated as the
+//! IPv4 address, both in rules and in checks. The unspecified address also matches rules for
+//! loopback, because that is where a connection to it goes.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// A network such as `10.0.0.0/8` or `2001:db8::/32`; an address alone is a network of one. Bits after
-/// the first `len` are ignored.
+/// A network such as `10.0.0.0/8` or `2001:db8::/32`.
+///
+/// An address without a prefix length matches only itself. Host bits are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cidr {
-    /// Never IPv4-mapped.
+    /// The network address, which is never IPv4-mapped.
     network: IpAddr,
     len: u8,
 }
@@ -24,9 +25,9 @@ impl Cidr {
     }
 }
 
-/// The address with zeros after its first `len` bits.
+/// Clears all but the first `len` bits of an address.
 fn masked(ip: IpAddr, len: u8) -> IpAddr {
-    // An IPv4 address is the end of the IPv6 address that it is mapped to.
+    // Mask an IPv4 address in its mapped form, where it occupies the last 32 bits.
     let (ip, bits) = match ip {
         IpAddr::V4(ip) => (ip.to_ipv6_mapped(), 32),
         IpAddr::V6(ip) => (ip, 128),
@@ -40,11 +41,19 @@ impl FromStr for Cidr {
 
     fn from_str(text: &str) -> Result<Cidr, String> {
         let expected = "expected a network such as \"10.0.0.0/8\"";
-        let (ip, len) = text.split_once('/').map_or((text, None), |(ip, len)| (ip, Some(len)));
+        let (ip, len) = match text.split_once('/') {
+            Some((ip, len)) => (ip, Some(len)),
+            None => (text, None),
+        };
         let ip = ip.parse::<IpAddr>().map_err(|_| expected)?.to_canonical();
         let len_max = if ip.is_ipv4() { 32 } else { 128 };
-        let len = len.map_or(Ok(len_max), str::parse).ok().filter(|len| *len <= len_max);
-        let len = len.ok_or(expected)?;
+        let len = match len {
+            Some(len) => len.parse().map_err(|_| expected)?,
+            None => len_max,
+        };
+        if len > len_max {
+            return Err(expected.to_string());
+        }
         Ok(Cidr { network: masked(ip, len), len })
     }
 }
@@ -55,7 +64,7 @@ impl fmt::Display for Cidr {
     }
 }
 
-/// What may be connected to; the default is anything.
+/// The set of addresses that an agent may connect to. The default allows every address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reach {
     allow: Vec<Cidr>,
@@ -63,36 +72,46 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// Reads the values given to `--allow` and `--deny`. Errors: `--deny x: expected a network such
-    /// as "10.0.0.0/8"`
+    /// Parses the values of `--allow` and `--deny`. An error names the option and the invalid
+    /// value.
     pub fn parse<'a>(
         allow: impl Iterator<Item = &'a str>,
         deny: impl Iterator<Item = &'a str>,
     ) -> Result<Reach, String> {
-        Ok(Reach { allow: rules("--allow", allow)?, deny: rules("--deny", deny)? })
+        Ok(Reach { allow: parse_rules("--allow", allow)?, deny: parse_rules("--deny", deny)? })
     }
 
-    /// Why `ip` must not be connected to, or `None` when it may be. A denial wins over
-    /// an allowance; where there are allowances, what none covers is refused.
+    /// Returns the reason why connecting to `ip` is forbidden, or `None` if it is allowed.
+    ///
+    /// Deny rules take precedence. If there are any allow rules, the address must match one.
     pub fn refusal(&self, ip: IpAddr) -> Option<String> {
         let ip = ip.to_canonical();
-        // Where the system connects to: the unspecified address means this host (Linux, ip(7); the BSDs).
-        let there = match ip {
+        // Connecting to the unspecified address reaches this host on Linux (see ip(7)) and the
+        // BSDs.
+        let destination = match ip {
             IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
             IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
             other => other,
         };
-        let is_allowed = self.allow.is_empty() || self.allow.iter().any(|net| net.contains(there));
-        match self.deny.iter().find(|net| net.contains(ip) || net.contains(there)) {
-            Some(net) => Some(format!("{there} is within --deny {net}")),
-            None => (!is_allowed).then(|| format!("{there} is not within --allow")),
+        if let Some(net) =
+            self.deny.iter().find(|net| net.contains(ip) || net.contains(destination))
+        {
+            return Some(format!("{destination} is within --deny {net}"));
         }
+        if !self.allow.is_empty() && !self.allow.iter().any(|net| net.contains(destination)) {
+            return Some(format!("{destination} is not within --allow"));
+        }
+        None
     }
 }
 
-fn rules<'a>(name: &str, texts: impl Iterator<Item = &'a str>) -> Result<Vec<Cidr>, String> {
-    let rule = |text: &str| text.parse().map_err(|expected| format!("{name} {text}: {expected}"));
-    texts.map(rule).collect()
+fn parse_rules<'a>(
+    option: &str,
+    values: impl Iterator<Item = &'a str>,
+) -> Result<Vec<Cidr>, String> {
+    values
+        .map(|value| value.parse().map_err(|error| format!("{option} {value}: {error}")))
+        .collect()
 }
 
 #[cfg(test)]

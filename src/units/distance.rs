@@ -1,14 +1,16 @@
-//! How far away an address is, by what it is for.
+//! Classifies IP addresses as local, private or public.
 
 use std::net::IpAddr;
 
-/// How far away something is. An answer proves that the network works up to there, but not beyond: a
-/// router at home answers while the line to the internet is down.
+/// The scope of an address, ordered from nearest to farthest.
+///
+/// A response proves only that the network works up to that scope: a home router still responds
+/// while its internet connection is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Distance {
-    /// At one of this host's own addresses.
+    /// One of this host's own addresses.
     Own,
-    /// At an address for private networks.
+    /// A private, link-local or shared address.
     Private,
     Public,
 }
@@ -16,13 +18,13 @@ pub enum Distance {
 impl Distance {
     pub const ALL: [Distance; 3] = [Distance::Own, Distance::Private, Distance::Public];
 
-    /// That of an address. `is_own` says whether it is one of this host's.
+    /// Classifies `ip`. `is_own` tests whether an address belongs to this host.
     pub fn of(ip: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> Distance {
         let ip = ip.to_canonical();
         match ip {
             _ if ip.is_loopback() || is_own(ip) => Distance::Own,
             IpAddr::V4(v4) if v4.is_private() || v4.is_link_local() => Distance::Private,
-            // Providers and overlay networks use these for hosts without a public address (RFC 6598).
+            // Shared address space (RFC 6598), used by carrier-grade NAT and overlay networks.
             IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]) => Distance::Private,
             IpAddr::V6(v6) if v6.is_unique_local() || v6.is_unicast_link_local() => {
                 Distance::Private

@@ -1,70 +1,84 @@
-//! Host names with other letters than ASCII, as the DNS has them (RFC 3492).
+//! Punycode encoding of internationalized host names (RFC 3492).
 
 use std::borrow::Cow;
 
-/// Longest host name, in bytes (RFC 1035, section 2.3.4, written out with dots).
+/// Maximum length in bytes of a host name in dotted form (RFC 1035, section 2.3.4).
 pub const HOST_LEN_MAX: usize = 253;
 
-/// The parameters of section 5.
+// Punycode parameters from RFC 3492, section 5.
 const BASE: u32 = 36;
-const FIRST: u32 = 128;
-const BIAS: u32 = 72;
+const INITIAL_N: u32 = 128;
+const INITIAL_BIAS: u32 = 72;
 
-/// A host as the DNS has it: with the `xn--` form of each label that needs one.
+/// Converts a host name to ASCII, replacing each non-ASCII label with its `xn--` form.
+///
+/// Text that cannot be a host name is returned unchanged.
 pub fn dns_name(host: &str) -> Cow<'_, str> {
-    let is_name = |c: char| c.is_alphanumeric() || ".-_".contains(c);
-    if host.is_ascii() || host.len() > HOST_LEN_MAX || !host.chars().all(is_name) {
+    if host.is_ascii()
+        || host.len() > HOST_LEN_MAX
+        || !host.chars().all(|c| c.is_alphanumeric() || ".-_".contains(c))
+    {
         return host.into();
     }
-    let label = |label: &str| {
-        let label = label.to_lowercase();
-        if label.is_ascii() { label } else { format!("xn--{}", encoded(&label)) }
-    };
-    host.split('.').map(label).collect::<Vec<_>>().join(".").into()
+    host.split('.').map(label_to_ascii).collect::<Vec<_>>().join(".").into()
 }
 
-/// Section 6.3: the ASCII letters, then for each other one how far it is from the last.
-fn encoded(label: &str) -> String {
+fn label_to_ascii(label: &str) -> String {
+    let label = label.to_lowercase();
+    if label.is_ascii() { label } else { format!("xn--{}", encode(&label)) }
+}
+
+/// Encodes one label (section 6.3): its ASCII characters, then a delta for each other code point.
+fn encode(label: &str) -> String {
     let mut out: String = label.chars().filter(char::is_ascii).collect();
     let basic = out.len() as u32;
     if basic > 0 {
         out.push('-');
     }
-    let letters: Vec<u32> = label.chars().map(u32::from).collect();
-    let (mut next, mut delta, mut bias, mut done) = (FIRST, 0, BIAS, basic);
-    while let Some(least) = letters.iter().copied().filter(|c| *c >= next).min() {
-        delta += (least - next) * (done + 1);
-        for letter in &letters {
-            delta += u32::from(*letter < least);
-            if *letter == least {
+
+    let code_points: Vec<u32> = label.chars().map(u32::from).collect();
+    let mut next = INITIAL_N;
+    let mut delta = 0;
+    let mut bias = INITIAL_BIAS;
+    let mut handled = basic;
+    while let Some(smallest) = code_points.iter().copied().filter(|c| *c >= next).min() {
+        delta += (smallest - next) * (handled + 1);
+        for &code_point in &code_points {
+            if code_point < smallest {
+                delta += 1;
+            } else if code_point == smallest {
                 push_number(&mut out, delta, bias);
-                bias = adapted(delta, done + 1, done == basic);
-                (delta, done) = (0, done + 1);
+                bias = adapt_bias(delta, handled + 1, handled == basic);
+                delta = 0;
+                handled += 1;
             }
         }
-        (delta, next) = (delta + 1, least + 1);
+        delta += 1;
+        next = smallest + 1;
     }
     out
 }
 
+/// Appends `number` as a generalized variable-length integer (section 3.3).
 fn push_number(out: &mut String, mut number: u32, bias: u32) {
-    for place in 1.. {
-        let least = (BASE * place).saturating_sub(bias).clamp(1, 26);
-        if number < least {
+    for position in 1.. {
+        let threshold = (BASE * position).saturating_sub(bias).clamp(1, 26);
+        if number < threshold {
             out.push(digit(number));
             return;
         }
-        out.push(digit(least + (number - least) % (BASE - least)));
-        number = (number - least) / (BASE - least);
+        out.push(digit(threshold + (number - threshold) % (BASE - threshold)));
+        number = (number - threshold) / (BASE - threshold);
     }
 }
 
+/// Maps 0 to 25 to `a` to `z`, and 26 to 35 to `0` to `9`.
 fn digit(value: u32) -> char {
     char::from_digit((value + 10) % BASE, BASE).unwrap_or('0')
 }
 
-/// Section 6.1.
-fn adapted(delta: u32, count: u32, is_first: bool) -> u32 {
+/// Computes the bias for the next delta (section 6.1).
+fn adapt_bias(delta: u32, count: u32, is_first: bool) -> u32 {
     let mut delta = if is_first { delta / 700 } else { delta / 2 };
     delta += delta / count;
     let mut steps = 0;

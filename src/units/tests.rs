@@ -1,4 +1,4 @@
-//! Durations, sizes, times and counts, read and written.
+//! Tests of parsing and formatting durations, sizes, times and counts.
 
 use super::*;
 

@@ -1,19 +1,20 @@
-//! Where a webhook posts to: an `http` or `https` URL, taken apart (RFC 3986, section 3).
+//! Parsing of `http` and `https` URLs (RFC 3986, section 3).
 
 use std::fmt;
 use std::str::FromStr;
 
 use super::HostPort;
 
+/// Maximum length of a URL, in bytes.
 pub const URL_LEN_MAX: usize = 2048;
 
-/// A URL without user, password or fragment.
+/// An HTTP URL without credentials or a fragment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpUrl {
     pub is_secure: bool,
-    /// The port is 80 where the URL gives none, or 443.
+    /// The host and port. The port defaults to 80 for `http` and 443 for `https`.
     pub address: HostPort,
-    /// The path and the query, as written: begins with `/`.
+    /// The path and query, exactly as written. Always starts with `/`.
     pub target: Box<str>,
 }
 
@@ -37,15 +38,15 @@ impl FromStr for HttpUrl {
             return Err(format!("{expected}, without user, fragment or spaces"));
         }
         let has_port = !authority.ends_with(']') && authority.contains(':');
-        let address =
-            format!("{authority}{}", if has_port { "" } else { port(is_secure) }).parse()?;
+        let port_suffix = if has_port { "" } else { default_port_suffix(is_secure) };
+        let address = format!("{authority}{port_suffix}").parse()?;
         let slash = if target.starts_with('/') { "" } else { "/" };
         Ok(HttpUrl { is_secure, address, target: format!("{slash}{target}").into() })
     }
 }
 
 impl HttpUrl {
-    /// Scheme, host and port: what is no secret of a webhook.
+    /// Returns the scheme, host and port. Unlike a webhook's path, these are safe to display.
     pub fn origin(&self) -> String {
         HttpUrl { target: "".into(), ..self.clone() }.to_string()
     }
@@ -54,13 +55,12 @@ impl HttpUrl {
 impl fmt::Display for HttpUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let address = self.address.to_string();
-        let address = address.strip_suffix(port(self.is_secure)).unwrap_or(&address);
+        let address = address.strip_suffix(default_port_suffix(self.is_secure)).unwrap_or(&address);
         write!(f, "http{}://{address}{}", if self.is_secure { "s" } else { "" }, self.target)
     }
 }
 
-/// The port that is meant if none is named.
-fn port(is_secure: bool) -> &'static str {
+fn default_port_suffix(is_secure: bool) -> &'static str {
     if is_secure { ":443" } else { ":80" }
 }
 

@@ -1,4 +1,4 @@
-//! The values and the errors that the reader returns.
+//! Tests of the values and errors that the reader returns.
 
 use super::*;
 use crate::json::parse;

@@ -1,4 +1,4 @@
-//! The accessors of values, with the right and the wrong types.
+//! Tests of value accessors with matching and mismatched types.
 
 use super::*;
 

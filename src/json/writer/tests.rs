@@ -1,4 +1,4 @@
-//! Objects, arrays, strings and numbers as they are written.
+//! Tests of serializing objects, arrays, strings and numbers.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Valid and invalid addresses, and which are literal or loopback.
+//! Tests of address parsing and classification.
 
 use super::*;
 

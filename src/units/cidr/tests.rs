@@ -1,4 +1,4 @@
-//! Networks, and which addresses may be probed.
+//! Tests of CIDR parsing and of the allow and deny rules.
 
 use super::*;
 
