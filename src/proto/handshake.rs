@@ -229,7 +229,7 @@ pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
 /// The rest of the line is not validated, because another version may use other fields.
 fn other_version(line: &[u8]) -> Option<u64> {
     let value = json::parse(line).ok()?;
-    if value.get("msg").and_then(Value::str) != Some("open") {
+    if value.get("msg").and_then(Value::str).as_deref() != Some("open") {
         return None;
     }
     value.get("version")?.u64().filter(|version| *version != VERSION)

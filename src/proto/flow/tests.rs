@@ -73,7 +73,7 @@ fn records_sent_within_50_ms_are_acknowledged_together() {
         flow.sent(10);
         flow.mark(RUN, ms, Mono(ms * MS));
     }
-    assert_eq!(flow.marks.len(), 4);
+    assert_eq!(flow.batches.len(), 4);
     assert!(!flow.acknowledged(RUN, 120, Mono(500 * MS)));
-    assert_eq!((flow.arrived, flow.marks.len()), (1000, 2));
+    assert_eq!((flow.arrived, flow.batches.len()), (1000, 2));
 }
