@@ -13,7 +13,7 @@ use crate::model::{Failure, Tls};
 use crate::net::stream::TimedStream;
 use crate::script::CertRule;
 use crate::talk::leave::Leave;
-use crate::tls::{Chain, Client, TlsSession};
+use crate::tls::{self, Chain, Client, Offer, TlsSession};
 
 /// Most bytes taken by one read in clear.
 const READ_BYTES: usize = 4096;
@@ -24,12 +24,16 @@ pub struct Connection {
     pub leave: Leave,
     /// The server's own, if it has shown one.
     pub certificate: Vec<u8>,
+    /// What the client offers when TLS starts.
+    pub(crate) offer: Offer,
+    /// The server turned down `offer`.
+    pub(crate) is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
 }
 
 impl Connection {
     pub fn new(stream: TimedStream) -> Connection {
-        Connection { stream, leave: Leave::default(), certificate: Vec::new(), tls: None }
+        Connection { stream, leave: Leave::default(), certificate: Vec::new(), offer: Offer::Usable, is_offer_refused: false, tls: None }
     }
 
     /// Begins TLS with this host; empty: any. Also returns what the server says about itself. `wants_proof`:
@@ -46,9 +50,11 @@ impl Connection {
         };
         let mut client = Client::new(host, &seed, clock::wall(), &judge);
         client.wants_proof = wants_proof;
+        client.offer = self.offer;
         let (seen, session) = client.connect(&mut self.stream);
         self.certificate = shown.take();
-        if session.is_err() {
+        if let Err(error) = &session {
+            self.is_offer_refused = tls::is_refusal(error);
             self.leave.fall_silent();
         }
         (seen, session.map(|session| self.tls = Some(Box::new(session))))

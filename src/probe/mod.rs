@@ -1,9 +1,11 @@
-//! Makes one probe: whether a TCP port answers as expected, how fast, and if not, why. A failed
-//! probe is a result, not an error. The time includes neither pauses between tries nor closing the
-//! connection.
+//! Probes a TCP target: connects, runs its script, and reports how long that took or why it failed.
+//!
+//! A failed probe is a result, not an error. The reported time includes neither the pauses between
+//! attempts nor closing the connection.
 
 mod call;
 mod connection;
+mod legacy_tls;
 mod trust;
 mod visit;
 
@@ -21,19 +23,26 @@ use crate::model::{
 use crate::net::dial::{dial, why_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
-use crate::script::{CertRule, PATIENCE};
+use crate::script::{CertRule, PATIENCE, StartTls};
 use crate::talk::{Talk, TalkStep};
 use crate::text::cut;
+use crate::tls::Offer;
 use crate::units::Reach;
 
-/// With the timeout of [`PATIENCE`], connecting has this long. So a host that is off is noticed as soon
-/// as with other targets.
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+/// The part of the default script timeout that connecting may take, so that a host that is switched
+/// off is noticed as quickly as it is without a script.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Probes the target, with so many retries, if `reach` allows it. `due` is when it should have started. If
-/// it got a connection, the server is still to be left. If its name leads elsewhere by now, what was
-/// found at the old address does not count. Errors: this host had no descriptors or memory for it.
-/// That is no failure of the target.
+/// Probes a TCP target, with up to `retries` extra attempts, if `reach` allows its address.
+///
+/// `due` is the scheduled start, from which lateness is measured. If the host name has meanwhile
+/// resolved to a different address, the result is discarded and the new address is probed instead.
+/// The caller must close the returned connection gracefully.
+///
+/// # Errors
+///
+/// Fails only if this host is out of file descriptors or memory. A target that is down is a
+/// successful probe with a failed [`Sample`].
 pub fn tcp(
     resolver: &Resolver,
     reach: &Reach,
@@ -46,21 +55,27 @@ pub fn tcp(
     if sample.tries == 0 {
         return Ok((sample, visit));
     }
+
+    // Only a failed probe waits for the name server.
     let has_failed = !sample.ok() || visit.is_none();
-    // Nothing waits for a name server if all is well.
-    let patience = if has_failed { connect_within(target) / 2 } else { Duration::ZERO };
-    let until = clock::mono().after(patience);
+    let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
+    let until = clock::mono().after(wait);
     if !resolver.wait_for_move(&target.address, started, until, has_failed) {
         return Ok((sample, visit));
     }
+
     if let Some(visit) = visit {
         visit.as_stranger().leave(target.interval);
     }
-    let (again, visit) = once(resolver, reach, target, retries, clock::mono())?;
-    Ok((Sample { at: sample.at, late_us: sample.late_us, ..again }, visit))
+    let (second, visit) = once(resolver, reach, target, retries, clock::mono())?;
+    Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, visit))
 }
 
-/// The same with what is known of its name. It ends within the target's timeout.
+/// Like [`tcp`], but uses the addresses that the resolver has now, and ends within the target's
+/// timeout.
+///
+/// If the server refuses the ciphers that we can use, a second connection offers all of them. That
+/// tells a server that works for other clients from one that works for none.
 pub fn once(
     resolver: &Resolver,
     reach: &Reach,
@@ -68,150 +83,232 @@ pub fn once(
     retries: u32,
     due: Mono,
 ) -> Result<(Sample, Option<Visit>), String> {
-    let at = clock::wall();
-    let started = clock::mono();
-    let deadline = started.after(target.timeout);
-    let address = &target.address;
-    let to = (address, target.family);
-    let connected_by = started.after(connect_within(target));
-    let dialled = dial(resolver, reach, to, connected_by, retries, visit::lose);
-    if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
-        return Err(failure.text.clone());
+    let probe = Probe { resolver, reach, target, due, started: clock::mono() };
+    let offer = legacy_tls::first_offer(target);
+    let (mut sample, mut visit) = probe.attempt(retries, offer)?;
+    if offer == Offer::Full {
+        if !sample.ok() {
+            legacy_tls::forget(target);
+        }
+        return Ok((sample, visit));
     }
-    let phases = Phases {
-        dns: dialled.dns.map(micros),
-        connect: dialled.connect.map(micros),
-        ..Phases::default()
-    };
-    let mut sample = Sample {
-        target: target.name.clone(),
-        at,
-        us: 0,
-        phases,
-        failure: None,
-        tries: dialled.tries,
-        late_us: micros(started.since(due)),
-        addr: dialled.addr.filter(|_| address.literal().is_none()).map(Box::new),
-        network: None,
-        slow_addr: dialled.slow.map(Box::new),
-        tls: None,
-    };
-    let (line, failure) = check(dialled.outcome, target, deadline, &mut sample);
-    sample.us = micros(clock::mono().since(started).saturating_sub(dialled.paused));
-    sample.failure = failure
-        .map(|Failure { why, text }| Failure { why, text: cut(&text, TEXT_LEN_MAX).to_string() });
-    let connect = dialled.connect.unwrap_or_default();
-    let visit = line.zip(dialled.addr).map(|(line, addr)| Visit::new(line, addr, connect));
+
+    // The server has ended this connection, so it needs no graceful close.
+    if visit.take_if(|visit| visit.line.is_offer_refused).is_none() {
+        return Ok((sample, visit));
+    }
+    let (second, visit) = probe.attempt(0, Offer::Full)?;
+    let tries = sample.tries + second.tries;
+    // Without a second connection, the refusal is all that is known about the server.
+    if visit.is_some() {
+        sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
+    }
+    sample.tries = tries;
+    if sample.ok() {
+        legacy_tls::remember(target);
+    }
     Ok((sample, visit))
 }
 
-fn connect_within(target: &Target) -> Duration {
-    let has_patience = !target.script.steps.is_empty() && target.timeout == PATIENCE;
-    if has_patience { CONNECT_WITHIN } else { target.timeout }
+/// What the connections of one probe have in common.
+struct Probe<'a> {
+    resolver: &'a Resolver,
+    reach: &'a Reach,
+    target: &'a Target,
+    due: Mono,
+    /// The target's timeout counts from here.
+    started: Mono,
 }
 
-/// Plays the script if the port is open, and compares the outcome with what the target expects. Notes in `found`
-/// what else is learnt on the way.
+impl Probe<'_> {
+    /// Connects and runs the target's script, in which TLS starts with `offer`.
+    fn attempt(&self, retries: u32, offer: Offer) -> Result<(Sample, Option<Visit>), String> {
+        let target = self.target;
+        let at = clock::wall();
+        let began = clock::mono();
+        let deadline = self.started.after(target.timeout);
+        let connect_deadline = began.after(connect_timeout(target)).min(deadline);
+
+        let endpoint = (&target.address, target.family);
+        let dialled =
+            dial(self.resolver, self.reach, endpoint, connect_deadline, retries, visit::lose);
+        if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
+            return Err(failure.text.clone());
+        }
+
+        let has_host_name = target.address.literal().is_none();
+        let mut sample = Sample {
+            target: target.name.clone(),
+            at,
+            us: 0,
+            phases: Phases {
+                dns: dialled.dns.map(micros),
+                connect: dialled.connect.map(micros),
+                ..Phases::default()
+            },
+            failure: None,
+            tries: dialled.tries,
+            late_us: micros(self.started.since(self.due)),
+            addr: if has_host_name { dialled.addr.map(Box::new) } else { None },
+            network: None,
+            slow_addr: dialled.slow.map(Box::new),
+            tls: None,
+        };
+        let (connection, failure) = check(dialled.outcome, target, offer, deadline, &mut sample);
+        sample.us = micros(clock::mono().since(began).saturating_sub(dialled.paused));
+        if let Some(Failure { why, text }) = failure {
+            sample.failure = Some(Failure { why, text: cut(&text, TEXT_LEN_MAX).to_string() });
+        }
+
+        let (Some(connection), Some(addr)) = (connection, dialled.addr) else {
+            return Ok((sample, None));
+        };
+        Ok((sample, Some(Visit::new(connection, addr, dialled.connect.unwrap_or_default()))))
+    }
+}
+
+fn connect_timeout(target: &Target) -> Duration {
+    let has_default_script_timeout = !target.script.steps.is_empty() && target.timeout == PATIENCE;
+    if has_default_script_timeout { CONNECT_TIMEOUT } else { target.timeout }
+}
+
+/// Compares the outcome of connecting with what the target expects, and runs the script if the port
+/// is open. Timings and TLS details are added to `sample`.
 fn check(
     outcome: Result<TimedStream, Failure>,
     target: &Target,
+    offer: Offer,
     deadline: Mono,
-    found: &mut Sample,
+    sample: &mut Sample,
 ) -> (Option<Connection>, Option<Failure>) {
-    let is_expected = |why| match target.want {
-        Want::Open => false,
-        Want::Refused => why == Why::Refused,
-        Want::Closed => matches!(why, Why::Refused | Why::Timeout | Why::Unreachable | Why::Reset),
-    };
-    let mut line = match outcome {
-        Err(failure) if is_expected(failure.why) => return (None, None),
+    let mut connection = match outcome {
+        Err(failure) if is_expected(target.want, failure.why) => return (None, None),
         Err(failure) => return (None, Some(failure)),
         Ok(stream) => Connection::new(stream),
     };
+    connection.offer = offer;
+
+    let address = &target.address;
     let failure = match target.want {
         Want::Open if target.script.steps.is_empty() => None,
-        Want::Open => talk(&mut line, target, deadline, found).err(),
+        Want::Open => match run_script(&mut connection, target, deadline, sample) {
+            Ok(()) => None,
+            Err(Failure { why, text }) => {
+                Some(Failure { why, text: format!("talk to {address}: {text}") })
+            }
+        },
         want => {
-            let text = format!("connect to {}: open, expected {want}", target.address);
+            let text = format!("connect to {address}: open, expected {want}");
             Some(Failure { why: Why::Mismatch, text })
         }
     };
-    (Some(line), failure)
+    (Some(connection), failure)
 }
 
-/// Plays the target's script on a new connection.
-fn talk(
-    line: &mut Connection,
+/// Returns whether this failure to connect is what a target that wants a shut port hopes for.
+fn is_expected(want: Want, why: Why) -> bool {
+    match want {
+        Want::Open => false,
+        Want::Refused => why == Why::Refused,
+        Want::Closed => matches!(why, Why::Refused | Why::Timeout | Why::Unreachable | Why::Reset),
+    }
+}
+
+/// Runs the target's script on a new connection.
+fn run_script(
+    connection: &mut Connection,
     target: &Target,
     deadline: Mono,
-    found: &mut Sample,
+    sample: &mut Sample,
 ) -> Result<(), Failure> {
-    let mut connected = clock::mono();
-    let since = |from: Mono| micros(clock::mono().since(from));
-    let named = |failure: Failure| Failure {
-        text: format!("talk to {}: {}", target.address, failure.text),
-        ..failure
-    };
-    let mut script = Talk::new(&target.script, connected, deadline);
-    line.stream.deadline = deadline;
+    // The end of connecting, or of the TLS handshake. Later phases are measured from here.
+    let mut established = clock::mono();
+    let mut runner = Talk::new(&target.script, established, deadline);
+    connection.stream.deadline = deadline;
     loop {
-        match script.next(clock::mono()).map_err(named)? {
+        match runner.next(clock::mono())? {
             TalkStep::Done => break,
-            TalkStep::Send(_) if line.leave.knows_better() && script.is_leaving() => break,
-            TalkStep::Send(bytes) => {
-                if let Some(text) = line.leave.objection(bytes) {
-                    return Err(named(Failure { why: Why::Mismatch, text: text.to_string() }));
-                }
-                let sent = line.send(bytes);
-                script.step_done(clock::mono());
-                // A server that refuses may close at once: what it has said comes first.
-                if let Err(error) = sent {
-                    let last = line.hear().unwrap_or_default();
-                    if last.is_empty() {
-                        return Err(named(broken("send", &error)));
-                    }
-                    script.heard(&last);
-                }
-            }
-            TalkStep::Tls(wanted) => {
+            TalkStep::Send(_) if connection.leave.knows_better() && runner.is_leaving() => break,
+            TalkStep::Send(bytes) => send(connection, &mut runner, bytes)?,
+            TalkStep::Tls(step) => {
                 let began = clock::mono();
-                let is_trusted = wanted.cert == CertRule::Trusted;
-                let by_address = target.address.literal().filter(|_| is_trusted);
-                let host = match by_address {
-                    Some(addr) if wanted.host.is_empty() => addr.ip().to_string(),
-                    _ => wanted.host.clone(),
-                };
-                let (seen, handshake) = line.begin(&host, is_trusted);
-                connected = clock::mono();
-                found.phases.tls = Some(micros(connected.since(began)));
-                script.step_done(connected);
-                let is_last = script.next(connected) == Ok(TalkStep::Done);
-                found.tls = seen.map(Box::new);
-                judge_tls(found.tls.as_deref(), handshake, wanted.cert, is_last).map_err(named)?;
+                let wants_proof = step.cert == CertRule::Trusted;
+                let (details, handshake) = connection.begin(&tls_host(target, step), wants_proof);
+                established = clock::mono();
+                sample.phases.tls = Some(micros(established.since(began)));
+                sample.tls = details.map(Box::new);
+
+                runner.step_done(established);
+                let is_last = runner.next(established) == Ok(TalkStep::Done);
+                judge_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
             }
             TalkStep::Read { until } => {
-                line.stream.deadline = until;
-                match line.hear() {
-                    Ok(bytes) if bytes.is_empty() => script.closed(),
-                    Ok(bytes) => {
-                        found.phases.first_byte.get_or_insert_with(|| since(connected));
-                        script.heard(&bytes);
-                    }
-                    // The time is judged by the script.
-                    Err(error) if why_of(&error) == Why::Timeout => {}
-                    Err(error) => {
-                        script.closed();
-                        // What was heard says more than how it ended.
-                        let failure = script.next(clock::mono()).err();
-                        let failure = failure.filter(|failure| failure.why == Why::Mismatch);
-                        return Err(named(failure.unwrap_or_else(|| broken("read", &error))));
-                    }
+                connection.stream.deadline = until;
+                let has_received = receive(connection, &mut runner)?;
+                if has_received && sample.phases.first_byte.is_none() {
+                    sample.phases.first_byte = Some(micros(clock::mono().since(established)));
                 }
             }
         }
     }
-    found.phases.matched = Some(since(connected));
+    sample.phases.matched = Some(micros(clock::mono().since(established)));
     Ok(())
+}
+
+/// Returns the host that the certificate must be for; empty if any will do.
+fn tls_host(target: &Target, step: &StartTls) -> String {
+    match target.address.literal() {
+        Some(addr) if step.host.is_empty() && step.cert == CertRule::Trusted => {
+            addr.ip().to_string()
+        }
+        _ => step.host.clone(),
+    }
+}
+
+/// Carries out a `send` step.
+fn send(connection: &mut Connection, runner: &mut Talk<'_>, bytes: &[u8]) -> Result<(), Failure> {
+    if let Some(text) = connection.leave.objection(bytes) {
+        return Err(Failure { why: Why::Mismatch, text: text.to_string() });
+    }
+    let sent = connection.send(bytes);
+    runner.step_done(clock::mono());
+    let Err(send_error) = sent else {
+        return Ok(());
+    };
+
+    // A server that refuses a client may close at once. Its last message says more than the reset.
+    match connection.hear() {
+        Ok(last) if !last.is_empty() => {
+            runner.heard(&last);
+            Ok(())
+        }
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => Err(broken("read", &error)),
+        _ => Err(broken("send", &send_error)),
+    }
+}
+
+/// Reads once and passes the outcome to the runner. Returns whether any data arrived.
+fn receive(connection: &mut Connection, runner: &mut Talk<'_>) -> Result<bool, Failure> {
+    match connection.hear() {
+        Ok(bytes) if bytes.is_empty() => {
+            runner.closed();
+            Ok(false)
+        }
+        Ok(bytes) => {
+            runner.heard(&bytes);
+            Ok(true)
+        }
+        // The runner reports timeouts, since it knows what was expected.
+        Err(error) if why_of(&error) == Why::Timeout => Ok(false),
+        Err(error) => {
+            runner.closed();
+            // An unexpected reply says more than the way in which the connection ended.
+            match runner.next(clock::mono()) {
+                Err(failure) if failure.why == Why::Mismatch => Err(failure),
+                _ => Err(broken("read", &error)),
+            }
+        }
+    }
 }
 
 /// Judges a handshake by the certificate and by how it ended. When nothing is to be said inside
@@ -267,7 +364,8 @@ mod tests {
     use super::*;
     use crate::model::{Certificate, Flaw, Terms, Trust, Wall};
     use crate::net::dial::RETRY_PAUSE;
-    use std::io::{ErrorKind, Read};
+    use crate::script::Step;
+    use std::io::{ErrorKind, Read, Write};
     use std::net::TcpListener;
 
     fn target(port: u16) -> Target {
@@ -362,6 +460,55 @@ mod tests {
             let judged = judge_tls(Some(&seen), ended(kind), rule, is_last);
             let case = format!("{kind:?} {seen:?} {rule} {is_last}");
             assert_eq!(judged.err().map(|failure| failure.why), why, "{case}");
+        }
+    }
+
+    /// `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA`, which the client can't use.
+    const CBC_SUITE: [u8; 2] = [0xc0, 0x13];
+
+    /// Answers one ClientHello like a server that has only [`CBC_SUITE`], or without `has_certificate`
+    /// like one that has no cipher at all. Returns whether that suite was offered.
+    fn answer_hello(listener: &TcpListener, has_certificate: bool) -> bool {
+        let (mut stream, _) = listener.accept().unwrap();
+        let mut header = [0; 5];
+        stream.read_exact(&mut header).unwrap();
+        let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
+        stream.read_exact(&mut hello).unwrap();
+        let suites = &hello[73..][..usize::from(u16::from_be_bytes([hello[71], hello[72]]))];
+        let is_offered = suites.chunks(2).any(|suite| suite == CBC_SUITE);
+        let reply = if is_offered && has_certificate {
+            crate::tls::tests::server::old_greeting(CBC_SUITE)
+        } else {
+            vec![21, 3, 3, 0, 2, 2, 40]
+        };
+        stream.write_all(&reply).unwrap();
+        is_offered
+    }
+
+    #[test]
+    fn a_refused_handshake_is_retried_with_all_ciphers() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut target = target(listener.local_addr().unwrap().port());
+        target.script.steps.push(Step::Tls(StartTls::default()));
+        for (has_certificate, offers, why) in [
+            (false, &[false, true][..], Some(Why::Mismatch)),
+            (true, &[false, true], None),
+            // The server is now known to need the full offer, until a probe fails.
+            (true, &[true], None),
+            (false, &[true], Some(Why::Mismatch)),
+            (true, &[false, true], None),
+        ] {
+            let sample = std::thread::scope(|scope| {
+                let probe = scope.spawn(|| {
+                    once(&Resolver::default(), &Reach::default(), &target, 0, clock::mono())
+                });
+                for is_full in offers {
+                    assert_eq!(answer_hello(&listener, has_certificate), *is_full);
+                }
+                probe.join().unwrap().unwrap().0
+            });
+            assert_eq!(sample.tries as usize, offers.len());
+            assert_eq!(sample.failure.map(|failure| failure.why), why, "{has_certificate}");
         }
     }
 

@@ -20,14 +20,27 @@ const SECP256R1: usize = 23;
 const SECP384R1: usize = 24;
 
 const SERVER_NAME: usize = 0;
+const SUPPORTED_GROUPS: usize = 10;
+const POINT_FORMATS: usize = 11;
+const SIGNATURE_ALGORITHMS: usize = 13;
 const EXTENDED_MASTER_SECRET: usize = 23;
 const SUPPORTED_VERSIONS: usize = 43;
 const COOKIE: usize = 44;
 const KEY_SHARE: usize = 51;
 const RENEGOTIATION_INFO: usize = 0xff01;
 
-/// Cipher suites, in order of preference, with the cipher that this client can use. Servers that know only
-/// the others choose one of them, and say who they are.
+/// What a ClientHello lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Offer {
+    /// Only the ciphers and groups with which this client can complete a handshake.
+    #[default]
+    Usable,
+    /// Also those that it can't use. A server that refused the usable ones then picks another, which
+    /// shows that it works, and before TLS 1.3 reveals its certificate.
+    Full,
+}
+
+/// Cipher suites in order of preference, each with its cipher if this client implements it.
 const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
     (0x1303, "TLS_CHACHA20_POLY1305_SHA256", Some(Cipher::ChaCha20Poly1305)),
     (0x1301, "TLS_AES_128_GCM_SHA256", Some(Cipher::Aes128Gcm)),
@@ -48,6 +61,40 @@ const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
     (0x0035, "TLS_RSA_WITH_AES_256_CBC_SHA", None),
 ];
 
+/// The rest of [`Offer::Full`], by number in the IANA registry. Anonymous suites are left out, because
+/// a server that has lost its certificate could choose them.
+const RARE_CIPHERS: &[&[u16]] = &[
+    // TLS 1.3 with AES-CCM.
+    &[0x1304, 0x1305],
+    // ECDHE and RSA with AES-CBC and SHA-2.
+    &[0xc023, 0xc024, 0xc027, 0xc028, 0x003c, 0x003d],
+    // DHE-RSA with AES or ChaCha20.
+    &[0x009e, 0x009f, 0xccaa, 0x0067, 0x006b, 0x0033, 0x0039],
+    // DHE-DSS with AES.
+    &[0x00a2, 0x00a3, 0x0040, 0x006a, 0x0032, 0x0038],
+    // AES-CCM.
+    &[0xc0ac, 0xc0ad, 0xc0ae, 0xc0af, 0xc09c, 0xc09d, 0xc09e, 0xc09f, 0xc0a0, 0xc0a1, 0xc0a2, 0xc0a3],
+    // ARIA.
+    &[0xc05c, 0xc05d, 0xc060, 0xc061, 0xc050, 0xc051, 0xc052, 0xc053],
+    // Camellia.
+    &[0xc072, 0xc073, 0xc076, 0xc077, 0x0041, 0x0084, 0x0045, 0x0088, 0x00ba, 0x00c0, 0x00be, 0x00c4],
+    &[0xc07a, 0xc07b, 0xc086, 0xc087, 0xc08a, 0xc08b],
+    // Pre-shared keys with AES.
+    &[0x00a8, 0x00a9, 0x008c, 0x00ae, 0xc035, 0xc037],
+    // 3DES, SEED and RC4.
+    &[0xc008, 0xc012, 0x0016, 0x0013, 0x000a, 0x0096, 0xc007, 0xc011, 0x0005, 0x0004],
+];
+
+const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
+/// P-521, X448, secp256k1, the Brainpool curves, finite fields (RFC 7919) and hybrids with ML-KEM.
+const UNUSABLE_GROUPS: [u16; 17] =
+    [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
+
+/// Ed448 and SHA-1. This client can't verify them, which matters only if it wants proof.
+const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
+/// DSA, ECDSA on the Brainpool curves, and ML-DSA.
+const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];
+
 pub struct Client<'n> {
     /// Which host is meant; empty: the server chooses, and the names in its certificate are not
     /// compared.
@@ -58,6 +105,7 @@ pub struct Client<'n> {
     pub judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     /// Whether the server has to prove that its certificate is its own.
     pub wants_proof: bool,
+    pub offer: Offer,
     pub(super) random: [u8; 32],
     pub(super) session: [u8; 32],
     /// Each group uses as much as it needs.
@@ -77,7 +125,7 @@ impl Client<'_> {
         hkdf_expand(Hash::Sha256, seed, b"session", &mut session);
         hkdf_expand(Hash::Sha256, seed, b"secret", &mut secret);
         let name = name.trim_end_matches('.');
-        Client { name, now, judge, wants_proof: false, random, session, secret }
+        Client { name, now, judge, wants_proof: false, offer: Offer::Usable, random, session, secret }
     }
 
     /// The ClientHello (section 4.1.2), with the client's share of a group. `cookie` is the extension that
@@ -89,15 +137,43 @@ impl Client<'_> {
             out.extend(self.random);
             // Without it, some middleboxes take this for something else (appendix D.4).
             put_sized(out, 1, |out| out.extend(self.session));
-            put_sized(out, 2, |out| {
-                let offered =
-                    CIPHERS.iter().filter(|cipher| !self.wants_proof || cipher.2.is_some());
-                offered.for_each(|(code, ..)| out.extend(code.to_be_bytes()))
-            });
+            write_codes(out, &self.cipher_suites());
             out.extend([1, 0]);
             put_sized(out, 2, |out| self.put_extensions(out, share, cookie));
         });
         out
+    }
+
+    fn cipher_suites(&self) -> Vec<u16> {
+        let mut codes = Vec::new();
+        for (code, _, cipher) in CIPHERS {
+            if cipher.is_some() || self.offer == Offer::Full {
+                codes.push(code);
+            }
+        }
+        if self.offer == Offer::Full {
+            codes.extend(RARE_CIPHERS.concat());
+        }
+        codes
+    }
+
+    fn groups(&self) -> Vec<u16> {
+        let mut codes = GROUPS.to_vec();
+        if self.offer == Offer::Full {
+            codes.extend(UNUSABLE_GROUPS);
+        }
+        codes
+    }
+
+    fn signature_schemes(&self) -> Vec<u16> {
+        let mut codes: Vec<u16> = SCHEMES.iter().map(|(code, _)| *code).collect();
+        if !self.wants_proof || self.offer == Offer::Full {
+            codes.extend(UNVERIFIED_SCHEMES);
+        }
+        if self.offer == Offer::Full {
+            codes.extend(RARE_SCHEMES);
+        }
+        codes
     }
 
     fn put_extensions(&self, out: &mut Vec<u8>, (group, share): (usize, &[u8]), cookie: &[u8]) {
@@ -113,15 +189,10 @@ impl Client<'_> {
                 });
             });
         }
-        // Groups: X25519, P-256 and P-384.
-        put(10, &|out| out.extend([0, 6, 0, 29, 0, 23, 0, 24]));
+        put(SUPPORTED_GROUPS, &|out| write_codes(out, &self.groups()));
         // Uncompressed points, for older versions.
-        put(11, &|out| out.extend([1, 0]));
-        // Ed448 and SHA-1, which this client lacks, are for servers that need prove nothing.
-        let others = [0x0808, 0x0203, 0x0201].into_iter().filter(|_| !self.wants_proof);
-        let signatures = SCHEMES.iter().map(|(code, _)| *code).chain(others);
-        let signatures: Vec<u8> = signatures.flat_map(u16::to_be_bytes).collect();
-        put(13, &|out| put_sized(out, 2, |out| out.extend(&signatures)));
+        put(POINT_FORMATS, &|out| out.extend([1, 0]));
+        put(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
         put(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
         if !cookie.is_empty() {
             put(COOKIE, &|out| out.extend(cookie));
@@ -165,6 +236,11 @@ impl Client<'_> {
     fn x25519_secret(&self) -> &[u8; 32] {
         self.secret.first_chunk().expect("enough bytes")
     }
+}
+
+/// Appends a list of 16-bit codes, preceded by its length in bytes.
+fn write_codes(out: &mut Vec<u8>, codes: &[u16]) {
+    put_sized(out, 2, |out| out.extend(codes.iter().flat_map(|code| code.to_be_bytes())));
 }
 
 /// A ServerHello (section 4.1.3), also of older versions, or a HelloRetryRequest.
@@ -230,12 +306,20 @@ impl<'a> ServerHello<'a> {
         })
     }
 
-    /// The name of the cipher suite, and the cipher if this client can use it; `None` if it was not offered.
-    pub fn cipher(&self) -> Option<(&'static str, Option<Cipher>)> {
-        let is_new = |code: u16| code >> 8 == 0x13;
-        let mut fitting =
-            CIPHERS.iter().filter(|(code, ..)| is_new(*code) == (self.version == VERSION_1_3));
-        let chosen = fitting.find(|(code, ..)| usize::from(*code) == self.cipher);
-        chosen.map(|(_, name, cipher)| (*name, *cipher))
+    /// Returns the name of the chosen suite, and its cipher if this client implements it. Rare suites
+    /// are named by their number. `None` if the suite is in no offer, or belongs to another version.
+    pub fn cipher(&self) -> Option<(String, Option<Cipher>)> {
+        let chosen = self.cipher as u16;
+        let is_for_1_3 = chosen >> 8 == 0x13;
+        if is_for_1_3 != (self.version == VERSION_1_3) {
+            return None;
+        }
+        if let Some((_, name, cipher)) = CIPHERS.iter().find(|(code, ..)| *code == chosen) {
+            return Some((name.to_string(), *cipher));
+        }
+        if RARE_CIPHERS.iter().any(|family| family.contains(&chosen)) {
+            return Some((format!("0x{chosen:04X}"), None));
+        }
+        None
     }
 }

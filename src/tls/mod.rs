@@ -16,14 +16,16 @@ mod keys;
 mod names;
 mod path;
 mod records;
+mod refusal;
 mod rules;
 mod session;
 mod signature;
 mod x509;
 
-pub use hello::Client;
+pub use hello::{Client, Offer};
 pub use names::labels;
 pub use path::{CertPath, Chain};
+pub(crate) use refusal::is_refusal;
 pub use session::TlsSession;
 
 use std::io;
@@ -39,4 +41,4 @@ fn unsupported(text: &str) -> io::Error {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -2,9 +2,10 @@
 
 use std::io::{self, Read};
 
+use super::bad;
 use super::bytes::Bytes;
 use super::keys::{DATA, TrafficKeys};
-use super::{bad, unsupported};
+use super::refusal::Alert;
 
 const HEADER_LEN: usize = 5;
 /// Longest content of a record: 2^14 bytes, and what encryption may add.
@@ -16,16 +17,6 @@ pub const CHANGE_CIPHER: u8 = 20;
 pub const ALERT: u8 = 21;
 pub const HANDSHAKE: u8 = 22;
 
-/// Alerts (section 6) that say what this client lacks.
-const UNSUPPORTED: [(u8, &str); 7] = [
-    (40, "handshake_failure"),
-    (47, "illegal_parameter"),
-    (70, "protocol_version"),
-    (71, "insufficient_security"),
-    (109, "missing_extension"),
-    (116, "certificate_required"),
-    (120, "no_application_protocol"),
-];
 pub const CLOSE_NOTIFY: u8 = 0;
 /// Only a warning: the server goes on with a name of its own.
 const UNRECOGNIZED_NAME: u8 = 112;
@@ -43,8 +34,6 @@ pub struct RecordLayer {
     messages: Vec<u8>,
     /// How much has come that was no data.
     overhead: usize,
-    /// The other side has ended the connection, and said why.
-    pub is_refused: bool,
 }
 
 impl RecordLayer {
@@ -62,10 +51,7 @@ impl RecordLayer {
                 }
                 (ALERT, [_, CLOSE_NOTIFY]) => return Ok(None),
                 (ALERT, [1, UNRECOGNIZED_NAME]) => {}
-                (ALERT, [_, alert]) => {
-                    self.is_refused = true;
-                    return Err(alerted(*alert));
-                }
+                (ALERT, [_, alert]) => return Err(Alert(*alert).into()),
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
                 // It says nothing in TLS 1.3.
                 (CHANGE_CIPHER, [1]) => {
@@ -136,12 +122,5 @@ impl RecordLayer {
         let missing = len.saturating_sub(self.raw.len());
         stream.take(missing as u64).read_to_end(&mut self.raw)?;
         Ok(self.raw.len() >= len)
-    }
-}
-
-fn alerted(alert: u8) -> io::Error {
-    match UNSUPPORTED.iter().find(|(code, _)| *code == alert) {
-        Some((_, name)) => unsupported(&format!("the server refuses this client: {name}")),
-        None => bad(&format!("the server ends TLS with alert {alert}")),
     }
 }

@@ -2,7 +2,6 @@
 
 pub(super) mod old;
 
-use std::io::ErrorKind::{ConnectionReset, UnexpectedEof};
 use std::io::{self, Read, Write};
 
 use super::bytes::{Bytes, clear, message};
@@ -10,6 +9,7 @@ use super::hello::{Client, ServerHello, VERSION_1_2, VERSION_1_3, X25519};
 use super::keys::{DATA, TrafficKeys, derive, secrets};
 use super::path::Chain;
 use super::records::{ALERT, CHANGE_CIPHER, CLOSE_NOTIFY, HANDSHAKE, RecordLayer};
+use super::refusal::{FailedHandshake, blame_client_certificate};
 use super::signature::SCHEMES;
 use super::x509::X509;
 use super::{bad, unsupported};
@@ -34,6 +34,9 @@ const MESSAGE_HASH: u8 = 254;
 pub struct TlsSession {
     reading: RecordLayer,
     writing: TrafficKeys,
+    /// The server asked for a client certificate and has sent no data since. In TLS 1.3 the client
+    /// finishes the handshake first, so a refusal only shows up in a later read.
+    may_be_refused: bool,
 }
 
 impl Client<'_> {
@@ -59,15 +62,15 @@ impl Client<'_> {
             transcript: Vec::new(),
             seen: None,
             certificate: Vec::new(),
+            withheld_certificate: false,
         };
         let session = handshake.run(hello).map_err(|error| {
-            let is_closed = matches!(error.kind(), UnexpectedEof | ConnectionReset);
-            let is_refused = handshake.reading.is_refused || is_closed;
-            if !is_refused || handshake.seen.is_some() || handshake.client.tells_name() {
-                return error;
-            }
-            let text = format!("{error}; if it needs a name, set \"server_name\"");
-            io::Error::new(error.kind(), text)
+            let failed = FailedHandshake {
+                offer: handshake.client.offer,
+                may_need_name: handshake.seen.is_none() && !handshake.client.tells_name(),
+                withheld_certificate: handshake.withheld_certificate,
+            };
+            failed.explain(error)
         });
         (handshake.seen, session)
     }
@@ -81,6 +84,8 @@ struct Handshake<'c, 's, S> {
     seen: Option<Tls>,
     /// The server's own, until it has proved that.
     certificate: Vec<u8>,
+    /// The server's request for a client certificate was answered with an empty one.
+    withheld_certificate: bool,
 }
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
@@ -90,8 +95,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
             return Err(bad("the server chose a version or cipher that was not offered"));
         };
-        let (version, name) = (version.to_string(), name.to_string());
-        self.seen = Some(Tls { version, cipher: name, certificate: None });
+        self.seen = Some(Tls { version: version.to_string(), cipher: name, certificate: None });
         if hello.is_downgraded() {
             return Err(bad("TLS was downgraded on the way"));
         }
@@ -104,13 +108,13 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                 _ if hello.version != VERSION_1_2 => {
                     Err(unsupported("the server does not support TLS 1.2"))
                 }
-                None => Err(unsupported("the server chose a cipher that this client lacks")),
+                None => Err(unusable_cipher()),
                 Some(cipher) => self.agree(&hello, cipher),
             };
         }
+        let cipher = cipher.ok_or_else(unusable_cipher)?;
         let (group, theirs) = hello.share();
-        let shared = self.client.shared(group, theirs);
-        let (Some(shared), Some(cipher)) = (shared, cipher) else {
+        let Some(shared) = self.client.shared(group, theirs) else {
             return Err(bad("the server's hello does not fit the client's"));
         };
         let (handshake, master) = secrets(cipher.hash(), &shared);
@@ -123,14 +127,18 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let mut reply = self.listen(&keys(&handshake, "s hs traffic", &hash))?;
         let hash = cipher.hash().digest(&self.transcript);
         self.reading.change_keys(keys(&master, "s ap traffic", &hash))?;
+        let may_be_refused = !reply.is_empty();
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
         // Some middleboxes wait for the first of these records (appendix D.4).
         let mut records = clear([CHANGE_CIPHER, 3, 3], &[1]);
         records.extend(writing.seal(HANDSHAKE, &reply));
         self.stream.write_all(&records)?;
-        let reading = std::mem::take(&mut self.reading);
-        Ok(TlsSession { reading, writing: keys(&master, "c ap traffic", &hash) })
+        Ok(TlsSession {
+            reading: std::mem::take(&mut self.reading),
+            writing: keys(&master, "c ap traffic", &hash),
+            may_be_refused,
+        })
     }
 
     /// Sends the hello, and another one if the server asks for that. Returns the server's.
@@ -142,9 +150,10 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if !retry.is_retry() {
             return Ok(first);
         }
-        let Some((_, Some(cipher))) = retry.cipher() else {
+        let Some((_, cipher)) = retry.cipher() else {
             return Err(bad("the server chose a cipher that was not offered"));
         };
+        let cipher = cipher.ok_or_else(unusable_cipher)?;
         let hash = message(MESSAGE_HASH, &cipher.hash().digest(&hello));
         let (group, _) = retry.share();
         let share = self.client.share(group)?;
@@ -231,6 +240,10 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     }
 }
 
+fn unusable_cipher() -> io::Error {
+    unsupported("the server chose a cipher that this client lacks")
+}
+
 fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {
     let body = message.strip_prefix(&[SERVER_HELLO]).and_then(|body| body.get(3..));
     body.and_then(ServerHello::read).ok_or_else(|| bad("the server's hello is damaged"))
@@ -240,9 +253,16 @@ impl TlsSession {
     /// The next data; empty at the end. An error in between, such as a timeout, loses nothing.
     pub fn read(&mut self, stream: &mut (impl Read + Write)) -> io::Result<Vec<u8>> {
         loop {
-            match self.reading.next(stream)? {
+            let mut next = self.reading.next(stream);
+            if self.may_be_refused {
+                next = next.map_err(blame_client_certificate);
+            }
+            match next? {
                 None => return Ok(Vec::new()),
-                Some((DATA, data)) => return Ok(data),
+                Some((DATA, data)) => {
+                    self.may_be_refused = false;
+                    return Ok(data);
+                }
                 Some(_) if self.writing.are_old() => {
                     return Err(unsupported("the server wants to renegotiate"));
                 }

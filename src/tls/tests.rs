@@ -1,19 +1,19 @@
 //! The client against the trace of RFC 8448, the test server, and damaged bytes.
 
-mod server;
+pub(crate) mod server;
 
 use std::io::{self, Cursor, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread::JoinHandle;
 
-use super::TlsSession;
 use super::bytes::{clear, message};
-use super::hello::Client;
+use super::hello::{Client, Offer};
 use super::keys::{Cipher, DATA, TrafficKeys};
 use super::names::labels;
 use super::path::{CertPath, Chain};
 use super::records::{HANDSHAKE, RecordLayer};
 use super::x509::covers;
+use super::{TlsSession, is_refusal};
 use crate::model::{Flaw, Wall};
 use crate::script::unhex;
 use crate::sim::fuzz::fuzz;
@@ -59,7 +59,8 @@ fn traced(name: &str) -> Vec<u8> {
 fn client(now: Wall) -> Client<'static> {
     let secret = [traced("secret"), vec![0; 16]].concat().try_into().unwrap();
     let (random, session) = ([0; 32], [0; 32]);
-    Client { name: "", now, judge: &alone, wants_proof: true, random, session, secret }
+    let offer = Offer::Usable;
+    Client { name: "", now, judge: &alone, wants_proof: true, offer, random, session, secret }
 }
 
 /// Judges a chain on a host that knows no authorities.
@@ -405,4 +406,88 @@ fn damaged_records_of_tls_1_2_never_crash_the_client() {
             assert!(reading.awaited.is_some() || kind == HANDSHAKE || content == b"welcome");
         }
     });
+}
+
+fn fatal_alert(code: u8) -> Vec<u8> {
+    vec![21, 3, 3, 0, 2, 2, code]
+}
+
+/// Returns the error of a handshake with a server that sends these bytes and closes.
+fn handshake_error(offer: Offer, sent: Vec<u8>) -> io::Error {
+    let mut client = Client::new("", &[1; 32], Wall(0), &alone);
+    client.offer = offer;
+    client.connect(&mut Replay::new(sent)).1.unwrap_err()
+}
+
+#[test]
+fn only_a_server_that_refuses_the_full_offer_is_broken() {
+    for (offer, alert, kind) in [
+        (Offer::Usable, 40, io::ErrorKind::Unsupported),
+        (Offer::Full, 40, io::ErrorKind::InvalidData),
+        (Offer::Full, 70, io::ErrorKind::Unsupported),
+        (Offer::Full, 120, io::ErrorKind::Unsupported),
+        (Offer::Usable, 80, io::ErrorKind::InvalidData),
+    ] {
+        let error = handshake_error(offer, fatal_alert(alert));
+        assert_eq!(error.kind(), kind, "{offer:?} {error}");
+        assert!(is_refusal(&error), "{offer:?} {error}");
+    }
+    assert!(is_refusal(&handshake_error(Offer::Usable, Vec::new())));
+    assert!(!is_refusal(&handshake_error(Offer::Usable, b"HTTP/1.1 400 Bad Request".to_vec())));
+}
+
+#[test]
+fn a_server_that_chooses_a_rare_cipher_is_unsupported() {
+    let tls_1_3 = [0, 6, 0, 43, 0, 2, 3, 4];
+    for (suite, extensions) in [([0x00, 0x9e], &[][..]), ([0x13, 0x04], &tls_1_3)] {
+        let hello = [&[3, 3][..], &[5; 32], &[0], &suite, &[0], extensions].concat();
+        let flight = [message(2, &hello), message(14, &[])].concat();
+        let error = handshake_error(Offer::Full, clear([HANDSHAKE, 3, 3], &flight));
+        assert_eq!(error.to_string(), "the server chose a cipher that this client lacks");
+    }
+}
+
+#[test]
+fn any_refusal_after_a_certificate_request_is_unsupported_in_tls_1_2() {
+    let sent = old_server_bytes((0xc02f, Cipher::Aes128Gcm), true);
+    let len = usize::from(u16::from_be_bytes([sent[3], sent[4]]));
+    let (messages, done) = sent[5..5 + len].split_at(len - 4);
+    let request = message(13, &[1, 1, 0, 2, 4, 1, 0, 0]);
+    for (request, ending, kind) in [
+        (&request[..], fatal_alert(40), io::ErrorKind::Unsupported),
+        (&request, fatal_alert(42), io::ErrorKind::Unsupported),
+        (&request, fatal_alert(50), io::ErrorKind::Unsupported),
+        (&request, Vec::new(), io::ErrorKind::Unsupported),
+        (&request, fatal_alert(80), io::ErrorKind::InvalidData),
+        (&[], fatal_alert(42), io::ErrorKind::InvalidData),
+        (&[], Vec::new(), io::ErrorKind::UnexpectedEof),
+    ] {
+        let flight = clear([HANDSHAKE, 3, 3], &[messages, request, done].concat());
+        let error = handshake_error(Offer::Full, [&flight[..], &ending].concat());
+        assert_eq!(error.kind(), kind, "{request:?} {ending:?}: {error}");
+    }
+}
+
+#[test]
+fn an_alert_after_a_certificate_request_is_unsupported_until_data_arrives_in_tls_1_3() {
+    for (asks, sends_data, kind) in [
+        (true, false, io::ErrorKind::Unsupported),
+        (true, true, io::ErrorKind::InvalidData),
+        (false, false, io::ErrorKind::InvalidData),
+    ] {
+        let (mut stream, server) = connected(move |stream| {
+            let request = if asks { message(13, &[0, 0, 0]) } else { Vec::new() };
+            let mut served = serve(stream, &request)?;
+            if sends_data {
+                served.say(b"welcome")?;
+            }
+            served.send(21, &[2, 42])
+        });
+        let mut session = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream).1.unwrap();
+        if sends_data {
+            assert_eq!(session.read(&mut stream).unwrap(), b"welcome");
+        }
+        assert_eq!(session.read(&mut stream).unwrap_err().kind(), kind, "{asks} {sends_data}");
+        server.join().unwrap().unwrap();
+    }
 }

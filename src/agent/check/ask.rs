@@ -13,6 +13,7 @@ use crate::probe::{Call, broken};
 use crate::script::KEPT_BYTES_MAX;
 use crate::talk::quoted;
 use crate::text::cut;
+use crate::tls::Offer;
 use crate::units::{HostPort, duration_text};
 
 /// How long more may take to come once something has come.
@@ -67,7 +68,15 @@ pub fn ask(check: &Check) -> Probed {
         Ok(mut call) => {
             let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
             steps.add(format_args!("connected{ip}"));
-            let talked = talk(check, &mut call, until, &mut seen, &mut steps);
+            let mut talked = talk(check, &mut call, until, &mut seen, &mut steps);
+            if call.line.is_offer_refused {
+                steps.add(format_args!("TLS was refused; connect again and offer all ciphers"));
+                if let Ok(second) = connect(check, until) {
+                    call = second;
+                    call.line.offer = Offer::Full;
+                    talked = talk(check, &mut call, until, &mut seen, &mut steps);
+                }
+            }
             seen.failure = talked.err().map(|Failure { why, text }| Failure {
                 why,
                 text: format!("talk to {to}: {text}"),

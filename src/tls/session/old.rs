@@ -44,7 +44,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if self.reading.awaited.is_some() || !same(&answer, &expected) {
             return Err(bad("the handshake was changed on the way"));
         }
-        Ok(TlsSession { reading: std::mem::take(&mut self.reading), writing })
+        Ok(TlsSession { reading: std::mem::take(&mut self.reading), writing, may_be_refused: false })
     }
 
     /// Takes what the server still says in clear. Returns what both sides share, and the answer.
@@ -62,6 +62,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if next != [SERVER_HELLO_DONE, 0, 0, 0] {
             return Err(unexpected());
         }
+        self.withheld_certificate = !answer.is_empty();
         let ours = self.client.share(group)?;
         let mut exchange = Vec::new();
         put_sized(&mut exchange, 1, |out| out.extend(ours));

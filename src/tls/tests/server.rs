@@ -28,6 +28,13 @@ pub fn certificate_message(certificate: &[u8]) -> Vec<u8> {
     message(11, &body)
 }
 
+/// Returns the first record of a TLS 1.2 server that chooses `suite`, up to its certificate.
+pub fn old_greeting(suite: [u8; 2]) -> Vec<u8> {
+    let hello = [&[3, 3][..], &[5; 32], &[0], &suite, &[0]].concat();
+    let certificate = message(11, &certificate_message(&certificate("www"))[5..]);
+    clear([HANDSHAKE, 3, 3], &[message(2, &hello), certificate].concat())
+}
+
 /// The server's side of a connection.
 pub struct Served<S> {
     stream: S,
