@@ -146,11 +146,9 @@ impl<'s> Talk<'s> {
     /// Until when to wait for more, as nothing was found yet.
     fn wait(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
         let fail = |why, what: &str| {
-            let other_status = statuses(expect).zip(http_status(&self.heard));
-            let other_status = other_status.filter(|_| why == Why::Mismatch);
-            let text = match other_status {
-                Some((wanted, status)) => format!("answered {}, not {wanted}", escape(status)),
-                None => format!("expected {}, {what}", wanted(expect)),
+            let text = match describe_error_reply(expect, &self.heard) {
+                Some(text) if why == Why::Mismatch => text,
+                _ => format!("expected {}, {what}", wanted(expect)),
             };
             Err(Failure { why, text })
         };
@@ -173,6 +171,24 @@ impl<'s> Talk<'s> {
             (false, false) => fail(Why::Mismatch, &format!("{} within {}", got(), within())),
         }
     }
+}
+
+/// Describes an unexpected reply in the terms of its protocol, if that is HTTP or PostgreSQL.
+fn describe_error_reply(expect: &Expect, reply: &[u8]) -> Option<String> {
+    if let (Some(wanted), Some(status)) = (statuses(expect), http_status(reply)) {
+        return Some(format!("answered {}, not {wanted}", escape(status)));
+    }
+    postgres_error(reply)
+}
+
+/// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow AuthenticationOk.
+fn postgres_error(reply: &[u8]) -> Option<String> {
+    let reply = reply.strip_prefix(leave::POSTGRES_AUTHENTICATED).unwrap_or(reply);
+    // After the length come fields, each a letter and a string that ends with a zero byte.
+    let fields = reply.strip_prefix(b"E\0\0")?.get(2..)?.split(|byte| *byte == 0);
+    let code = fields.clone().find_map(|field| field.strip_prefix(b"C"))?;
+    let message = fields.clone().find_map(|field| field.strip_prefix(b"M"))?;
+    Some(format!("answered {} (SQLSTATE {})", quoted(message, 2 * SHOWN_BYTES_MAX), escape(code)))
 }
 
 /// The status in an HTTP answer, once its line is there: `502 Bad Gateway`.
@@ -205,8 +221,14 @@ pub fn quoted(bytes: &[u8], most: usize) -> String {
 }
 
 fn wanted(expect: &Expect) -> String {
-    let texts = expect.anywhere.iter().chain(&expect.start);
-    let texts: Vec<String> = texts.map(|text| shown(text)).collect();
+    let mut texts = Vec::new();
+    for text in expect.anywhere.iter().chain(&expect.start) {
+        // A text that may start any line is expected twice, but listed once.
+        let is_repeated = expect.start.iter().any(|start| text.strip_prefix(b"\n") == Some(start));
+        if !is_repeated {
+            texts.push(shown(text));
+        }
+    }
     cut(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 

@@ -155,8 +155,8 @@ impl Entry for Preset {
                 object.problem_of(key, "it is for the presets \"http\" and \"https\"");
             }
         }
-        if self.name != "mysql" {
-            object.problem_of("user", "it is for the preset \"mysql\"");
+        if !matches!(self.name, "mysql" | "postgres") {
+            object.problem_of("user", "it is for the presets \"mysql\" and \"postgres\"");
         }
     }
 }

@@ -33,7 +33,14 @@ pub struct Connection {
 
 impl Connection {
     pub fn new(stream: TimedStream) -> Connection {
-        Connection { stream, leave: Leave::default(), certificate: Vec::new(), offer: Offer::Usable, is_offer_refused: false, tls: None }
+        Connection {
+            stream,
+            leave: Leave::default(),
+            certificate: Vec::new(),
+            offer: Offer::Usable,
+            is_offer_refused: false,
+            tls: None,
+        }
     }
 
     /// Begins TLS with this host; empty: any. Also returns what the server says about itself. `wants_proof`:

@@ -1,6 +1,7 @@
 //! Scripts played against given answers: what is sent, and how the script ends.
 
 use super::*;
+use crate::script::preset::{Preset, mysql_packet};
 
 fn at(ms: u64) -> Mono {
     Mono(ms * 1000)
@@ -174,4 +175,129 @@ fn received_bytes_are_limited_and_escaped_in_errors() {
         shown,
         "mismatch: expected \"y\", got \"\\x1b[2J\\r\\n\", then the connection closed"
     );
+}
+
+/// Runs a preset against a server that sends each reply in pieces of `piece_len` bytes whenever the
+/// script waits, and closes after the last. Returns "up", or the text of the failure.
+fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
+    let script = Script { steps: preset.steps(&"host:1".parse().unwrap()) };
+    let mut talk = Talk::new(&script, at(0), at(1000));
+    let mut replies = replies.iter();
+    let mut unread: &[u8] = replies.next().unwrap();
+    loop {
+        match talk.next(at(0)) {
+            Ok(TalkStep::Done) => return "up".to_string(),
+            Err(failure) => return failure.text,
+            Ok(TalkStep::Read { .. }) if unread.is_empty() => talk.closed(),
+            Ok(TalkStep::Read { .. }) => {
+                let (piece, rest) = unread.split_at(piece_len.min(unread.len()));
+                talk.heard(piece);
+                unread = rest;
+            }
+            Ok(_) => {
+                if !talk.is_leaving() {
+                    assert_eq!(escape(unread), "", "sent before the end of a reply");
+                }
+                unread = replies.next().copied().unwrap_or_default();
+                talk.step_done(at(0));
+            }
+        }
+    }
+}
+
+#[test]
+fn presets_accept_the_greetings_that_their_protocols_allow() {
+    for (name, replies, is_up) in [
+        ("ssh", "SSH-1.99-Cisco\r\n", true),
+        ("ssh", "Authorized use only\r\n\r\nSSH-2.0-OpenSSH_9.2\r\n", true),
+        ("ssh", "Use an SSH-2.0-capable client\r\nSSH-1.5-Old\r\n", false),
+        ("ssh", "Exceeded MaxStartups\r\n", false),
+        ("ftp", "220 Ready\r\n|221 Bye\r\n", true),
+        ("ftp", "220\r\n|221\r\n", true),
+        (
+            "ftp",
+            "220-Welcome\r\n5 users\r\n 220 more fit\r\n450 MB free\r\n220 Ready\r\n|221 Bye\r\n",
+            true,
+        ),
+        ("ftp", "120 Ready in 1 minute\r\n220 Ready\r\n|221 Bye\r\n", true),
+        ("ftp", "120 Ready in 1 minute\r\n", false),
+        ("ftp", "421 Limit of 220 users\r\n|221 Bye\r\n", false),
+        ("ftp", "220-Welcome\r\n421 Too many users\r\n", false),
+        ("smtp", "220-mx ESMTP\r\n220\r\n|250-mx\r\n250\r\n|221\r\n", true),
+        (
+            "smtp",
+            "220-room 220 is open\r\n220 mx\r\n|250-SIZE 250 \r\n250 OK\r\n|221 Bye\r\n",
+            true,
+        ),
+        ("smtp", "220-mx ESMTP\r\n421 All server ports are busy\r\n", false),
+        ("smtp", "554 No service\r\n|250 OK\r\n|221 Bye\r\n", false),
+        ("smtp", "220 mx\r\n|451 Try later\r\n|221 Bye\r\n", false),
+        ("imap", "* ok ready\r\n|* bye\r\nb ok done\r\n", true),
+        ("imap", "* BYE Too many connections\r\n", false),
+        ("pop3", "+OK\r\n|+OK\r\n", true),
+        ("pop3", "-ERR Busy\r\n", false),
+        ("redis", "|-NOAUTH Authentication required.\r\n", true),
+        ("redis", "|-LOADING Redis is loading the dataset in memory\r\n", false),
+    ] {
+        let replies: Vec<&[u8]> = replies.split('|').map(str::as_bytes).collect();
+        for piece_len in [1, usize::MAX] {
+            let verdict = run_preset(&Preset::new(name), &replies, piece_len);
+            assert_eq!(verdict == "up", is_up, "{name} {:?}: {verdict}", escape(replies[0]));
+        }
+    }
+}
+
+#[test]
+fn an_http_status_needs_no_reason_phrase() {
+    let preset = Preset { status: Some(200), ..Preset::new("http") };
+    assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 200\r\n\r\n"], 99), "up");
+    assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 204\r\n\r\n"], 99), "answered 204, not 200");
+}
+
+fn postgres_error_response(code: &str) -> Vec<u8> {
+    let fields = format!("SFATAL\0VFATAL\0C{code}\0Mno luck\0\0");
+    [&b"E"[..], &(4 + fields.len() as u32).to_be_bytes(), fields.as_bytes()].concat()
+}
+
+#[test]
+fn the_postgres_preset_is_up_only_if_the_server_takes_clients() {
+    let error = postgres_error_response;
+    let authenticated = leave::POSTGRES_AUTHENTICATED;
+    let cannot_fork = b"Ecould not fork new process for connection: Out of memory\n\0".to_vec();
+    let user = Some("probe");
+    for (user, reply, expected) in [
+        (None, b"N".to_vec(), "up"),
+        (None, error("0A000"), "up"),
+        (None, error("53300"), "answered \"no luck\" (SQLSTATE 53300)"),
+        (None, cannot_fork.clone(), "could not fork"),
+        (None, b"Ekonnte neuen Prozess nicht starten\n\0".to_vec(), "konnte neuen Prozess"),
+        (user, cannot_fork, "could not fork"),
+        (user, b"R\0\0\0\x0c\0\0\0\x05salt".to_vec(), "up"),
+        (user, b"R\0\0\0\x17\0\0\0\x0aSCRAM-SHA-256\0\0".to_vec(), "up"),
+        (user, [authenticated, b"Z\0\0\0\x05I"].concat(), "up"),
+        (user, error("28000"), "up"),
+        (user, [authenticated, &error("3D000")].concat(), "up"),
+        (user, error("57P03"), "SQLSTATE 57P03"),
+        (user, error("53300"), "SQLSTATE 53300"),
+        (user, [authenticated, &error("53300")].concat(), "SQLSTATE 53300"),
+    ] {
+        let preset = Preset { user: user.map(String::from), ..Preset::new("postgres") };
+        let verdict = run_preset(&preset, &[b"", &reply], usize::MAX);
+        let is_right = if expected == "up" { verdict == "up" } else { verdict.contains(expected) };
+        assert!(is_right, "{user:?} {}: {verdict}", escape(&reply));
+    }
+}
+
+#[test]
+fn the_mysql_preset_fails_if_the_login_finds_no_free_connection() {
+    let greeting = mysql_packet(0, b"\x0a");
+    for (error, is_up) in [
+        (&b"\xff\x15\x04#28000Access denied for user"[..], true),
+        (b"\xff\x10\x04#08004Too many connections", false),
+        (b"\xff\x1d\x04#08S01Server shutdown in progress", false),
+    ] {
+        let replies = [&greeting[..], &mysql_packet(2, error)];
+        let verdict = run_preset(&Preset::new("mysql"), &replies, usize::MAX);
+        assert_eq!(verdict == "up", is_up, "{verdict}");
+    }
 }

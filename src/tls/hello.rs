@@ -73,11 +73,17 @@ const RARE_CIPHERS: &[&[u16]] = &[
     // DHE-DSS with AES.
     &[0x00a2, 0x00a3, 0x0040, 0x006a, 0x0032, 0x0038],
     // AES-CCM.
-    &[0xc0ac, 0xc0ad, 0xc0ae, 0xc0af, 0xc09c, 0xc09d, 0xc09e, 0xc09f, 0xc0a0, 0xc0a1, 0xc0a2, 0xc0a3],
+    &[
+        0xc0ac, 0xc0ad, 0xc0ae, 0xc0af, 0xc09c, 0xc09d, 0xc09e, 0xc09f, 0xc0a0, 0xc0a1, 0xc0a2,
+        0xc0a3,
+    ],
     // ARIA.
     &[0xc05c, 0xc05d, 0xc060, 0xc061, 0xc050, 0xc051, 0xc052, 0xc053],
     // Camellia.
-    &[0xc072, 0xc073, 0xc076, 0xc077, 0x0041, 0x0084, 0x0045, 0x0088, 0x00ba, 0x00c0, 0x00be, 0x00c4],
+    &[
+        0xc072, 0xc073, 0xc076, 0xc077, 0x0041, 0x0084, 0x0045, 0x0088, 0x00ba, 0x00c0, 0x00be,
+        0x00c4,
+    ],
     &[0xc07a, 0xc07b, 0xc086, 0xc087, 0xc08a, 0xc08b],
     // Pre-shared keys with AES.
     &[0x00a8, 0x00a9, 0x008c, 0x00ae, 0xc035, 0xc037],
@@ -125,7 +131,16 @@ impl Client<'_> {
         hkdf_expand(Hash::Sha256, seed, b"session", &mut session);
         hkdf_expand(Hash::Sha256, seed, b"secret", &mut secret);
         let name = name.trim_end_matches('.');
-        Client { name, now, judge, wants_proof: false, offer: Offer::Usable, random, session, secret }
+        Client {
+            name,
+            now,
+            judge,
+            wants_proof: false,
+            offer: Offer::Usable,
+            random,
+            session,
+            secret,
+        }
     }
 
     /// The ClientHello (section 4.1.2), with the client's share of a group. `cookie` is the extension that

@@ -483,7 +483,8 @@ fn an_alert_after_a_certificate_request_is_unsupported_until_data_arrives_in_tls
             }
             served.send(21, &[2, 42])
         });
-        let mut session = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream).1.unwrap();
+        let mut session =
+            Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream).1.unwrap();
         if sends_data {
             assert_eq!(session.read(&mut stream).unwrap(), b"welcome");
         }

@@ -63,6 +63,11 @@ fn servers_that_greet_in_lines_get_the_last_words_of_their_clients() {
         ("<+OK POP3\r\n", "QUIT\r\n"),
         ("<* OK IMAP4rev1\r\n", "z LOGOUT\r\n"),
         ("<SSH-2.0-OpenSSH_10.0\r\n", "SSH-2.0-Probe-tcpmon\r\n"),
+        ("<Keep out\r\nSSH-2.0-x\r\n", "SSH-2.0-Probe-tcpmon\r\n"),
+        ("<Keep out\r\nSS|<H-2.0-x\r\n", "SSH-2.0-Probe-tcpmon\r\n"),
+        ("<Keep out of SSH-2.0-x\r\n", ""),
+        ("<220-Welcome\r\n5 users\r\n", "<listens>"),
+        ("<220-Welcome\r\n5 users\r\n220\r\n", "QUIT\r\n"),
         // A script has said something, or everything.
         ("<220 mx\r\n|>EHLO x\r\n|<250 mx\r\n", "QUIT\r\n"),
         ("<220 mx\r\n|>EHLO x\r\n", "<listens>"),
@@ -84,6 +89,22 @@ fn nothing_more_is_said_to_a_server_that_closes_by_itself() {
         let mut leave = Leave::default();
         leave.said(said.as_bytes());
         assert_eq!(leave.may_speak(), may_speak, "{said:?}");
+    }
+}
+
+#[test]
+fn a_postgres_session_is_terminated_only_after_a_successful_login() {
+    let startup = b"\0\0\0\x10\0\x03\0\0user\0a\0\0";
+    let ready = [POSTGRES_AUTHENTICATED, b"Z\0\0\0\x05I"].concat();
+    for (request, reply, expected) in [
+        // The connection must not be held open: it occupies a process on the server.
+        (POSTGRES_GSS_REQUEST, &b"N"[..], ""),
+        (POSTGRES_SSL_REQUEST, b"S", ""),
+        (startup, b"R\0\0\0\x0c\0\0\0\x05salt", ""),
+        (startup, POSTGRES_AUTHENTICATED, "<listens>"),
+        (startup, &ready, "X\\x00\\x00\\x00\\x04"),
+    ] {
+        assert_eq!(last_words(&[('>', request), ('<', reply)], &[]).concat(), expected);
     }
 }
 

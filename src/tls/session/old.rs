@@ -44,7 +44,11 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if self.reading.awaited.is_some() || !same(&answer, &expected) {
             return Err(bad("the handshake was changed on the way"));
         }
-        Ok(TlsSession { reading: std::mem::take(&mut self.reading), writing, may_be_refused: false })
+        Ok(TlsSession {
+            reading: std::mem::take(&mut self.reading),
+            writing,
+            may_be_refused: false,
+        })
     }
 
     /// Takes what the server still says in clear. Returns what both sides share, and the answer.
