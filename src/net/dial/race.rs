@@ -1,33 +1,35 @@
-//! Connects to that of several addresses that answers first (RFC 8305). They are tried one after
-//! another, but the next one does not wait until the one before has failed. Each has a thread, and
-//! all the time that is left.
+//! Connects to whichever of several addresses accepts first ("Happy Eyeballs", RFC 8305).
+//!
+//! The attempts start one after another, but an attempt does not wait for the previous one to
+//! fail. Each runs on its own thread until the common deadline.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, Condvar, LazyLock, Mutex};
 use std::time::Duration;
 
+use super::errors::ErrorClass;
 use crate::clock;
 use crate::model::Mono;
 use crate::threads::{Pool, lock};
 
-/// The head start of an address ("Connection Attempt Delay"). With little time it is shorter, so that
-/// the last address has half of it.
+/// The delay between two attempts (the RFC's "Connection Attempt Delay"). It is shortened if
+/// necessary, so that the last address still gets half of the available time.
 pub const HEAD_START: Duration = Duration::from_millis(250);
-/// Less than this is not worth a word.
-const LOST_MIN: Duration = Duration::from_millis(50);
-/// Most attempts at once, of all races: as many as there may be probes.
+/// The shortest delay for which an address is reported as slow.
+const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
+/// The maximum number of concurrent attempts in all races, equal to that of concurrent probes.
 const THREADS_MAX: usize = 8192;
 const STACK_BYTES: usize = 64 * 1024;
 
 static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_BYTES, THREADS_MAX));
 
-/// Connects to an address within this time.
+/// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
-/// Takes a connection that came too late, and how long it took.
+/// A function that closes a connection that lost the race. It also gets the connect time.
 pub type Lose = fn(TcpStream, SocketAddr, Duration);
 
-/// An attempt that has ended.
+/// A finished connection attempt.
 #[derive(Debug)]
 pub struct Attempt {
     pub addr: SocketAddr,
@@ -35,126 +37,157 @@ pub struct Attempt {
     pub result: io::Result<TcpStream>,
 }
 
-/// How a race has ended.
+impl Attempt {
+    /// Returns the attempt that stands for one that could not get a thread.
+    fn without_thread(addr: SocketAddr) -> Attempt {
+        Attempt { addr, took: Duration::ZERO, result: Err(io::ErrorKind::OutOfMemory.into()) }
+    }
+}
+
+/// The result of [`race`].
 #[derive(Debug)]
 pub struct RaceOutcome {
-    /// The first connection; else the last failure, if possible one that is an answer.
+    /// The first successful attempt, or else the most informative failure.
     pub attempt: Attempt,
+    /// The number of attempts that were started.
     pub tries: u32,
-    /// The address on which the winner had to wait, and for how long.
+    /// The address that delayed the winner, and the length of that delay.
     pub slow: Option<(SocketAddr, Duration)>,
 }
 
 #[derive(Default)]
 struct Race {
-    ended: Mutex<Finish>,
-    bell: Condvar,
+    state: Mutex<RaceState>,
+    attempt_finished: Condvar,
 }
 
 #[derive(Default)]
-struct Finish {
-    attempts: Vec<Attempt>,
-    /// An attempt has a thread.
-    has_begun: bool,
+struct RaceState {
+    finished: Vec<Attempt>,
+    /// Whether any attempt has got a thread.
+    has_started: bool,
     is_over: bool,
 }
 
 impl Race {
-    /// Tries an address on a thread of its own.
-    fn start(self: &Arc<Race>, addr: SocketAddr, deadline: Mono, connect: Connect, lose: Lose) {
+    /// Starts an attempt on a thread of the pool.
+    fn start_attempt(
+        self: &Arc<Race>,
+        addr: SocketAddr,
+        deadline: Mono,
+        connect: Connect,
+        close_surplus: Lose,
+    ) {
         let race = Arc::clone(self);
-        let work = move || {
-            lock(&race.ended).has_begun = true;
-            let began = clock::mono();
-            let left = deadline.since(began);
-            let timed_out = || Err(io::ErrorKind::TimedOut.into());
-            let result = if left.is_zero() { timed_out() } else { connect(&addr, left) };
-            race.end(Attempt { addr, took: clock::mono().since(began), result }, lose);
-        };
-        if POOL.run(work).is_err() {
-            self.end(unable(addr), lose);
+        let started = POOL.run(move || {
+            lock(&race.state).has_started = true;
+            let start = clock::mono();
+            let remaining = deadline.since(start);
+            let result = if remaining.is_zero() {
+                Err(io::ErrorKind::TimedOut.into())
+            } else {
+                connect(&addr, remaining)
+            };
+            let took = clock::mono().since(start);
+            race.finish_attempt(Attempt { addr, took, result }, close_surplus);
+        });
+        if started.is_err() {
+            self.finish_attempt(Attempt::without_thread(addr), close_surplus);
         }
     }
 
-    fn end(&self, attempt: Attempt, lose: Lose) {
-        let mut ended = lock(&self.ended);
-        if !ended.is_over {
-            ended.attempts.push(attempt);
-            self.bell.notify_one();
+    fn finish_attempt(&self, attempt: Attempt, close_surplus: Lose) {
+        let mut state = lock(&self.state);
+        if !state.is_over {
+            state.finished.push(attempt);
+            self.attempt_finished.notify_one();
         } else if let Ok(stream) = attempt.result {
-            drop(ended);
-            lose(stream, attempt.addr, attempt.took);
+            drop(state);
+            close_surplus(stream, attempt.addr, attempt.took);
         }
     }
 }
 
-/// Connects to one of `addrs`, of which there are some, before `deadline`.
-pub fn race(addrs: &[SocketAddr], deadline: Mono, connect: Connect, lose: Lose) -> RaceOutcome {
+/// Connects to one of `addrs`, which must not be empty, before `deadline`.
+pub fn race(
+    addrs: &[SocketAddr],
+    deadline: Mono,
+    connect: Connect,
+    close_surplus: Lose,
+) -> RaceOutcome {
     let race = Arc::new(Race::default());
-    let began = clock::mono();
-    let head_start = HEAD_START.min(deadline.since(began) / (2 * addrs.len() as u32));
-    let (mut waiting, mut next_at) = (addrs.iter(), began);
-    let mut ended = lock(&race.ended);
+    let start = clock::mono();
+    let head_start = HEAD_START.min(deadline.since(start) / (2 * addrs.len() as u32));
+    let mut started = 0;
+    let mut next_start = start;
+
+    let mut state = lock(&race.state);
     loop {
         let now = clock::mono();
-        let tries = addrs.len() - waiting.len();
-        let has_won = ended.attempts.iter().any(|attempt| attempt.result.is_ok());
-        if has_won || ended.attempts.len() == addrs.len() || now >= deadline {
-            ended.is_over = true;
-            let mut attempts = std::mem::take(&mut ended.attempts);
-            if !ended.has_begun && attempts.is_empty() {
-                // This host has too few threads: nobody was asked.
-                attempts.push(unable(addrs[0]));
+        let has_winner = state.finished.iter().any(|attempt| attempt.result.is_ok());
+        if has_winner || state.finished.len() == addrs.len() || now >= deadline {
+            state.is_over = true;
+            let mut finished = std::mem::take(&mut state.finished);
+            if !state.has_started && finished.is_empty() {
+                finished.push(Attempt::without_thread(addrs[0]));
             }
-            drop(ended);
-            return outcome(&addrs[..tries], attempts, now.since(began), lose);
+            drop(state);
+            return choose_outcome(&addrs[..started], finished, now.since(start), close_surplus);
         }
-        // Nobody waits for those that have failed.
-        if now >= next_at || ended.attempts.len() == tries {
-            if let Some(addr) = waiting.next() {
-                next_at = now.after(head_start);
-                drop(ended);
-                race.start(*addr, deadline, connect, lose);
-                ended = lock(&race.ended);
-                continue;
-            }
+
+        let has_more = started < addrs.len();
+        let all_failed = state.finished.len() == started;
+        if has_more && (all_failed || now >= next_start) {
+            next_start = now.after(head_start);
+            drop(state);
+            race.start_attempt(addrs[started], deadline, connect, close_surplus);
+            started += 1;
+            state = lock(&race.state);
+            continue;
         }
-        let until = if waiting.len() > 0 { next_at.min(deadline) } else { deadline };
-        ended = race.bell.wait_timeout(ended, until.since(now)).expect("attempts").0;
+
+        let wake_at = if has_more { next_start.min(deadline) } else { deadline };
+        let woken = race.attempt_finished.wait_timeout(state, wake_at.since(now));
+        state = woken.expect("no thread panics while it holds the lock").0;
     }
 }
 
-/// An attempt for which this host has no thread.
-fn unable(addr: SocketAddr) -> Attempt {
-    let result = Err(io::ErrorKind::OutOfMemory.into());
-    Attempt { addr, took: Duration::ZERO, result }
-}
-
-/// What came of the attempts at `tried`, after a race that took so long.
-fn outcome(
+/// Picks the deciding attempt of a race that lasted for `elapsed`, and closes other connections.
+fn choose_outcome(
     tried: &[SocketAddr],
     mut attempts: Vec<Attempt>,
-    took: Duration,
-    lose: Lose,
+    elapsed: Duration,
+    close_surplus: Lose,
 ) -> RaceOutcome {
-    let silent = |error: &io::Error| error.kind() == io::ErrorKind::TimedOut;
-    let rank = |attempt: &Attempt| match &attempt.result {
-        Ok(_) => 2,
-        Err(error) => u8::from(!silent(error)),
+    // Attempts that are still running count as timed out.
+    for addr in tried {
+        if attempts.iter().all(|attempt| attempt.addr != *addr) {
+            let result = Err(io::ErrorKind::TimedOut.into());
+            attempts.push(Attempt { addr: *addr, took: elapsed, result });
+        }
+    }
+    // Of equally good attempts, the one at the preferred address is chosen.
+    attempts.sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
+    let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
+    let slowest_addr = slowest.map(|attempt| attempt.addr);
+
+    let best = (0..attempts.len()).rev().max_by_key(|index| {
+        let result = &attempts[*index].result;
+        (result.is_ok(), result.as_ref().err().map(ErrorClass::of))
+    });
+    let attempt = attempts.swap_remove(best.expect("a race has at least one attempt"));
+
+    let delay = elapsed.saturating_sub(attempt.took);
+    let was_delayed = attempt.result.is_ok() && delay >= REPORTED_DELAY_MIN;
+    let slow = match slowest_addr {
+        Some(addr) if was_delayed && addr != attempt.addr => Some((addr, delay)),
+        _ => None,
     };
-    let spent = |addr: &SocketAddr| {
-        attempts.iter().find(|a| a.addr == *addr).map_or(Duration::MAX, |attempt| attempt.took)
-    };
-    let slowest = tried.iter().rev().max_by_key(|addr| spent(addr)).copied();
-    let best = (0..attempts.len()).max_by_key(|at| rank(&attempts[*at]));
-    let best = best.map(|at| attempts.swap_remove(at)).filter(|best| rank(best) > 0);
-    let timed_out = || Err(io::ErrorKind::TimedOut.into());
-    let attempt = best.unwrap_or_else(|| Attempt { addr: tried[0], took, result: timed_out() });
-    let lost = took.saturating_sub(attempt.took);
-    let is_late = attempt.result.is_ok() && lost >= LOST_MIN;
-    let slow = slowest.filter(|addr| is_late && *addr != attempt.addr).map(|addr| (addr, lost));
-    for Attempt { addr, took, result } in attempts {
-        let _ = result.map(|stream| lose(stream, addr, took));
+
+    for surplus in attempts {
+        if let Ok(stream) = surplus.result {
+            close_surplus(stream, surplus.addr, surplus.took);
+        }
     }
     RaceOutcome { attempt, tries: tried.len() as u32, slow }
 }

@@ -1,4 +1,4 @@
-//! Connecting: which addresses are tried, and how failures are reported.
+//! Tests which addresses are tried, and how failures are reported.
 
 use super::*;
 use std::net::TcpListener;
@@ -7,11 +7,11 @@ fn resolver(addrs: &'static [&'static str]) -> Resolver {
     Resolver::with(move |_| Ok(addrs.iter().map(|a| a.parse().unwrap()).collect()))
 }
 
-fn drop_it(_: TcpStream, _: SocketAddr, _: Duration) {}
+fn discard(_: TcpStream, _: SocketAddr, _: Duration) {}
 
-fn anything(resolver: &Resolver, address: &HostPort, deadline: Mono, retries: u32) -> Dialled {
+fn dial_any(resolver: &Resolver, address: &HostPort, deadline: Mono, retries: u32) -> Dialled {
     let any = (address, Family::Any);
-    dial(resolver, &Reach::default(), any, deadline, retries, drop_it)
+    dial(resolver, &Reach::default(), any, deadline, retries, discard)
 }
 
 fn denying(networks: &[&str]) -> Reach {
@@ -22,12 +22,32 @@ fn soon() -> Mono {
     clock::mono().after(Duration::from_secs(5))
 }
 
+#[cfg(all(target_os = "linux", not(any(target_arch = "mips", target_arch = "mips64"))))]
 #[test]
-fn lack_of_descriptors_or_memory_is_recognised() {
-    let codes = EXHAUSTED.iter().map(|code| io::Error::from_raw_os_error(*code));
-    assert!(codes.chain([io::ErrorKind::OutOfMemory.into()]).all(|e| is_exhausted(&e)));
-    for kind in [io::ErrorKind::PermissionDenied, io::ErrorKind::AddrNotAvailable] {
-        assert!(!is_exhausted(&kind.into()), "{kind}");
+fn an_error_counts_against_the_target_unless_it_is_certainly_local() {
+    let address: HostPort = "[2001:db8::7]:22".parse().unwrap();
+    let addr = address.literal().unwrap();
+    for (name, code, if_open, if_closed, cause) in [
+        ("EACCES", 13, Why::Unreachable, Why::Unreachable, "prohibited by a firewall"),
+        ("EINVAL", 22, Why::Unreachable, Why::Unreachable, "no usable route"),
+        ("EPERM", 1, Why::Unreachable, Why::Local, "does not prove that the port is closed"),
+        ("EAFNOSUPPORT", 97, Why::Unreachable, Why::Local, "does not prove"),
+        ("EOPNOTSUPP", 95, Why::Unreachable, Why::Local, "does not prove"),
+        ("EADDRNOTAVAIL", 99, Why::Local, Why::Local, "no free local port"),
+    ] {
+        let error = io::Error::from_raw_os_error(code);
+        assert_eq!(why_of(&error), if_open, "{name} on an established connection");
+
+        let mut dialled = Dialled::failed(Why::Local, String::new());
+        let attempt = Attempt { addr, took: Duration::ZERO, result: Err(error) };
+        dialled.record_attempt(attempt, &address, soon(), Duration::ZERO);
+        assert_eq!(dialled.outcome.as_ref().unwrap_err().why, if_open, "{name}");
+        assert_eq!(dialled.exhausted, if_open == Why::Local, "{name}");
+
+        dialled.require_proof_of_closed_port();
+        let failure = dialled.outcome.unwrap_err();
+        assert_eq!(failure.why, if_closed, "{name}");
+        assert!(failure.text.contains(cause), "{name}: {}", failure.text);
     }
 }
 
@@ -36,7 +56,7 @@ fn the_next_address_is_tried_on_any_error() {
     let listener = TcpListener::bind("127.0.0.2:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let address: HostPort = format!("two.example:{port}").parse().unwrap();
-    let dialled = anything(&resolver(&["127.0.0.3", "127.0.0.2"]), &address, soon(), 0);
+    let dialled = dial_any(&resolver(&["127.0.0.3", "127.0.0.2"]), &address, soon(), 0);
     assert!(dialled.outcome.is_ok());
     assert_eq!(dialled.addr, Some(listener.local_addr().unwrap()));
     assert_eq!(dialled.tries, 2);
@@ -46,7 +66,7 @@ fn the_next_address_is_tried_on_any_error() {
 fn a_refused_connection_is_retried_and_reported() {
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let address: HostPort = format!("127.0.0.1:{port}").parse().unwrap();
-    let dialled = anything(&resolver(&[]), &address, soon(), 1);
+    let dialled = dial_any(&resolver(&[]), &address, soon(), 1);
     let failure = dialled.outcome.unwrap_err();
     assert_eq!(failure.why, Why::Refused);
     assert_eq!(failure.text, format!("connect to 127.0.0.1:{port}: refused"));
@@ -56,7 +76,7 @@ fn a_refused_connection_is_retried_and_reported() {
 #[test]
 fn after_the_deadline_it_times_out_without_connecting() {
     let address: HostPort = "127.0.0.1:1".parse().unwrap();
-    let dialled = anything(&resolver(&[]), &address, clock::mono(), 3);
+    let dialled = dial_any(&resolver(&[]), &address, clock::mono(), 3);
     assert_eq!(dialled.outcome.unwrap_err().why, Why::Timeout);
     assert_eq!(dialled.tries, 0);
 }
@@ -69,7 +89,7 @@ fn only_a_name_that_is_known_to_lead_nowhere_is_a_dns_failure() {
         ("Try again", Why::Local, "no name server gave an answer: try again"),
     ] {
         let resolver = Resolver::with(move |_| Err(io::Error::other(error)));
-        let failure = anything(&resolver, &address, soon(), 1).outcome.unwrap_err();
+        let failure = dial_any(&resolver, &address, soon(), 1).outcome.unwrap_err();
         assert_eq!((failure.why, failure.text), (why, format!("resolve nowhere.example: {text}")));
     }
 }
@@ -81,7 +101,7 @@ fn it_connects_only_to_addresses_of_the_chosen_family() {
     let port = listener.local_addr().unwrap().port();
     let address: HostPort = format!("both.example:{port}").parse().unwrap();
     let of = |resolver: &Resolver, family| {
-        dial(resolver, &Reach::default(), (&address, family), soon(), 0, drop_it)
+        dial(resolver, &Reach::default(), (&address, family), soon(), 0, discard)
     };
     let dialled = of(&both, Family::V4);
     assert!(dialled.outcome.is_ok());
@@ -110,7 +130,7 @@ fn denied_addresses_are_skipped_and_reported() {
     ] {
         let address = text.parse().unwrap();
         let any = (&address, Family::Any);
-        let dialled = dial(&two, &denying(&[deny]), any, soon(), 1, drop_it);
+        let dialled = dial(&two, &denying(&[deny]), any, soon(), 1, discard);
         let failure = dialled.outcome.unwrap_err();
         assert_eq!((failure.why, dialled.tries), (why, tries), "{text} {deny}");
         assert_eq!(failure.text, format!("connect to {text}{expected}"));
@@ -119,7 +139,7 @@ fn denied_addresses_are_skipped_and_reported() {
     let accepted = listener.accept().map(|_| ());
     assert_eq!(accepted.unwrap_err().kind(), io::ErrorKind::WouldBlock);
     let (address, reach) = (name.parse().unwrap(), denying(&["127.0.0.3"]));
-    let dialled = dial(&two, &reach, (&address, Family::Any), soon(), 1, drop_it);
+    let dialled = dial(&two, &reach, (&address, Family::Any), soon(), 1, discard);
     assert_eq!(dialled.addr, Some(listener.local_addr().unwrap()));
     assert!(dialled.outcome.is_ok());
 }

@@ -1,5 +1,5 @@
-//! Which address wins, and what becomes of the others: 127.0.0.2 never answers, 127.0.0.3 answers
-//! late, and 127.0.0.4 refuses.
+//! Tests which address wins a race. 127.0.0.2 never responds, 127.0.0.3 responds late, and
+//! 127.0.0.4 refuses the connection.
 
 use std::net::TcpListener;
 use std::thread;
@@ -55,4 +55,23 @@ fn the_first_answer_wins_and_later_ones_are_left_properly() {
     let lost = LOST.0.lock().unwrap();
     let waited = LOST.1.wait_timeout_while(lost, Duration::from_secs(20), |l| !l.contains(&late));
     assert!(!waited.unwrap().1.timed_out());
+}
+
+#[test]
+fn the_most_informative_failure_is_reported_in_any_order() {
+    use io::ErrorKind::{ConnectionRefused, Other, OutOfMemory, TimedOut};
+    let addrs = [1, 2].map(|host| SocketAddr::from(([127, 0, 0, host], 1)));
+    for (weaker, stronger) in
+        [(Other, TimedOut), (TimedOut, ConnectionRefused), (ConnectionRefused, OutOfMemory)]
+    {
+        for kinds in [[weaker, stronger], [stronger, weaker]] {
+            let attempts = addrs.iter().zip(kinds).map(|(addr, kind)| Attempt {
+                addr: *addr,
+                took: Duration::ZERO,
+                result: Err(kind.into()),
+            });
+            let outcome = choose_outcome(&addrs, attempts.collect(), Duration::ZERO, lose);
+            assert_eq!(outcome.attempt.result.unwrap_err().kind(), stronger, "{kinds:?}");
+        }
+    }
 }

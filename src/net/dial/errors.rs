@@ -1,0 +1,121 @@
+//! Classifies the errors of `connect` on each platform.
+//!
+//! An error is attributed to this host only when that is certain, which means that the host has
+//! run out of file descriptors, ports or memory. Any other error means that the target is
+//! unreachable from here. [`io::ErrorKind`] is too coarse for this: it merges `EACCES` with `EPERM`
+//! and has no variant for `EHOSTDOWN` or `EMFILE`. The table therefore uses raw error numbers.
+
+use std::io;
+
+use crate::model::Why;
+
+/// What a failed connection attempt shows.
+///
+/// The variants are ordered by precedence: if the attempts at several addresses fail, the greatest
+/// one is reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ErrorClass {
+    /// The target is unreachable from here, but the attempt may never have left this host, so it
+    /// does not prove that the port is closed.
+    Inconclusive,
+    Timeout,
+    /// There is no route to the target, or a router or firewall rejected the connection.
+    Unreachable,
+    Reset,
+    Refused,
+    /// This host is out of file descriptors, ports or memory. This takes precedence because the
+    /// address that could not be tried might have accepted the connection.
+    Exhausted,
+}
+
+use ErrorClass::{Exhausted, Inconclusive, Refused, Reset, Timeout, Unreachable};
+
+/// A family of systems that share their error numbers, and a column of [`ERRORS`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Platform {
+    Linux,
+    /// Linux on MIPS, which is common in routers and has the error numbers of System V.
+    LinuxMips,
+    /// macOS, FreeBSD, NetBSD, OpenBSD and DragonFly BSD.
+    Bsd,
+    Windows,
+}
+
+impl Platform {
+    const CURRENT: Platform = if cfg!(windows) {
+        Platform::Windows
+    } else if !cfg!(any(target_os = "linux", target_os = "android")) {
+        Platform::Bsd
+    } else if cfg!(any(target_arch = "mips", target_arch = "mips64")) {
+        Platform::LinuxMips
+    } else {
+        Platform::Linux
+    };
+}
+
+/// Marks a row of [`ERRORS`] that does not apply to a platform. No error has this number.
+const NA: i32 = 0;
+
+/// The class of each known error, with its number on Linux, Linux on MIPS, BSD and Windows.
+/// Errors that are not listed are [`Inconclusive`].
+const ERRORS: &[(ErrorClass, [i32; 4])] = &[
+    (Refused, [111, 146, 61, 10061]),     // ECONNREFUSED
+    (Reset, [104, 131, 54, 10054]),       // ECONNRESET
+    (Reset, [103, 130, 53, 10053]),       // ECONNABORTED
+    (Reset, [32, 32, 32, NA]),            // EPIPE
+    (Timeout, [110, 145, 60, 10060]),     // ETIMEDOUT
+    (Unreachable, [100, 127, 50, 10050]), // ENETDOWN
+    (Unreachable, [101, 128, 51, 10051]), // ENETUNREACH
+    (Unreachable, [113, 148, 65, 10065]), // EHOSTUNREACH
+    (Unreachable, [112, 147, 64, 10064]), // EHOSTDOWN: on BSD, a host that does not answer ARP
+    (Unreachable, [13, 13, NA, NA]),      // EACCES: ICMPv6 "administratively prohibited"
+    (Unreachable, [22, 22, NA, NA]),      // EINVAL: a blackhole route
+    (Unreachable, [64, 64, NA, NA]),      // ENONET: ICMP "host isolated"
+    (Unreachable, [92, 99, NA, NA]),      // ENOPROTOOPT: ICMP "protocol unreachable"
+    (Exhausted, [23, 23, 23, NA]),        // ENFILE
+    (Exhausted, [24, 24, 24, 10024]),     // EMFILE
+    (Exhausted, [12, 12, 12, 8]),         // ENOMEM
+    (Exhausted, [105, 132, 55, 10055]),   // ENOBUFS
+    (Exhausted, [99, 126, 49, NA]),       // EADDRNOTAVAIL: no free local port
+    (Exhausted, [98, 125, 48, 10048]),    // EADDRINUSE: no free local port
+    (Exhausted, [11, 11, 35, NA]),        // EAGAIN: no free local port or routing cache entry
+];
+
+impl ErrorClass {
+    /// Classifies an error from a connection attempt on this host.
+    pub(super) fn of(error: &io::Error) -> ErrorClass {
+        if let Some(code) = error.raw_os_error() {
+            return ErrorClass::of_code(Platform::CURRENT, code);
+        }
+        // The error was made by the standard library or by this crate.
+        match error.kind() {
+            io::ErrorKind::TimedOut => Timeout,
+            io::ErrorKind::ConnectionRefused => Refused,
+            io::ErrorKind::OutOfMemory => Exhausted,
+            _ => Inconclusive,
+        }
+    }
+
+    fn of_code(platform: Platform, code: i32) -> ErrorClass {
+        for (class, codes) in ERRORS {
+            if code != NA && codes[platform as usize] == code {
+                return *class;
+            }
+        }
+        Inconclusive
+    }
+
+    /// Returns the failure kind that is recorded for this class.
+    pub(super) fn failure_kind(self) -> Why {
+        match self {
+            Refused => Why::Refused,
+            Reset => Why::Reset,
+            Timeout => Why::Timeout,
+            Unreachable | Inconclusive => Why::Unreachable,
+            Exhausted => Why::Local,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
