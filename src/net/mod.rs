@@ -3,6 +3,7 @@
 
 pub mod back_off;
 pub mod dial;
+pub(crate) mod dns;
 pub mod door;
 pub mod line;
 pub mod listen;

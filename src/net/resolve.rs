@@ -1,14 +1,16 @@
-//! Name resolution that ends in time, although `to_socket_addrs` can't.
+//! Name resolution with deadlines and a cache.
 //!
-//! Names are looked up on threads of their own, each name once however many wait for it. Who has
-//! an address at hand waits for no lookup: see [`cache`]. A thread that is stuck in the system's
-//! resolver counts against [`THREADS_MAX`].
+//! The system's resolver blocks and can't be cancelled, so lookups run on a pool of threads, and
+//! concurrent callers share one lookup per name. A caller whose name has recent addresses in the
+//! [`cache`] does not wait at all: the name is refreshed in the background.
 
 pub mod cache;
+mod confirm;
+mod queue;
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::clock;
@@ -16,70 +18,96 @@ use crate::model::{Failure, Mono};
 use crate::threads::{Pool, STACK_BYTES, lock};
 use crate::units::{Host, HostPort};
 use cache::CachedName;
+use queue::{LookupQueue, Ticket};
 
-/// Most lookups under way at once.
-pub const THREADS_MAX: usize = 16;
-/// Most names remembered; beyond it those not in flight are forgotten.
+/// The maximum number of concurrent lookups. Threads are only started when they are needed.
+pub const THREADS_MAX: usize = 128;
+/// The maximum number of cached names. Beyond it, all names without a pending lookup are evicted.
 const NAMES_MAX: usize = 100_000;
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
-/// Looks names up, with a cache; cheap to clone.
+/// A caching resolver. Clones share the cache and the threads.
 #[derive(Clone)]
-pub struct Resolver(Arc<ResolverState>);
+pub struct Resolver(Arc<Shared>);
 
-struct ResolverState {
+struct Shared {
     lookup: Box<Lookup>,
-    names: Mutex<NameCache>,
-    /// A lookup ended.
-    ended: Condvar,
+    state: Mutex<ResolverState>,
+    lookup_finished: Condvar,
     pool: Arc<Pool>,
 }
 
-type NameCache = HashMap<Box<str>, CachedName>;
+struct ResolverState {
+    names: HashMap<Box<str>, CachedName>,
+    queue: LookupQueue,
+}
+
+impl ResolverState {
+    fn entry(&mut self, host: &str) -> &mut CachedName {
+        self.names.entry(host.into()).or_default()
+    }
+
+    fn finish_lookup(&mut self, ticket: &Ticket, result: io::Result<Vec<IpAddr>>) {
+        self.queue.finish(ticket);
+        if self.names.len() > NAMES_MAX {
+            self.names.retain(|_, entry| entry.is_pending());
+        }
+        self.entry(&ticket.host).finish_lookup(result, clock::mono());
+    }
+}
 
 impl Default for Resolver {
+    /// Returns a resolver that uses the system's.
     fn default() -> Self {
-        Resolver::with(|host| Ok((host, 0).to_socket_addrs()?.map(|a| a.ip()).collect()))
+        Resolver::with(confirm::lookup)
     }
 }
 
 impl Resolver {
-    /// A resolver that asks `lookup` instead of the system.
+    /// Returns a resolver that calls `lookup` instead of the system's resolver.
     pub fn with(lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
-        Resolver(Arc::new(ResolverState {
+        let state = ResolverState { names: HashMap::new(), queue: LookupQueue::new(THREADS_MAX) };
+        Resolver(Arc::new(Shared {
             lookup: Box::new(lookup),
-            names: Mutex::default(),
-            ended: Condvar::new(),
+            state: Mutex::new(state),
+            lookup_finished: Condvar::new(),
             pool: Pool::new("resolve", STACK_BYTES, THREADS_MAX),
         }))
     }
 
-    /// The addresses of `address`, before `deadline`, the one first that answered last. With old
-    /// addresses it waits half the time at most, then returns those. Errors:
-    /// [`Why::Dns`](crate::model::Why::Dns) if a name server says that there is none, and
-    /// [`Why::Local`](crate::model::Why::Local) if there was never an answer: then nothing is
-    /// known.
+    /// Resolves `address` before `deadline`. The address that last accepted a connection is first.
+    ///
+    /// If the cached addresses are old, this waits for a lookup for at most half of the remaining
+    /// time, and then falls back on them.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`Why::Dns`](crate::model::Why::Dns) if a name server says that the name has no
+    /// address, and with [`Why::Local`](crate::model::Why::Local) if no name server answers and no
+    /// addresses are cached.
     pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
         let host = match &address.host {
             Host::Ip(ip) => return Ok(vec![SocketAddr::new(*ip, address.port)]),
             Host::Name(host) => host,
         };
         let now = clock::mono();
-        let mut names = lock(&self.0.names);
-        let entry = names.entry(host.clone()).or_default();
-        if !entry.is_at_hand(now) {
-            let left = deadline.since(now);
-            let patience = if entry.is_known() { left / 2 } else { left };
-            names = self.wait(names, host, now, now.after(patience));
-        } else if entry.is_due(now) {
-            entry.in_flight = self.look_up(host);
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        if !entry.has_recent_addrs(now) {
+            let remaining = deadline.since(now);
+            let timeout = if entry.has_addrs() { remaining / 2 } else { remaining };
+            state = self.wait_for_lookup(state, host, now, now.after(timeout));
+        } else if entry.needs_refresh(now) {
+            self.request_lookup(&mut state, host);
         }
-        let addrs = names.entry(host.clone()).or_default().addrs(address.port, now);
+
+        let addrs = state.entry(host).addrs(address.port, now);
         addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
     }
 
-    /// Waits for a lookup that ends since then, but only until `until`. Then returns [`CachedName::has_moved`].
+    /// Returns whether a probe that started at `since` used outdated addresses, as defined by
+    /// [`CachedName::has_moved`]. Waits for a fresh lookup first, but no longer than `until`.
     pub fn wait_for_move(
         &self,
         address: &HostPort,
@@ -88,52 +116,80 @@ impl Resolver {
         has_failed: bool,
     ) -> bool {
         let Host::Name(host) = &address.host else { return false };
-        let names = self.wait(lock(&self.0.names), host, since, until);
-        names.get(host).is_some_and(|entry| entry.has_moved(since, has_failed))
+        let state = self.wait_for_lookup(lock(&self.0.state), host, since, until);
+        state.names.get(host).is_some_and(|entry| entry.has_moved(since, has_failed))
     }
 
-    /// Somebody has answered at this address of a name: it is tried first from now on.
+    /// Records that `addr` accepted a connection, so that it is tried first from now on.
     pub fn note_answer(&self, address: &HostPort, addr: SocketAddr) {
         if let Host::Name(host) = &address.host {
-            lock(&self.0.names).entry(host.clone()).or_default().note_answer(addr);
+            lock(&self.0.state).entry(host).prefer(addr);
         }
     }
 
-    /// Waits for a lookup that ends at `since` or later, but only until `until`.
-    fn wait<'r>(
+    /// Returns whether `address` resolves to cached addresses that lookups have long failed to
+    /// confirm.
+    pub fn is_stale(&self, address: &HostPort) -> bool {
+        let Host::Name(host) = &address.host else { return false };
+        let state = lock(&self.0.state);
+        state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
+    }
+
+    /// Stops the lookups of `address` that have failed so far from making it stale.
+    pub fn excuse_failures(&self, address: &HostPort) {
+        if let Host::Name(host) = &address.host {
+            lock(&self.0.state).entry(host).excuse_failures(clock::mono());
+        }
+    }
+
+    /// Waits until a lookup of `host` has finished at or after `since`, but no longer than `until`.
+    fn wait_for_lookup<'r>(
         &'r self,
-        mut names: MutexGuard<'r, NameCache>,
+        mut state: MutexGuard<'r, ResolverState>,
         host: &str,
         since: Mono,
         until: Mono,
-    ) -> MutexGuard<'r, NameCache> {
+    ) -> MutexGuard<'r, ResolverState> {
         loop {
-            let left = until.since(clock::mono());
-            let entry = names.entry(host.into()).or_default();
-            if entry.was_asked(since) || left.is_zero() {
-                return names;
+            let remaining = until.since(clock::mono());
+            if remaining.is_zero() || state.entry(host).was_looked_up_since(since) {
+                return state;
             }
-            if !entry.in_flight {
-                entry.in_flight = self.look_up(host);
-            }
-            names = self.0.ended.wait_timeout(names, left).expect("names").0;
+            self.request_lookup(&mut state, host);
+            let woken = self.0.lookup_finished.wait_timeout(state, remaining);
+            state = woken.expect("no thread panics while it holds the lock").0;
         }
     }
 
-    /// Begins a lookup. If there is no thread for it, the waiters time out.
-    fn look_up(&self, host: &str) -> bool {
-        let (resolver, host) = (self.clone(), Box::<str>::from(host));
-        let work = move || {
-            let found = (resolver.0.lookup)(&host);
-            let mut names = lock(&resolver.0.names);
-            if names.len() > NAMES_MAX {
-                names.retain(|_, entry| entry.in_flight);
+    /// Queues a lookup of `host`, unless one is already pending.
+    fn request_lookup(&self, state: &mut ResolverState, host: &str) {
+        let entry = state.entry(host);
+        if entry.is_pending() {
+            return;
+        }
+        entry.begin_lookup(clock::mono());
+        let is_retry = entry.last_lookup_failed();
+        state.queue.push(host, is_retry);
+        self.start_queued_lookups(state);
+    }
+
+    fn start_queued_lookups(&self, state: &mut ResolverState) {
+        while let Some(ticket) = state.queue.start_next() {
+            let resolver = self.clone();
+            let thread_ticket = ticket.clone();
+            if let Err(error) = self.0.pool.run(move || resolver.run_lookup(&thread_ticket)) {
+                state.finish_lookup(&ticket, Err(error));
             }
-            names.entry(host).or_default().take(found, clock::mono());
-            drop(names);
-            resolver.0.ended.notify_all();
-        };
-        self.0.pool.run(work).is_ok()
+        }
+    }
+
+    fn run_lookup(&self, ticket: &Ticket) {
+        let result = (self.0.lookup)(&ticket.host);
+        let mut state = lock(&self.0.state);
+        state.finish_lookup(ticket, result);
+        self.start_queued_lookups(&mut state);
+        drop(state);
+        self.0.lookup_finished.notify_all();
     }
 }
 

@@ -1,7 +1,8 @@
-//! What is known of names, and what the errors of a lookup mean.
+//! The cached state of one host name, and the meaning of lookup errors.
 //!
-//! Pure: the caller looks names up, and passes the time. Always: addresses hold until a name server
-//! says something else. That a name leads nowhere holds only for whoever has just asked.
+//! Addresses stay valid until a name server says otherwise, so that probing continues while lookups
+//! fail. A negative answer, by contrast, only counts for the caller that was waiting for it, unless
+//! it has been repeated. This module does no I/O: the caller performs lookups and passes the time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,166 +13,245 @@ use crate::model::{Mono, Why};
 
 /// How long an answer is used before the name is looked up again.
 pub const FRESH_FOR: Duration = Duration::from_secs(20);
-/// A name that was looked up within this time is looked up again while its addresses are used.
-const AT_HAND_FOR: Duration = Duration::from_secs(300);
-/// Most addresses of a name, and most that are remembered because they have answered.
+/// The minimum pause before a failed lookup is repeated in the background (RFC 9520, section 3.2).
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// How long after a lookup the addresses may be used without waiting for the next one.
+const RECENT_FOR: Duration = Duration::from_secs(300);
+/// How long lookups must keep failing before cached addresses count as stale. The first failure is
+/// noticed up to [`FRESH_FOR`] late, so this is about half a minute after the name server failed.
+const STALE_AFTER: Duration = Duration::from_secs(20);
+/// How long a lookup may be pending before it counts as failing.
+const HANGING_AFTER: Duration = Duration::from_secs(3);
+/// The maximum number of addresses per name, and of preferred addresses.
 const ADDRS_MAX: usize = 32;
 
-/// What std puts before the system's text.
-const FRAME: &str = "failed to lookup address information: ";
-/// What systems say when a name server has answered, and what that means. Without a network, macOS
-/// says that no name exists, so its text is not here.
-const ANSWERS: [(&str, &str); 7] = [
-    // glibc; musl and FreeBSD 14; older FreeBSD and NetBSD; OpenBSD.
-    ("name or service not known", NO_NAME),
-    ("name does not resolve", NO_NAME),
-    ("hostname nor servname provided, or not known", NO_NAME),
-    ("name or service is not known", NO_NAME),
-    // glibc and FreeBSD; musl; OpenBSD.
-    ("no address associated with hostname", NO_ADDRESS),
-    ("name has no usable address", NO_ADDRESS),
-    ("no address associated with name", NO_ADDRESS),
+/// The prefix that the standard library adds to the text of `gai_strerror`.
+const STD_PREFIX: &str = "failed to lookup address information: ";
+/// The texts of `EAI_NONAME` and `EAI_NODATA`, whose numbers the standard library does not expose.
+const NEGATIVE_TEXTS: [(&str, &str); 8] = [
+    ("name or service not known", NO_NAME), // glibc
+    ("name does not resolve", NO_NAME),     // musl, FreeBSD 14
+    ("hostname nor servname provided, or not known", NO_NAME), // older FreeBSD, NetBSD
+    ("nodename nor servname provided, or not known", NO_NAME), // macOS
+    ("name or service is not known", NO_NAME), // OpenBSD
+    ("no address associated with hostname", NO_ADDRESS), // glibc, FreeBSD
+    ("name has no usable address", NO_ADDRESS), // musl
+    ("no address associated with name", NO_ADDRESS), // OpenBSD
 ];
-/// The same for Windows: `WSAHOST_NOT_FOUND` and `WSANO_DATA`.
-const CODES: [(i32, &str); 2] = [(11001, NO_NAME), (11004, NO_ADDRESS)];
+/// The corresponding codes on Windows: `WSAHOST_NOT_FOUND` and `WSANO_DATA`.
+const NEGATIVE_CODES: [(i32, &str); 2] = [(11001, NO_NAME), (11004, NO_ADDRESS)];
+
 const NO_NAME: &str = "there is no such name";
 const NO_ADDRESS: &str = "the name has no address";
+const NO_ANSWER: &str = "no name server gave an answer";
 
-const SILENCE: &str = "no name server gave an answer";
-
-/// What a name server says of a name.
+/// A name server's answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum DnsAnswer {
     Addrs(Vec<IpAddr>),
-    /// It leads nowhere, and why.
-    Gone(&'static str),
+    /// The name does not exist or has no address, as the text explains.
+    Negative(&'static str),
 }
 
-/// What is known of one name.
+impl DnsAnswer {
+    /// Interprets the result of a lookup. The error says why no name server answered.
+    fn from_lookup(result: io::Result<Vec<IpAddr>>) -> Result<DnsAnswer, String> {
+        let found = match result {
+            Ok(found) => found,
+            Err(error) => return interpret_error(&error).map(DnsAnswer::Negative),
+        };
+        if found.is_empty() {
+            return Ok(DnsAnswer::Negative(NO_ADDRESS));
+        }
+
+        let mut addrs = Vec::new();
+        for addr in found {
+            if !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
+                addrs.push(addr);
+            }
+        }
+        Ok(DnsAnswer::Addrs(addrs))
+    }
+
+    /// Returns whether this answer contains nothing that `previous` did not.
+    fn repeats(&self, previous: &DnsAnswer) -> bool {
+        match (self, previous) {
+            (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
+                addrs.iter().all(|addr| known.contains(addr))
+            }
+            (DnsAnswer::Negative(_), DnsAnswer::Negative(_)) => true,
+            _ => false,
+        }
+    }
+}
+
+/// The cache entry of one name.
 #[derive(Debug, Default)]
 pub struct CachedName {
-    /// The last answer, and when it was first given.
+    /// The latest answer, and when it was first given.
     answer: Option<(DnsAnswer, Mono)>,
-    /// Why the last lookup had none.
-    silence: Option<String>,
-    /// When that lookup ended.
-    ended_at: Option<Mono>,
-    /// Whether there is a lookup now.
-    pub in_flight: bool,
-    /// Where somebody has answered, the latest first.
-    answered: Vec<SocketAddr>,
+    /// Why the latest lookup got no answer, if it got none.
+    failure: Option<String>,
+    /// When the latest lookup finished.
+    finished_at: Option<Mono>,
+    /// When the lookup that is queued or running was requested.
+    pending_since: Option<Mono>,
+    /// When the first lookup after the latest answer was requested.
+    unanswered_since: Option<Mono>,
+    /// The addresses that have accepted connections, most recent first.
+    preferred: Vec<SocketAddr>,
 }
 
 impl CachedName {
-    /// Whether a lookup has ended at `since` or later.
-    pub fn was_asked(&self, since: Mono) -> bool {
-        self.ended_at.is_some_and(|at| at >= since)
+    /// Returns whether a lookup has finished at or after `since`.
+    pub fn was_looked_up_since(&self, since: Mono) -> bool {
+        self.finished_at.is_some_and(|at| at >= since)
     }
 
-    /// Whether it should be looked up again.
-    pub fn is_due(&self, now: Mono) -> bool {
-        !self.in_flight && self.ended_at.is_none_or(|at| now.since(at) >= FRESH_FOR)
+    /// Returns whether a lookup is queued or running.
+    pub fn is_pending(&self) -> bool {
+        self.pending_since.is_some()
     }
 
-    /// Whether it has addresses, as far as is known.
-    pub fn is_known(&self) -> bool {
+    pub(super) fn last_lookup_failed(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    /// Returns whether a background lookup should start now.
+    pub fn needs_refresh(&self, now: Mono) -> bool {
+        let pause = if self.last_lookup_failed() { RETRY_AFTER } else { FRESH_FOR };
+        !self.is_pending() && self.finished_at.is_none_or(|at| now.since(at) >= pause)
+    }
+
+    /// Returns whether the latest answer had addresses.
+    pub fn has_addrs(&self) -> bool {
         matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
     }
 
-    /// Whether they can be used without a new lookup.
-    pub fn is_at_hand(&self, now: Mono) -> bool {
-        self.is_known() && self.ended_at.is_some_and(|at| now.since(at) < AT_HAND_FOR)
+    /// Returns whether there are addresses that can be used without waiting for a lookup.
+    pub fn has_recent_addrs(&self, now: Mono) -> bool {
+        self.has_addrs() && self.finished_at.is_some_and(|at| now.since(at) < RECENT_FOR)
     }
 
-    /// Takes the result of a lookup.
-    pub fn take(&mut self, found: io::Result<Vec<IpAddr>>, now: Mono) {
-        self.in_flight = false;
-        self.ended_at = Some(now);
-        let answer = match found {
-            Ok(found) if found.is_empty() => DnsAnswer::Gone(NO_ADDRESS),
-            Ok(found) => {
-                let mut addrs: Vec<IpAddr> = Vec::new();
-                for addr in found {
-                    if !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
-                        addrs.push(addr);
-                    }
-                }
-                DnsAnswer::Addrs(addrs)
+    /// Returns whether there are addresses, but lookups have failed or hung for [`STALE_AFTER`].
+    ///
+    /// Time alone does not make an entry stale: a single failure counts only for as long as that
+    /// lookup took, however late the next one is.
+    pub(super) fn is_stale(&self, now: Mono) -> bool {
+        let Some(since) = self.unanswered_since else { return false };
+        let stale_at = since.after(STALE_AFTER);
+        let still_failed = self.was_looked_up_since(stale_at);
+        let still_hangs = self
+            .pending_since
+            .is_some_and(|requested| now.since(requested.max(stale_at)) >= HANGING_AFTER);
+        self.has_addrs() && (still_failed || still_hangs)
+    }
+
+    /// Restarts the period after which failing lookups make the entry stale.
+    pub(super) fn excuse_failures(&mut self, now: Mono) {
+        self.unanswered_since = if self.is_pending() { Some(now) } else { None };
+    }
+
+    /// Records that a lookup has been requested.
+    pub fn begin_lookup(&mut self, now: Mono) {
+        self.pending_since = Some(now);
+        self.unanswered_since.get_or_insert(now);
+    }
+
+    /// Records the result of a lookup.
+    pub fn finish_lookup(&mut self, result: io::Result<Vec<IpAddr>>, now: Mono) {
+        self.pending_since = None;
+        self.finished_at = Some(now);
+        let answer = match DnsAnswer::from_lookup(result) {
+            Ok(answer) => answer,
+            Err(failure) => {
+                self.failure = Some(failure);
+                return;
             }
-            Err(error) => match meaning(&error) {
-                Ok(gone) => DnsAnswer::Gone(gone),
-                Err(silence) => {
-                    self.silence = Some(silence);
-                    return;
-                }
-            },
         };
-        let since = match &self.answer {
-            Some((before, since)) if brings_nothing(before, &answer) => *since,
+
+        let first_given = match &self.answer {
+            Some((previous, first_given)) if answer.repeats(previous) => *first_given,
             _ => now,
         };
-        self.silence = None;
-        self.answer = Some((answer, since));
+        self.answer = Some((answer, first_given));
+        self.failure = None;
+        self.unanswered_since = None;
     }
 
-    /// The addresses, the one first that answered last; else what somebody has learnt who has asked
-    /// since then.
+    /// Returns the addresses, preferred ones first, for a caller that began to wait at `since`.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`Why::Dns`] after a current negative answer, and otherwise with [`Why::Local`].
     pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (Why, String)> {
-        match (&self.answer, &self.silence) {
-            (Some((DnsAnswer::Addrs(addrs), _)), _) => {
+        match &self.answer {
+            Some((DnsAnswer::Addrs(ips), _)) => {
                 let mut addrs: Vec<SocketAddr> =
-                    addrs.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
-                let place = |addr: &SocketAddr| self.answered.iter().position(|a| a == addr);
-                addrs.sort_by_key(|addr| place(addr).unwrap_or(ADDRS_MAX));
+                    ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
+                addrs.sort_by_key(|addr| {
+                    self.preferred.iter().position(|known| known == addr).unwrap_or(ADDRS_MAX)
+                });
                 Ok(addrs)
             }
-            (Some((DnsAnswer::Gone(why), _)), None) if self.was_asked(since) => {
-                Err((Why::Dns, why.to_string()))
+            Some((DnsAnswer::Negative(text), first_given))
+                if self.is_negative_answer_current(*first_given, since) =>
+            {
+                Err((Why::Dns, text.to_string()))
             }
-            (_, silence) => {
-                Err((Why::Local, silence.clone().unwrap_or_else(|| SILENCE.to_string())))
-            }
+            _ => Err((Why::Local, self.failure.as_deref().unwrap_or(NO_ANSWER).to_string())),
         }
     }
 
-    /// Somebody has answered there.
-    pub fn note_answer(&mut self, addr: SocketAddr) {
-        self.answered.retain(|known| *known != addr);
-        self.answered.insert(0, addr);
-        self.answered.truncate(ADDRS_MAX);
+    /// Returns whether a negative answer applies to a caller that began to wait at `since`.
+    ///
+    /// A recent answer that was given twice also applies. Otherwise a name server that is slower
+    /// than the probe's timeout could never report that a name is gone.
+    fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
+        let Some(finished_at) = self.finished_at else { return false };
+        let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;
+        !self.last_lookup_failed() && (finished_at >= since || is_repeated)
     }
 
-    /// Whether what was found since then does not count, as the name leads elsewhere by now. If it only has other
-    /// addresses, that matters to whoever `has_failed`.
+    /// Moves `addr` to the front of the preferred addresses.
+    pub fn prefer(&mut self, addr: SocketAddr) {
+        self.preferred.retain(|known| *known != addr);
+        self.preferred.insert(0, addr);
+        self.preferred.truncate(ADDRS_MAX);
+    }
+
+    /// Returns whether the result of a probe that started at `since` must be discarded.
+    ///
+    /// That is the case if the name has since disappeared, or if the probe `has_failed` and the
+    /// name has since gained an address.
     pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
-        match &self.answer {
-            Some((answer, at)) => {
-                *at >= since && (has_failed || matches!(answer, DnsAnswer::Gone(_)))
-            }
-            None => false,
-        }
+        let Some((answer, first_given)) = &self.answer else { return false };
+        *first_given >= since && (has_failed || matches!(answer, DnsAnswer::Negative(_)))
     }
 }
 
-/// Whether an answer has only what the one before had.
-fn brings_nothing(before: &DnsAnswer, answer: &DnsAnswer) -> bool {
-    match (before, answer) {
-        (DnsAnswer::Addrs(before), DnsAnswer::Addrs(addrs)) => {
-            addrs.iter().all(|a| before.contains(a))
-        }
-        (DnsAnswer::Gone(_), DnsAnswer::Gone(_)) => true,
-        _ => false,
-    }
+/// Returns whether `error` claims that the name does not exist or has no address.
+pub(super) fn is_negative_answer(error: &io::Error) -> bool {
+    interpret_error(error).is_ok()
 }
 
-/// What a name server has said, if the error is its answer; else why there was none.
-fn meaning(error: &io::Error) -> Result<&'static str, String> {
-    let text = error.to_string();
-    let text = text.strip_prefix(FRAME).unwrap_or(&text);
-    let code = CODES.iter().find(|(code, _)| error.raw_os_error() == Some(*code));
-    let known = || ANSWERS.iter().find(|(known, _)| text.eq_ignore_ascii_case(known));
-    let answer = code.map(|(_, answer)| *answer).or_else(|| known().map(|(_, answer)| *answer));
-    answer.ok_or_else(|| format!("{SILENCE}: {}", plain(text)))
+/// Returns the text of the negative answer that `error` stands for, or else the reason why there
+/// was no answer.
+fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
+    for (code, answer) in NEGATIVE_CODES {
+        if error.raw_os_error() == Some(code) {
+            return Ok(answer);
+        }
+    }
+
+    let message = error.to_string();
+    let text = message.strip_prefix(STD_PREFIX).unwrap_or(&message);
+    for (known, answer) in NEGATIVE_TEXTS {
+        if text.eq_ignore_ascii_case(known) {
+            return Ok(answer);
+        }
+    }
+    Err(format!("{NO_ANSWER}: {}", plain(text)))
 }
 
 #[cfg(test)]

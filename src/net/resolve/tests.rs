@@ -61,7 +61,7 @@ fn a_lookup_that_hangs_says_nothing_of_the_name() {
 }
 
 #[test]
-fn who_has_an_address_waits_for_no_lookup_but_may_ask_for_changes() {
+fn cached_addresses_are_returned_at_once_and_changes_can_be_awaited() {
     let (say, answers) = mpsc::channel();
     let answers = Mutex::new(answers);
     let resolver = Resolver::with(move |_| {
@@ -85,4 +85,21 @@ fn who_has_an_address_waits_for_no_lookup_but_may_ask_for_changes() {
             assert_eq!(found, expected, "{answer}");
         }
     }
+}
+
+#[test]
+fn lookups_that_hang_do_not_delay_other_names() {
+    let (_open, gate) = mpsc::channel::<()>();
+    let gate = Mutex::new(gate);
+    let resolver = Resolver::with(move |host| {
+        if host.ends_with(".vpn.example") {
+            let _ = gate.lock().unwrap().recv();
+        }
+        Ok(vec!["127.0.0.1".parse().unwrap()])
+    });
+    for number in 0..2 * THREADS_MAX {
+        let host = format!("host{number}.vpn.example");
+        resolver.request_lookup(&mut lock(&resolver.0.state), &host);
+    }
+    assert!(resolver.resolve(&address(), within(20_000)).is_ok());
 }

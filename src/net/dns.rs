@@ -1,0 +1,131 @@
+//! Encodes DNS queries and parses their replies (RFC 1035, section 4). This module does no I/O.
+
+use std::fmt;
+
+const HEADER_BYTES: usize = 12;
+const LABEL_BYTES_MAX: usize = 63;
+/// The maximum length of an encoded name, including its length bytes.
+const NAME_BYTES_MAX: usize = 255;
+/// The length of a question's type and class.
+const TYPE_AND_CLASS_BYTES: usize = 4;
+const CLASS_INTERNET: u16 = 1;
+
+const FLAG_REPLY: u16 = 0x8000;
+const OPCODE_MASK: u16 = 0x7800;
+const FLAG_RECURSION_DESIRED: u16 = 0x0100;
+const RESPONSE_CODE_MASK: u16 = 0x000f;
+
+/// The maximum length of a message over UDP without EDNS.
+pub(crate) const UDP_BYTES_MAX: usize = 512;
+
+/// The type of record that a query asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RecordType(u16);
+
+impl RecordType {
+    pub(crate) const A: RecordType = RecordType(1);
+}
+
+/// The response code (RCODE) of a reply. It is displayed as its usual mnemonic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ResponseCode(u16);
+
+impl ResponseCode {
+    pub(crate) const NOERROR: ResponseCode = ResponseCode(0);
+    pub(crate) const NXDOMAIN: ResponseCode = ResponseCode(3);
+}
+
+impl fmt::Display for ResponseCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const NAMES: [&str; 6] =
+            ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED"];
+        match NAMES.get(usize::from(self.0)) {
+            Some(name) => f.write_str(name),
+            None => write!(f, "response code {}", self.0),
+        }
+    }
+}
+
+/// An encoded recursive query with one question.
+#[derive(Debug)]
+pub(crate) struct Query {
+    bytes: Vec<u8>,
+}
+
+/// The header of a reply to a [`Query`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reply {
+    pub(crate) code: ResponseCode,
+    /// The number of records in the answer section.
+    pub(crate) answer_count: u16,
+}
+
+impl Query {
+    /// Encodes a query for `name`, which may end with a dot. `id` should be unpredictable.
+    ///
+    /// Returns `None` if a label is empty, or if a label or the whole name is too long.
+    pub(crate) fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
+        let mut bytes = Vec::new();
+        for field in [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0] {
+            bytes.extend(field.to_be_bytes());
+        }
+
+        for label in name.strip_suffix('.').unwrap_or(name).split('.') {
+            if label.is_empty() || label.len() > LABEL_BYTES_MAX {
+                return None;
+            }
+            bytes.push(label.len() as u8);
+            bytes.extend(label.as_bytes());
+        }
+        bytes.push(0);
+        if bytes.len() - HEADER_BYTES > NAME_BYTES_MAX {
+            return None;
+        }
+
+        bytes.extend(record_type.0.to_be_bytes());
+        bytes.extend(CLASS_INTERNET.to_be_bytes());
+        Some(Query { bytes })
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Parses `message`, or returns `None` if it is malformed or not a reply to this query.
+    pub(crate) fn parse_reply(&self, message: &[u8]) -> Option<Reply> {
+        let (header, body) = message.split_at_checked(HEADER_BYTES)?;
+        let flags = read_u16(header, 2);
+        if header[..2] != self.bytes[..2] || flags & (FLAG_REPLY | OPCODE_MASK) != FLAG_REPLY {
+            return None;
+        }
+
+        let code = ResponseCode(flags & RESPONSE_CODE_MASK);
+        let is_error = code != ResponseCode::NOERROR && code != ResponseCode::NXDOMAIN;
+        let matches_question = match read_u16(header, 4) {
+            // Some servers omit the question when they refuse a query.
+            0 => is_error,
+            1 => self.is_repeated_in(body),
+            _ => false,
+        };
+        if !matches_question {
+            return None;
+        }
+        Some(Reply { code, answer_count: read_u16(header, 6) })
+    }
+
+    /// Returns whether `body` begins with this query's question. Names are case-insensitive.
+    fn is_repeated_in(&self, body: &[u8]) -> bool {
+        let question = &self.bytes[HEADER_BYTES..];
+        let Some(repeated) = body.get(..question.len()) else { return false };
+        let name_len = question.len() - TYPE_AND_CLASS_BYTES;
+        repeated[..name_len].eq_ignore_ascii_case(&question[..name_len])
+            && repeated[name_len..] == question[name_len..]
+    }
+}
+
+fn read_u16(bytes: &[u8], offset: usize) -> u16 {
+    u16::from_be_bytes([bytes[offset], bytes[offset + 1]])
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,92 @@
+//! Decides which lookup runs next, so that lookups that hang can't starve the others.
+//!
+//! A lookup blocks its thread until the system's resolver gives up, typically after ten seconds,
+//! and lookups tend to hang together, for example for all names behind a VPN. They are therefore
+//! grouped by parent domain, and names whose previous lookup failed form one further group. The
+//! groups take turns, and a group may only start a lookup while it occupies fewer threads than are
+//! free. One group thus gets at most half of the threads, two get a third each, and so on.
+
+use std::collections::{HashMap, VecDeque};
+
+/// A set of lookups that are likely to hang together.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum Group {
+    Domain(Box<str>),
+    Retries,
+}
+
+/// A lookup that may run now. It must be passed to [`LookupQueue::finish`] afterwards.
+#[derive(Debug, Clone)]
+pub(super) struct Ticket {
+    pub(super) host: Box<str>,
+    group: Group,
+}
+
+#[derive(Debug, Default)]
+struct GroupState {
+    waiting: VecDeque<Box<str>>,
+    running: usize,
+}
+
+/// The lookups that are waiting or running. The caller adds each name at most once at a time.
+#[derive(Debug)]
+pub(super) struct LookupQueue {
+    groups: HashMap<Group, GroupState>,
+    /// The groups that have waiting lookups, in the order of their turns.
+    turns: VecDeque<Group>,
+    free_threads: usize,
+}
+
+impl LookupQueue {
+    pub(super) fn new(threads: usize) -> LookupQueue {
+        LookupQueue { groups: HashMap::new(), turns: VecDeque::new(), free_threads: threads }
+    }
+
+    /// Adds a lookup. `is_retry` says whether the previous lookup of this name failed.
+    pub(super) fn push(&mut self, host: &str, is_retry: bool) {
+        let group = if is_retry {
+            Group::Retries
+        } else {
+            let parent = host.split_once('.').map_or("", |(_, parent)| parent);
+            Group::Domain(parent.into())
+        };
+        let state = self.groups.entry(group.clone()).or_default();
+        if state.waiting.is_empty() {
+            self.turns.push_back(group);
+        }
+        state.waiting.push_back(host.into());
+    }
+
+    /// Takes the next lookup that may run, if there is one.
+    pub(super) fn start_next(&mut self) -> Option<Ticket> {
+        if self.free_threads == 0 {
+            return None;
+        }
+        // Only groups with running lookups are skipped, so the search is short.
+        let turn =
+            self.turns.iter().position(|group| self.groups[group].running < self.free_threads)?;
+        let group = self.turns.remove(turn)?;
+        let state = self.groups.get_mut(&group)?;
+        let host = state.waiting.pop_front()?;
+
+        state.running += 1;
+        self.free_threads -= 1;
+        if !state.waiting.is_empty() {
+            self.turns.push_back(group.clone());
+        }
+        Some(Ticket { host, group })
+    }
+
+    /// Frees the thread of a lookup that has ended.
+    pub(super) fn finish(&mut self, ticket: &Ticket) {
+        let state = self.groups.get_mut(&ticket.group).expect("a running lookup has a group");
+        state.running -= 1;
+        self.free_threads += 1;
+        if state.running == 0 && state.waiting.is_empty() {
+            self.groups.remove(&ticket.group);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
