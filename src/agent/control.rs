@@ -1,4 +1,4 @@
-//! The control socket of the running agent (see [`local`]): its status.
+//! The agent's control socket, over which `--status` queries a running agent. See [`local`].
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,38 +11,42 @@ use crate::net::local;
 use crate::text;
 use crate::units::{counted, latency_text, size_text};
 
-/// Asks for all figures.
+/// The request for full statistics as JSON.
 const JSON: &str = "status --json";
 
-/// Answers on the control socket from now on.
+/// Starts serving the control socket in `dir` in the background.
 pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
     let agent = Arc::clone(agent);
     local::serve(dir, 1, move |request| match request {
         JSON => Ok(json_line(&agent)),
-        _ => Ok(text(&agent)),
+        _ => Ok(status_text(&agent)),
     })
 }
 
-/// Asks the agent that runs on `dir` for its status: for people, or one line of JSON.
+/// Queries the status of the agent that uses `dir`, as human-readable text or one line of JSON.
 pub fn ask_status(dir: &Path, as_json: bool) -> Result<String> {
     let request = if as_json { JSON } else { "status" };
     let status = local::ASK.on(dir, request.as_bytes())?.ok_or_else(|| not_running(dir))?;
-    // Whoever may write to the directory could have put another socket there.
+    // The response is untrusted, because anyone who can write to `dir` can replace the socket.
     Ok(text::escape_lines(&String::from_utf8_lossy(&status)))
 }
 
-/// That no agent runs, and how to start or reach one.
+/// Returns the error for when no agent is running, with a hint on how to start or reach one.
 pub fn not_running(dir: &Path) -> Error {
     let is_service = files::service_dir("agent").is_some_and(|service| service == dir);
     let start = if is_service { files::start_service("agent") } else { "tcpmon-agent".into() };
-    let more = files::is_service_closed("agent")
-        .then(|| format!("; for the service: {}", files::typed("sudo")));
-    let (dir, more) = (files::shown(dir), more.unwrap_or_default());
+    let more = if files::is_service_closed("agent") {
+        format!("; for the service: {}", files::typed("sudo"))
+    } else {
+        String::new()
+    };
+    let dir = files::shown(dir);
     Error::new(format!("no agent runs on {dir}: start one with {start}{more}"))
 }
 
-fn text(agent: &Agent) -> String {
-    let (load, spool) = (agent.prober.load(), &agent.recorder.spool);
+fn status_text(agent: &Agent) -> String {
+    let load = agent.prober.load();
+    let spool = &agent.recorder.spool;
     let mut out = format!("agent {} probes {}\n", agent.name, counted(load.rows, "target"));
     for (manager, is_connected) in lock(&agent.managers).links() {
         let state = if is_connected { "connected" } else { "not connected" };
@@ -53,7 +57,8 @@ fn text(agent: &Agent) -> String {
     if let Some(us) = load.late.quantile(0.99) {
         out += &format!("; 99% of them started at most {} late", latency_text(us));
     }
-    let (size, dropped) = (size_text(spool.bytes()), spool.dropped());
+    let size = size_text(spool.bytes());
+    let dropped = spool.dropped();
     out += &format!("\nresults on disk: {size}; dropped: {dropped}\n");
     out + &spool.trouble().map(|trouble| trouble + "\n").unwrap_or_default()
 }

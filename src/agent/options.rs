@@ -1,4 +1,4 @@
-//! The agent's command line, with the key files that it names.
+//! Parses the agent's command line and loads the files that it refers to.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf, absolute};
@@ -19,7 +19,7 @@ use crate::model::Name;
 use crate::net::listen;
 use crate::units::{HostPort, Reach, duration_text, parse_duration, size_from};
 
-/// Longest time for which records wait to be written together.
+/// Maximum value of `--flush`, the time for which records are batched before being written.
 const FLUSH_MAX: Duration = Duration::from_secs(10);
 
 pub const PROGRAM: Program = Program {
@@ -69,9 +69,9 @@ pub const PROGRAM: Program = Program {
 };
 
 pub struct AgentOptions {
-    /// See [`super::built_in`].
+    /// Whether the agent runs inside a manager. See [`super::built_in`].
     pub is_built_in: bool,
-    /// `None` if it only connects to managers.
+    /// The address on which to accept managers, or `None` if the agent only dials out.
     pub listen: Option<SocketAddr>,
     pub managers: Vec<HostPort>,
     pub keys: Option<Vec<Key>>,
@@ -80,26 +80,27 @@ pub struct AgentOptions {
     /// The addresses that may be probed.
     pub reach: Reach,
     pub web: Option<web::WebOptions>,
-    /// Who is notified when a manager is away.
+    /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertRule>,
 }
 
 impl AgentOptions {
-    /// What an agent without arguments does, when it has joined this manager.
+    /// Returns the options of an agent that is started without arguments.
     pub fn usual(joined: Option<Joined>) -> Result<AgentOptions, Fail> {
         AgentOptions::read(&cli::parse(&PROGRAM, Vec::new())?, joined)
     }
 
-    /// What the agent within the manager does.
+    /// Returns the options of the manager's built-in agent.
     pub fn built_in(name: &Name, sync_plain_every: Duration) -> AgentOptions {
-        let mut usual = AgentOptions::usual(None).expect("no option is needed");
-        usual.spool.sync_plain_every = sync_plain_every.max(usual.spool.sync_plain_every);
-        AgentOptions { is_built_in: true, listen: None, name: name.clone(), ..usual }
+        let mut defaults = AgentOptions::usual(None).expect("the default options are valid");
+        defaults.spool.sync_plain_every = sync_plain_every.max(defaults.spool.sync_plain_every);
+        AgentOptions { is_built_in: true, listen: None, name: name.clone(), ..defaults }
     }
 
-    /// Reads it, key files included, beside the manager that the agent has joined.
+    /// Builds the options from `args` and loads the key files. If the agent has joined a manager,
+    /// that manager and its key are added to those on the command line.
     pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, Fail> {
-        let mut managers = addresses(args)?;
+        let mut managers = manager_addresses(args)?;
         managers.extend(joined.as_ref().map(|joined| joined.manager.clone()));
         let listen = if managers.is_empty() {
             Some(args.value("--listen", listen::address)?)
@@ -108,17 +109,18 @@ impl AgentOptions {
         };
         let mut key_files: Vec<PathBuf> = args.all("--key-file").map(PathBuf::from).collect();
         key_files.extend(joined.map(|joined| joined.key_file));
-        check_exposure((!key_files.is_empty(), args.flag("--insecure")), listen, &managers)?;
-        let keys = keys(key_files)?;
-        let of_key = keys.iter().flatten().find_map(|key| key.agent.clone());
-        let name = args.parsed("--name", str::parse)?.or(of_key);
+        check_exposure(!key_files.is_empty(), args.flag("--insecure"), listen, &managers)?;
+        let keys = read_keys(key_files)?;
+
+        let name_in_key = keys.iter().flatten().find_map(|key| key.agent.clone());
+        let name = args.parsed("--name", str::parse)?.or(name_in_key);
         let name = name.unwrap_or_else(|| files::host_name("agent"));
         Ok(AgentOptions {
             is_built_in: false,
             listen,
             managers,
             keys,
-            alert: args.parsed("--alert", |text| alert(&name, text))?,
+            alert: args.parsed("--alert", |text| parse_alert(&name, text))?,
             name,
             spool: spool::SpoolOptions {
                 limit: args.value("--spool-limit", |text| size_from(spool::LIMIT_MIN, text))?,
@@ -131,16 +133,20 @@ impl AgentOptions {
     }
 }
 
-/// Who gets the messages of this agent: a program, or a webhook in the form of its service.
-fn alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
+/// Parses `--alert`: an executable, a webhook URL, or a file that contains such a URL. The payload
+/// format of a webhook is inferred from its URL.
+fn parse_alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
     let path = absolute(text).ok().filter(|path| files::is_program(path));
     let way = if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
         Way::Run(vec![path])
     } else {
-        let wrong = |error| format!("expected a program that can be run, or a URL ({error})");
-        let is_url = text.contains("://");
-        let read = || files::read_url(text.as_ref()).map_err(wrong);
-        let url = if is_url { text.parse()? } else { read()? };
+        let url = if text.contains("://") {
+            text.parse()?
+        } else {
+            files::read_url(text.as_ref()).map_err(|error| {
+                format!("expected a program that can be run, or a URL ({error})")
+            })?
+        };
         let body = Form::of(&url);
         body.check(&url)?;
         Way::Webhook { url, body }
@@ -148,7 +154,7 @@ fn alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
     Ok(AlertRule { name: agent.clone(), way, ..AlertRule::default() })
 }
 
-/// How HTTP is answered, if it is.
+/// Reads the options of the HTTP server. Returns `None` without `--http`.
 fn read_web(args: &Args) -> Result<Option<web::WebOptions>, Fail> {
     let file = args.get("--modules");
     let Some(access) = Access::read(args)? else {
@@ -162,7 +168,7 @@ fn read_web(args: &Args) -> Result<Option<web::WebOptions>, Fail> {
         None => Vec::new(),
     };
     if modules.iter().all(|m| m.name.as_str() != MODULE_DEFAULT) {
-        let name = MODULE_DEFAULT.parse().expect("a valid name");
+        let name = MODULE_DEFAULT.parse().expect("the default module's name is valid");
         modules.push(ProbeModule { name, ..ProbeModule::default() });
     }
     let allowed = match args.get("--allow") {
@@ -183,7 +189,7 @@ fn read_modules(path: &str) -> Result<Vec<ProbeModule>> {
     })
 }
 
-fn addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
+fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
     let mut managers: Vec<HostPort> = Vec::new();
     for text in args.all("--manager") {
         let address =
@@ -200,16 +206,19 @@ fn addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
     }
 }
 
-/// The keys in these files; `None` without any.
-fn keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
-    let read = |path| Ok(KeyFile::open(path, Holder::Agent)?.reread().0);
-    let keys = files.into_iter().map(read).collect::<Result<Vec<_>>>()?.concat();
-    Ok(Some(keys).filter(|keys| !keys.is_empty()))
+/// Reads all keys in `files`. Returns `None` if there are none.
+fn read_keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
+    let mut keys = Vec::new();
+    for path in files {
+        keys.extend(KeyFile::open(path, Holder::Agent)?.reread().0);
+    }
+    Ok(if keys.is_empty() { None } else { Some(keys) })
 }
 
-/// Beyond loopback a link needs a key, unless the user says that it does not.
+/// Requires a key for any connection on a non-loopback address, unless `--insecure` is given.
 fn check_exposure(
-    (keyed, insecure): (bool, bool),
+    keyed: bool,
+    insecure: bool,
     listen: Option<SocketAddr>,
     managers: &[HostPort],
 ) -> Result<(), Fail> {
@@ -217,11 +226,17 @@ fn check_exposure(
         let text = "--insecure: this agent has a key, and never connects without it";
         return Err(Fail::Usage(text.into()));
     }
-    let listens = listen.filter(|addr| !addr.ip().is_loopback());
-    let dials = managers.iter().find(|manager| !manager.is_loopback());
-    let exposed = listens.map(|addr| ("--listen", addr.to_string()));
-    let exposed = exposed.or_else(|| Some(("--manager", dials?.to_string())));
-    let Some((option, exposed)) = exposed.filter(|_| !keyed) else { return Ok(()) };
+    if keyed {
+        return Ok(());
+    }
+
+    let (option, exposed) = if let Some(addr) = listen.filter(|addr| !addr.ip().is_loopback()) {
+        ("--listen", addr.to_string())
+    } else if let Some(manager) = managers.iter().find(|manager| !manager.is_loopback()) {
+        ("--manager", manager.to_string())
+    } else {
+        return Ok(());
+    };
     if insecure {
         log::line(format_args!(
             "--insecure: anyone who can reach or pose as {exposed} may read and configure this agent"
@@ -233,7 +248,7 @@ fn check_exposure(
     )))
 }
 
-/// Reads how long records may wait, at most `max`.
+/// Parses the value of `--flush`: `0`, or a duration of at most `max`.
 pub fn flush_within(max: Duration, text: &str) -> Result<Duration, String> {
     match text {
         "0" => Ok(Duration::ZERO),

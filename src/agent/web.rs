@@ -1,7 +1,7 @@
-//! The agent's HTTP server: probes on demand, like the TCP modules of blackbox_exporter.
+//! The agent's HTTP server, which runs probes on demand like the TCP modules of `blackbox_exporter`.
 //!
-//! Always: addresses that are no configured targets are probed only if `--allow` permits it. Probes
-//! on demand are not recorded.
+//! An address that is not a configured target is only probed if `--allow` permits it. The results
+//! of on-demand probes are not recorded.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,8 +25,8 @@ use crate::record::phase_keys;
 use crate::tls;
 use crate::units::{HostPort, Reach, parse_seconds};
 
-/// Most probes at once: those of 2,000 services, of which none answers. Each takes a thread, and two of
-/// the connections that this process may have.
+/// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
+/// probe uses one thread and two file descriptors.
 const PROBES_MAX: usize = 2_000;
 /// The timeout if neither the module nor the scraper gives one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 pub struct WebOptions {
     pub access: Arc<Access>,
     pub modules: Vec<ProbeModule>,
-    /// Other addresses that may be probed; `None`: none.
+    /// The addresses that may be probed. If `None`, only configured targets may be.
     pub allowed: Option<Reach>,
 }
 
@@ -45,17 +45,22 @@ struct AgentWeb {
     agent: Arc<Agent>,
     options: WebOptions,
     started: Wall,
-    /// Probes under way, and most of them.
+    /// The number of probes in progress.
     probes: AtomicUsize,
     probes_max: usize,
 }
 
-/// Begins to answer HTTP. Returns the bound address.
+/// Starts the HTTP server and returns the address that it is bound to.
 pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
-    let (agent, started, probes) = (Arc::clone(agent), clock::wall(), AtomicUsize::new(0));
     let probes_max = files_max().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
-    let web = AgentWeb { agent, options, started, probes, probes_max };
+    let web = AgentWeb {
+        agent: Arc::clone(agent),
+        options,
+        started: clock::wall(),
+        probes: AtomicUsize::new(0),
+        probes_max,
+    };
     server::start(&access, probes_max, move |request| answer(&web, request))
 }
 
@@ -70,15 +75,16 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
         return reply.into();
     }
     match request.path.as_str() {
-        // A page of another site could not read the answer, but could make the agent connect.
+        // A cross-site page can't read the response, but it could still make the agent connect.
         "/probe" if request.may_come_from_a_page() => {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
         "/probe" => {
-            let has_room = web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max;
-            let busy =
-                || Reply::text(503, &format!("{} other probes are under way", web.probes_max));
-            let probed = if has_room { probe_asked(web, request) } else { Err(busy()) };
+            let probed = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
+                handle_probe(web, request)
+            } else {
+                Err(Reply::text(503, &format!("{} other probes are under way", web.probes_max)))
+            };
             web.probes.fetch_sub(1, Ordering::Relaxed);
             probed.unwrap_or_else(|refusal| refusal)
         }
@@ -94,15 +100,19 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
     .into()
 }
 
-/// A probe on demand. Errors: why there is none.
-fn probe_asked(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
-    let bad = |text: String| Reply::text(400, &text);
+/// Runs the probe that `request` describes and returns its metrics. If the probe can't be run, the
+/// error is the response to send instead.
+fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let text = request.query("target").unwrap_or_default();
-    let wrong = |expected: String| bad(format!("target: {expected}, found \"{text}\""));
-    let address: HostPort = text.parse().map_err(wrong)?;
+    let address: HostPort = text.parse().map_err(|expected: String| {
+        Reply::text(400, &format!("target: {expected}, found \"{text}\""))
+    })?;
     let name = request.query("module").filter(|name| !name.is_empty()).unwrap_or(MODULE_DEFAULT);
-    let module = web.options.modules.iter().find(|m| m.name.as_str() == name);
-    let module = module.ok_or_else(|| bad(format!("module: unknown module {name}")))?;
+    let Some(module) = web.options.modules.iter().find(|module| module.name.as_str() == name)
+    else {
+        return Err(Reply::text(400, &format!("module: unknown module {name}")));
+    };
+
     let anywhere = Reach::default();
     let reach = match &web.options.allowed {
         Some(reach) => reach,
@@ -113,7 +123,7 @@ fn probe_asked(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         }
     };
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
-    // Names are looked up anew, and wait for no others.
+    // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
     let (sample, visit) = probe::once(&resolver, reach, &target, target.retries, clock::mono())
         .map_err(|text| Reply::text(503, &text))?;
@@ -125,12 +135,16 @@ fn probe_asked(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
 }
 
 fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
-    let refusal = || Reply::text(400, "X-Prometheus-Scrape-Timeout-Seconds: expected seconds");
-    let read = |text| parse_seconds(text).ok_or_else(refusal);
-    request.header(TIMEOUT_HEADER).map(read).transpose()
+    let Some(header) = request.header(TIMEOUT_HEADER) else {
+        return Ok(None);
+    };
+    match parse_seconds(header) {
+        Some(timeout) => Ok(Some(timeout)),
+        None => Err(Reply::text(400, "X-Prometheus-Scrape-Timeout-Seconds: expected seconds")),
+    }
 }
 
-/// The shorter timeout of the module and the scraper.
+/// Returns the shorter of the module's timeout and the scraper's, less a margin for the response.
 fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
     let asked = asked.filter(|asked| !asked.is_zero());
     let asked = asked.map(|asked| asked.saturating_sub(TIMEOUT_MARGIN).max(asked / 2));
@@ -139,17 +153,24 @@ fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
 }
 
 fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
-    let (family, want, script) = (module.family, module.want, module.exchange.expand(&address));
-    let terms = Terms { interval: timeout, timeout, family, want, script, ..Terms::default() };
+    let terms = Terms {
+        interval: timeout,
+        timeout,
+        family: module.family,
+        want: module.want,
+        script: module.exchange.expand(&address),
+        ..Terms::default()
+    };
     Target::new(module.name.clone(), address, terms)
 }
 
-/// A probe's result as metrics, with the names of blackbox_exporter.
+/// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.
 fn metrics_of(sample: &Sample, target: &Target, visit: Option<&Visit>) -> String {
     let mut out = Exposition::default();
     let addr = sample.addr.as_deref().copied().or(target.address.literal());
     let why = sample.failure.as_ref().map(|failure| failure.why);
-    let (dns, is_wrong) = (sample.phases.dns.map_or(0.0, seconds), why == Some(Why::Mismatch));
+    let dns = sample.phases.dns.map_or(0.0, seconds);
+    let is_wrong = why == Some(Why::Mismatch);
     let version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
     let wrong = "probe_failed_due_to_regex gauge Whether the reply was not the expected one.";
     for (about, value) in [
@@ -163,7 +184,9 @@ fn metrics_of(sample: &Sample, target: &Target, visit: Option<&Visit>) -> String
     }
     out.family("probe_tcp_duration_seconds gauge How long each phase took; first_byte and match count from the end of connect or tls.");
     for (phase, (_, us)) in PHASES.iter().zip(phase_keys(&sample.phases)) {
-        us.into_iter().for_each(|us| out.sample(&[("phase", phase)], seconds(us)));
+        if let Some(us) = us {
+            out.sample(&[("phase", phase)], seconds(us));
+        }
     }
     out.family("probe_failure_reason gauge Why the probe failed: 1 for the reason.");
     for reason in Why::ALL {

@@ -1,9 +1,9 @@
-//! Decides who can see what over HTTP: everything on loopback or with the token, and the public
-//! part for everyone else.
+//! HTTP access control. Clients on loopback or with the token see everything, and all others see at
+//! most the public page.
 //!
-//! Always: without a token, it listens only on loopback unless it is public. It then refuses what a
-//! proxy passes on, and requests for another host name, as a web page may have caused them (DNS
-//! rebinding). Tokens are compared in constant time.
+//! A server with neither a token nor `--http-public` listens on loopback only. It also rejects
+//! proxied requests, and requests for a non-loopback host name, which a web page could have caused
+//! through DNS rebinding. Tokens are compared in constant time.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub const HTTP: &str = "--http ADDR  answer HTTP on this IP:PORT; port 0 picks a
 pub const TOKEN_FILE: &str = "--http-token-file FILE  require the token in this file, as a bearer token or as the password of \
      any user";
 
-/// Where HTTP is answered, and to whom.
+/// The listen address and access policy of an HTTP server.
 #[derive(Debug)]
 pub struct Access {
     pub listen: SocketAddr,
@@ -31,47 +31,54 @@ pub struct Access {
     pub is_public: bool,
 }
 
+/// What a request is allowed to see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Grant {
     Everything,
     Public,
-    /// A group of targets alone, as everyone sees them.
+    /// The public view of a single group.
     Group(Name),
 }
 
 impl Access {
-    /// What the command line says; `None` without `--http`.
+    /// Reads the HTTP options from the command line. Returns `None` without `--http`.
     pub fn read(args: &Args) -> Result<Option<Arc<Access>>, Fail> {
         let is_public = args.flag("--http-public");
         let token_file = args.get("--http-token-file").map(PathBuf::from);
         let Some(listen) = args.parsed("--http", listen::address)? else {
             let stray = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
-            let refusal = |stray| Err(Fail::Usage(format!("{stray}: goes with --http")));
-            return stray.map_or(Ok(None), refusal);
+            return match stray {
+                Some(option) => Err(Fail::Usage(format!("{option}: goes with --http"))),
+                None => Ok(None),
+            };
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(Fail::Usage(format!(
                 "--http {listen}: beyond loopback everyone could read it: give --http-token-file, or --http-public for a status page"
             )));
         }
-        // A bad file stops the start, not only each request.
+        // Read the token now, so that an invalid file fails at startup rather than on each request.
         token_file.as_deref().map(read_token).transpose()?;
         Ok(Some(Arc::new(Access { listen, token_file, is_public })))
     }
 
-    /// What this request may see, or what it is told instead.
+    /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_for_another_site() {
-            // The browser sends the visitor's password, but another site's page sees no more than everyone.
-            let none = || Reply::text(403, "pages of other sites can link to this, not embed it");
-            return self.is_public.then_some(Grant::Public).ok_or_else(none);
+            // Browsers attach saved credentials to cross-site requests, so those are ignored.
+            if self.is_public {
+                return Ok(Grant::Public);
+            }
+            return Err(Reply::text(403, "pages of other sites can link to this, not embed it"));
         }
-        let shown = request.header("authorization");
+        let presented = request.header("authorization");
         match &self.token_file {
-            Some(file) if shown.is_some() || !self.is_public => {
-                match check(file, shown.and_then(token_in), BASIC) {
-                    // A proxy in front may have a password of its own, and hand it on.
-                    Err(_) if self.is_public && shown.is_some_and(is_password) => Ok(Grant::Public),
+            Some(file) if presented.is_some() || !self.is_public => {
+                match verify_token(file, presented.and_then(extract_token), BASIC) {
+                    // A reverse proxy may forward the password for its own authentication.
+                    Err(_) if self.is_public && presented.is_some_and(is_basic_auth) => {
+                        Ok(Grant::Public)
+                    }
                     checked => checked.map(|()| Grant::Everything),
                 }
             }
@@ -79,17 +86,23 @@ impl Access {
             _ if request.header("x-forwarded-for").is_some() => {
                 Err(Reply::text(403, "behind a proxy, give --http-public or --http-token-file"))
             }
-            _ if is_own(request.header("host").unwrap_or_default()) => Ok(Grant::Everything),
+            _ if is_loopback_host(request.header("host").unwrap_or_default()) => {
+                Ok(Grant::Everything)
+            }
             _ => Err(Reply::text(403, "without a token, only requests to localhost are answered")),
         }
     }
 
-    /// Whether this request may change something; else what it is told. Only a bearer token counts:
-    /// browsers send a password by themselves, whatever page has them ask.
+    /// Checks that `request` may make changes, and returns the error response if not.
+    ///
+    /// Only a bearer token is accepted. Browsers send Basic credentials automatically, so accepting
+    /// them would allow cross-site request forgery.
     pub fn may_change(&self, request: &Request) -> Result<(), Reply> {
-        let none = || Reply::text(403, "nothing can be changed without --http-token-file");
-        let shown = request.header("authorization").and_then(bearer_in);
-        check(self.token_file.as_ref().ok_or_else(none)?, shown.map(str::to_string), BEARER)
+        let Some(file) = &self.token_file else {
+            return Err(Reply::text(403, "nothing can be changed without --http-token-file"));
+        };
+        let presented = request.header("authorization").and_then(bearer_token);
+        verify_token(file, presented.map(str::to_string), BEARER)
     }
 
     pub fn has_token(&self, request: &Request) -> bool {
@@ -100,13 +113,13 @@ impl Access {
         self.token_file.is_some()
     }
 
-    /// Whether there is a token that shows more than everyone sees.
+    /// Returns whether the server is public and also has a token that unlocks the full view.
     pub fn has_login(&self) -> bool {
         self.is_public && self.token_file.is_some()
     }
 }
 
-/// Makes a browser ask its user for a token, and then leads it to the status page.
+/// Makes the browser prompt for the token or, once it is authenticated, redirects to the status page.
 pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
         Grant::Public => Err(unauthorized(BASIC)),
@@ -114,52 +127,55 @@ pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     }
 }
 
-/// Whether a request comes with the token in this file.
+/// Returns whether `request` presents the token that is stored in `file`.
 pub fn shows(request: &Request, file: &Path) -> bool {
-    let shown = request.header("authorization").and_then(token_in);
-    shown.is_some() && check(file, shown, BASIC).is_ok()
+    let presented = request.header("authorization").and_then(extract_token);
+    presented.is_some() && verify_token(file, presented, BASIC).is_ok()
 }
 
-/// How a client is asked for the token.
+// Challenges for the `WWW-Authenticate` header.
 const BASIC: &str = "Basic realm=\"tcpmon\", charset=\"UTF-8\"";
 const BEARER: &str = "Bearer realm=\"tcpmon\"";
 
-/// Whether the token was shown; else what the client is told.
-fn check(file: &Path, shown: Option<String>, how: &str) -> Result<(), Reply> {
+/// Compares the client's token with the one in `file`, and returns a 401 response if they differ.
+fn verify_token(file: &Path, presented: Option<String>, challenge: &str) -> Result<(), Reply> {
     let token = read_token(file).map_err(|error| Reply::failure(503, &error))?;
-    let is_right = shown.is_some_and(|shown| same(shown.as_bytes(), token.as_bytes()));
-    if is_right { Ok(()) } else { Err(unauthorized(how)) }
+    let is_right = presented.is_some_and(|presented| same(presented.as_bytes(), token.as_bytes()));
+    if is_right { Ok(()) } else { Err(unauthorized(challenge)) }
 }
 
-fn unauthorized(how: &str) -> Reply {
+fn unauthorized(challenge: &str) -> Reply {
     Reply::text(401, "send the token as Authorization: Bearer TOKEN, or as a password to read only")
-        .with("WWW-Authenticate", how)
+        .with("WWW-Authenticate", challenge)
 }
 
-/// The bearer token in an `Authorization` header (RFC 6750, section 2.1).
-fn bearer_in(header: &str) -> Option<&str> {
+/// Extracts the bearer token from an `Authorization` header (RFC 6750, section 2.1).
+fn bearer_token(header: &str) -> Option<&str> {
     let (scheme, rest) = header.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| rest.trim())
 }
 
-fn is_password(header: &str) -> bool {
+fn is_basic_auth(header: &str) -> bool {
     header.split(' ').next().is_some_and(|scheme| scheme.eq_ignore_ascii_case("basic"))
 }
 
-/// The token in an `Authorization` header, bearer or password (RFC 7617).
-fn token_in(header: &str) -> Option<String> {
+/// Extracts either the bearer token or the Basic password (RFC 7617) from an `Authorization` header.
+fn extract_token(header: &str) -> Option<String> {
     let (_, rest) = header.split_once(' ')?;
-    if !is_password(header) {
-        return bearer_in(header).map(str::to_string);
+    if !is_basic_auth(header) {
+        return bearer_token(header).map(str::to_string);
     }
     let mut pair = Vec::new();
-    let decoded = base64_decode(rest.trim().as_bytes(), &mut pair);
-    let pair = String::from_utf8(pair).ok().filter(|_| decoded)?;
+    if !base64_decode(rest.trim().as_bytes(), &mut pair) {
+        return None;
+    }
+    let pair = String::from_utf8(pair).ok()?;
     pair.split_once(':').map(|(_, password)| password.to_string())
 }
 
-/// Whether a `Host` names this host and no other. Without one there is no browser.
-fn is_own(host: &str) -> bool {
+/// Returns whether a `Host` header names the loopback interface. An empty header is accepted, because
+/// browsers always send one.
+fn is_loopback_host(host: &str) -> bool {
     let whole: Result<HostPort, String> = host.parse().or_else(|_| format!("{host}:80").parse());
     host.is_empty() || whole.is_ok_and(|host| host.is_loopback())
 }

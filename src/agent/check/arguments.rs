@@ -1,5 +1,6 @@
-//! The options of `check`: those of check_tcp, understood as it understands them. What it does not
-//! take, such as escapes without `-E` and parts of seconds, works here, too.
+//! Command-line options of `check`, which are interpreted the same way as by `check_tcp`.
+//!
+//! As extensions, escape sequences also work without `-E`, and the timeout can be fractional.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -45,7 +46,8 @@ pub const PROGRAM: Program = Program {
     free_max: 0,
 };
 
-/// What check_tcp takes and ignores, and short names of help and version.
+/// Options that are accepted but not shown in the help: those that `check_tcp` ignores, and the
+/// short forms of `--help` and `--version`.
 const IGNORED: [&str; 6] = [
     "-C, --critical-codes CODE",
     "-W, --warning-codes CODE",
@@ -56,7 +58,7 @@ const IGNORED: [&str; 6] = [
 ];
 
 words! {
-    /// How a check ends, in the order of its exit codes.
+    /// The result of a check. The discriminant is the exit code.
     pub enum PluginState {
         Ok = "OK",
         Warning = "WARNING",
@@ -65,8 +67,9 @@ words! {
     }
 }
 
-/// The protocols, by how a plugin's name begins after `check_`: the port, `s` for TLS, how an answer
-/// begins, what to say at the end, and at first.
+/// Default settings for each protocol, one per line, in the format
+/// `NAME|port|s if TLS|expected prefixes|text to send last|text to send first`. The first `NAME`
+/// that is a prefix of the plugin's name applies.
 const SERVICES: &str = r"FTP|21||220|QUIT\r\n|
 POP|110||+OK|QUIT\r\n|
 SMTP|25||220|QUIT\r\n|
@@ -80,14 +83,14 @@ JABBER|5222||<?xml version='1.0'|</stream:stream>\n|<stream:stream to='host' xml
 CLAMD|3310||PONG||PING
 TCP|0||||";
 
-/// What the command line asks for.
+/// The settings of a check.
 #[derive(Debug)]
 pub struct Check {
-    /// Such as `TCP`.
+    /// The label that starts the output, such as `TCP`.
     pub service: String,
-    /// It begins with `/` if it is a Unix socket.
+    /// A host name, an IP address, or the absolute path of a Unix socket.
     pub host: &'static str,
-    /// 0 if none was given.
+    /// The port, or 0 if none was given. As in `check_tcp`, it is only validated when connecting.
     pub port: u32,
     pub family: Family,
     pub timeout: Duration,
@@ -97,31 +100,32 @@ pub struct Check {
     pub mismatch: PluginState,
     /// The server name, if TLS is to be used.
     pub tls: Option<&'static str>,
-    /// With so many days left, or fewer, a certificate is a warning; and critical.
+    /// The warning and critical thresholds for the number of days until the certificate expires.
     pub days: Option<(u64, u64)>,
     pub send: Option<Word>,
     pub wanted: Wanted,
     pub quit: Option<Word>,
-    /// 0: any number.
+    /// Stop reading after this many bytes. 0 means no limit.
     pub bytes_max: usize,
     pub delay: Duration,
+    /// Whether to omit the server's response from the output.
     pub is_jailed: bool,
     pub is_verbose: bool,
 }
 
-/// What an answer has to have.
+/// The strings that the response must contain.
 #[derive(Debug, Default)]
 pub struct Wanted {
-    /// Each as it was written. Without its escapes it will do, too.
+    /// The strings as written. Each matches either literally or with its escapes decoded.
     pub texts: Vec<Word>,
-    /// At its beginning, not anywhere.
+    /// Whether a match must be at the start of the response.
     pub at_start: bool,
-    /// All of them, not any.
+    /// Whether all strings must match, rather than any one.
     pub all: bool,
 }
 
 impl Wanted {
-    /// Adds a text that may be anywhere. It replaces the one of the service.
+    /// Adds a string that can match anywhere. If the protocol has a single default, this replaces it.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();
@@ -130,49 +134,57 @@ impl Wanted {
         self.texts.push(text);
     }
 
-    /// Whether this has it; `None` if it may once more has come.
-    pub fn judge(&self, heard: &[u8]) -> Option<bool> {
-        let has = |text: &[u8]| {
-            heard.starts_with(text)
-                || !self.at_start && heard.windows(text.len()).any(|part| part == text)
-        };
-        let found =
-            self.texts.iter().filter(|text| has(text) || has(&unescape(text, false))).count();
-        let begun = |text: &Word| !has(text) && text.starts_with(heard);
-        match () {
-            () if found == self.texts.len() || found > 0 && !self.all => Some(true),
-            () if self.at_start && !self.texts.iter().any(begun) => Some(false),
-            () => None,
+    /// Returns whether `response` matches, or `None` if that depends on data not yet received.
+    pub fn judge(&self, response: &[u8]) -> Option<bool> {
+        let matched = self
+            .texts
+            .iter()
+            .filter(|text| {
+                self.occurs(text, response) || self.occurs(&unescape(text, false), response)
+            })
+            .count();
+        if matched == self.texts.len() || (matched > 0 && !self.all) {
+            return Some(true);
         }
+
+        let is_partial_match = self
+            .texts
+            .iter()
+            .any(|text| !self.occurs(text, response) && text.starts_with(response));
+        if self.at_start && !is_partial_match { Some(false) } else { None }
+    }
+
+    fn occurs(&self, text: &[u8], response: &[u8]) -> bool {
+        response.starts_with(text)
+            || (!self.at_start && response.windows(text.len()).any(|window| window == text))
     }
 }
 
-/// What a command line asks for.
+/// The action that a command line requests.
 #[derive(Debug)]
 pub enum Invocation {
     Check(Box<Check>),
-    /// The help or the version.
+    /// Print this help or version text.
     Print(String),
 }
 
-/// Reads the words after the program's name, for the plugin `check_` and `name`.
+/// Parses the arguments of the plugin `check_{name}`.
 ///
 /// # Errors
-/// What is wrong with them.
+///
+/// Fails if there is no such plugin or the arguments are invalid.
 pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let plugin = format!("check_{name}");
     let name = name.to_ascii_uppercase();
-    let is_it = |line: &&str| line.split('|').next().is_some_and(|begin| name.starts_with(begin));
-    let service =
-        SERVICES.lines().find(is_it).filter(|line| !line.starts_with("TCP") || name == "TCP");
-    let service = service.ok_or_else(|| format!("there is no {plugin}"))?;
+    let service = find_service(&name).ok_or_else(|| format!("there is no {plugin}"))?;
     if name == "TCP" && words.iter().all(|word| word.is_empty()) {
         return Err("-p PORT is missing".to_string());
     }
+
     let mut words: Vec<Word> =
         words.into_iter().map(|word| &*word.into_encoded_bytes().leak()).collect();
     for word in &mut words {
-        // Old names.
+        // These are legacy spellings of -t, -w and -c.
         if matches!(*word, b"-to" | b"-wt" | b"-ct") {
             *word = &word[..2];
         }
@@ -181,25 +193,42 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let mut opts: Vec<Opt> = PROGRAM.options().collect();
     opts.extend(IGNORED.iter().map(|line| Opt::new(line)));
     let given = getopt::split(&opts, words)?;
+
     let mut names = given.options.iter().map(|(name, _)| *name);
     if let Some(print) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
         if let Err(Fail::Printed(text, _)) = cli::parse(&PROGRAM, vec![print.into()]) {
             return Ok(Invocation::Print(text));
         }
     }
-    let mut check = usual(service, name);
-    check.take(given)?;
+
+    let mut check = default_check(service, name);
+    check.apply_options(given)?;
     Ok(Invocation::Check(Box::new(check)))
 }
 
-fn usual(service: &str, name: String) -> Check {
-    let mut fields = service.split('|').skip(1);
-    let mut next = || fields.next().unwrap_or_default();
-    let (port, tls, expect, quit, send) = (next(), next(), next(), next(), next());
-    let text = |text: &str| -> Option<Word> {
-        (!text.is_empty()).then(|| &*unescape(text.as_bytes(), true).leak())
-    };
-    let texts = expect.split(',').filter_map(text);
+/// Returns the line of [`SERVICES`] for an uppercase plugin name. `TCP` must match exactly.
+fn find_service(name: &str) -> Option<&'static str> {
+    SERVICES.lines().find(|line| match line.split('|').next() {
+        Some("TCP") => name == "TCP",
+        Some(prefix) => name.starts_with(prefix),
+        None => false,
+    })
+}
+
+/// Decodes a text field of [`SERVICES`], or returns `None` if it is empty.
+fn decode_field(field: &str) -> Option<Word> {
+    if field.is_empty() {
+        return None;
+    }
+    Some(unescape(field.as_bytes(), true).leak())
+}
+
+/// Returns the default settings for a line of [`SERVICES`].
+fn default_check(service: &str, name: String) -> Check {
+    let mut fields = service.split('|');
+    let [_, port, tls, expect, quit, send] =
+        std::array::from_fn(|_| fields.next().unwrap_or_default());
+    let texts = expect.split(',').filter_map(decode_field);
     Check {
         is_jailed: name == "JABBER",
         service: name,
@@ -213,9 +242,9 @@ fn usual(service: &str, name: String) -> Check {
         mismatch: PluginState::Warning,
         tls: (!tls.is_empty()).then_some(""),
         days: None,
-        send: text(send),
+        send: decode_field(send),
         wanted: Wanted { texts: texts.collect(), at_start: true, all: false },
-        quit: text(quit),
+        quit: decode_field(quit),
         bytes_max: 0,
         delay: Duration::ZERO,
         is_verbose: false,
@@ -223,18 +252,21 @@ fn usual(service: &str, name: String) -> Check {
 }
 
 impl Check {
-    fn take(&mut self, given: CommandLine) -> Result<(), String> {
-        let (mut host, mut sni, mut is_escaped) = (given.word, None, false);
+    /// Applies the options in order, which matters because `-E` only affects later options.
+    fn apply_options(&mut self, given: CommandLine) -> Result<(), String> {
+        let mut host = given.word;
+        let mut sni = None;
+        let mut is_escaped = false;
         for (name, value) in given.options {
             let text = std::str::from_utf8(value).unwrap_or_default();
             match name {
                 "-H" => host = Some(value),
-                "-p" => self.port = parsed(name, text, positive)?,
+                "-p" => self.port = parse_value(name, text, parse_positive)?,
                 "-4" => self.family = Family::V4,
                 "-6" => self.family = Family::V6,
-                "-w" => self.warning = Some(leading(text)),
-                "-c" => self.critical = Some(leading(text)),
-                "-t" => self.timeout = parsed(name, text, timeout)?,
+                "-w" => self.warning = Some(parse_leading_seconds(text)),
+                "-c" => self.critical = Some(parse_leading_seconds(text)),
+                "-t" => self.timeout = parse_value(name, text, parse_timeout)?,
                 "-s" => self.send = Some(unescape(value, is_escaped).leak()),
                 "-e" => self.wanted.add(value),
                 "-A" => self.wanted.all = true,
@@ -243,14 +275,17 @@ impl Check {
                     self.quit = Some([&unescape(value, is_escaped), end].concat().leak());
                 }
                 "-E" => is_escaped = true,
-                "-r" => self.refused = parsed(name, text, state)?,
-                "-M" => self.mismatch = parsed(name, text, state)?,
-                "-m" => self.bytes_max = parsed(name, text, positive)? as usize,
-                "-d" => self.delay = Duration::from_secs(parsed(name, text, positive)?.into()),
+                "-r" => self.refused = parse_value(name, text, parse_state)?,
+                "-M" => self.mismatch = parse_value(name, text, parse_state)?,
+                "-m" => self.bytes_max = parse_value(name, text, parse_positive)? as usize,
+                "-d" => {
+                    self.delay =
+                        Duration::from_secs(parse_value(name, text, parse_positive)?.into())
+                }
                 "-j" => self.is_jailed = true,
                 "-S" => self.tls = Some(""),
                 "--sni" => sni = Some(text),
-                "-D" => self.days = Some(parsed(name, text, days)?),
+                "-D" => self.days = Some(parse_value(name, text, parse_days)?),
                 "-v" => self.is_verbose = true,
                 _ => {}
             }
@@ -267,55 +302,59 @@ impl Check {
     }
 }
 
-/// The value of an option. Errors name it, and what was expected.
-fn parsed<T>(
+/// Parses an option's value, adding the option's name and the value to any error.
+fn parse_value<T>(
     name: &str,
     text: &str,
-    how: fn(&str) -> Result<T, &'static str>,
+    parse: fn(&str) -> Result<T, &'static str>,
 ) -> Result<T, String> {
-    how(text).map_err(|expected| wrong(name, expected, text))
+    parse(text).map_err(|expected| wrong(name, expected, text))
 }
 
-/// A whole number as C reads it: spaces may stand around it.
-fn whole(text: &str) -> Option<u32> {
+/// Parses a non-negative integer as `check_tcp` does: surrounding spaces are ignored, and an empty
+/// string is 0.
+fn parse_integer(text: &str) -> Option<u32> {
     let text = text.trim_matches(' ');
     let number: i32 = if text.is_empty() { 0 } else { text.parse().ok()? };
     u32::try_from(number).ok()
 }
 
-fn positive(text: &str) -> Result<u32, &'static str> {
-    whole(text).filter(|number| *number > 0).ok_or("expected a whole number from 1 on")
+fn parse_positive(text: &str) -> Result<u32, &'static str> {
+    parse_integer(text).filter(|number| *number > 0).ok_or("expected a whole number from 1 on")
 }
 
-fn timeout(text: &str) -> Result<Duration, &'static str> {
-    let whole = whole(text).map(|seconds| Duration::from_secs(seconds.into()));
-    let time = whole.or_else(|| parse_seconds(text)).filter(|time| !time.is_zero());
+fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let seconds = parse_integer(text).map(|seconds| Duration::from_secs(seconds.into()));
+    let time = seconds.or_else(|| parse_seconds(text)).filter(|time| !time.is_zero());
     time.ok_or("expected seconds such as 10")
 }
 
-/// The seconds with which a text begins, or 0: of a range, only that counts.
-fn leading(text: &str) -> Duration {
+/// Parses the longest numeric prefix of `text` as seconds, like `strtod`, or returns zero if there is
+/// none. For a range such as `1:5`, only the first number counts.
+fn parse_leading_seconds(text: &str) -> Duration {
     let text = text.trim_start();
     (1..=text.len()).rev().find_map(|end| parse_seconds(text.get(..end)?)).unwrap_or_default()
 }
 
-fn state(text: &str) -> Result<PluginState, &'static str> {
+fn parse_state(text: &str) -> Result<PluginState, &'static str> {
     let states =
         [("ok", PluginState::Ok), ("warn", PluginState::Warning), ("crit", PluginState::Critical)];
     let found = states.into_iter().find(|(begin, _)| text.starts_with(begin));
     found.map(|(_, state)| state).ok_or("expected ok, warn or crit")
 }
 
-fn days(text: &str) -> Result<(u64, u64), &'static str> {
+fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     let (warning, critical) = text.split_once(',').unwrap_or((text, "0"));
-    let both = whole(warning).zip(whole(critical));
+    let both = parse_integer(warning).zip(parse_integer(critical));
     both.map(|(a, b)| (a.into(), b.into())).ok_or("expected DAYS or DAYS,DAYS such as 30,7")
 }
 
-/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. Of any other escape the backslash goes only with `-E`.
+/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. In any other escape sequence, the backslash is dropped
+/// if `is_escaped` (`-E`) is set, and kept otherwise.
 fn unescape(text: &[u8], is_escaped: bool) -> Vec<u8> {
     let hex = |at: usize| char::from(*text.get(at)?).to_digit(16).map(|digit| digit as u8);
-    let (mut bytes, mut at) = (Vec::with_capacity(text.len()), 0);
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut at = 0;
     while let Some(byte) = text.get(at) {
         let (next, len) = match (byte, text.get(at + 1)) {
             (b'\\', Some(b'r')) => (b'\r', 2),

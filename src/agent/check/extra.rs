@@ -1,5 +1,6 @@
-//! `--extra-opts=[SECTION][@FILE]`: more options for the command line, from a section of an INI file.
-//! Monitoring systems keep there what other users must not see in the list of processes.
+//! `--extra-opts=[SECTION][@FILE]`, which reads additional options from a section of an INI file.
+//!
+//! Monitoring systems use it to keep secrets out of the process list.
 
 use std::env;
 use std::path::Path;
@@ -9,9 +10,9 @@ use crate::files;
 use crate::text::saved;
 
 const NAME: &[u8] = b"--extra-opts";
-/// Most bytes of such a file.
+/// Maximum size of the INI file.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
-/// Where such a file is, if neither the option nor the environment says it.
+/// Paths to search, in order, if neither the option nor `MP_CONFIG_FILE` names a file.
 const FILES: &str = "/usr/local/etc/monitoring-plugins/monitoring-plugins.ini
 /usr/local/etc/monitoring-plugins.ini
 /etc/monitoring-plugins/monitoring-plugins.ini
@@ -24,54 +25,61 @@ const FILES: &str = "/usr/local/etc/monitoring-plugins/monitoring-plugins.ini
 /usr/local/etc/nagios-plugins.ini
 /etc/opt/nagios-plugins.ini";
 
-/// The words without this option, after those that it stands for. `plugin` is the usual section.
-pub fn expand(mut words: Vec<Word>, plugin: &str) -> Result<Vec<Word>, String> {
-    let (mut at, mut count) = (0, 0);
-    while at < words.len() {
-        let Some(value) =
-            words[at].strip_prefix(NAME).filter(|rest| matches!(rest, [] | [b'=', ..]))
-        else {
-            at += 1;
-            continue;
+/// Removes each `--extra-opts` from `words` and prepends the options that it refers to. `plugin` is
+/// the default section name.
+pub fn expand(words: Vec<Word>, plugin: &str) -> Result<Vec<Word>, String> {
+    let mut expanded = Vec::new();
+    let mut others = Vec::new();
+    let mut words = words.into_iter().peekable();
+    while let Some(word) = words.next() {
+        let value = match word.strip_prefix(NAME) {
+            Some([b'=', value @ ..]) => value,
+            Some([]) => words.next_if(|next| !next.starts_with(b"-")).unwrap_or_default(),
+            _ => {
+                others.push(word);
+                continue;
+            }
         };
-        let mut value = value.get(1..).unwrap_or_default();
-        let is_alone = words.remove(at).len() == NAME.len();
-        if is_alone && words.get(at).is_some_and(|next| !next.starts_with(b"-")) {
-            value = words.remove(at);
-        }
-        for word in read(&String::from_utf8_lossy(value), plugin)? {
-            words.insert(count, word);
-            (at, count) = (at + 1, count + 1);
-        }
+        expanded.extend(read_options(&String::from_utf8_lossy(value), plugin)?);
     }
-    Ok(words)
+    expanded.append(&mut others);
+    Ok(expanded)
 }
 
-fn read(place: &str, plugin: &str) -> Result<Vec<Word>, String> {
-    let (section, file) = place.split_once('@').unwrap_or((place, ""));
+/// Reads the options that `[SECTION][@FILE]` refers to.
+fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
+    let (section, file) = location.split_once('@').unwrap_or((location, ""));
     let section = if section.is_empty() { plugin } else { section };
-    let usual = env::var("MP_CONFIG_FILE").unwrap_or_default();
-    let file = match [file, &usual] {
-        ["", ""] => FILES.lines().find(|file| Path::new(file).exists()),
-        ["", file] | [file, _] => Some(file),
+    let env_file = env::var("MP_CONFIG_FILE").unwrap_or_default();
+    let file = if !file.is_empty() {
+        file
+    } else if !env_file.is_empty() {
+        &env_file
+    } else {
+        FILES
+            .lines()
+            .find(|file| Path::new(file).exists())
+            .ok_or("--extra-opts: there is no such file in the usual places")?
     };
-    let file = file.ok_or("--extra-opts: there is no such file in the usual places")?;
+
     let bytes = files::read_bounded(Path::new(file), FILE_BYTES_MAX);
     let bytes = bytes.map_err(|error| error.to_string())?;
     options(&String::from_utf8_lossy(&saved::plain(&bytes)), section)
-        .map_err(|wrong| format!("{file}: {wrong}"))
+        .map_err(|error| format!("{file}: {error}"))
 }
 
-/// The options of a section, each on a line `name=value`, or `name=` for a flag.
+/// Converts an INI section to command-line options. Each line is `name=value`, or `name=` for a flag.
 fn options(text: &str, section: &str) -> Result<Vec<Word>, String> {
-    let (mut is_wanted, mut words) = (false, Vec::<Word>::new());
+    let mut is_wanted = false;
+    let mut words = Vec::<Word>::new();
     for line in text.lines().map(str::trim) {
         if let Some(name) = line.strip_prefix('[') {
             is_wanted = name.split(']').next().is_some_and(|name| name.trim() == section);
         } else if is_wanted && !line.is_empty() && !line.starts_with([';', '#']) {
             let (name, value) =
                 line.split_once('=').ok_or_else(|| format!("no = in \"{line}\""))?;
-            let (name, value) = (name.trim_end(), value.trim_start());
+            let name = name.trim_end();
+            let value = value.trim_start();
             let dashes = if name.len() == 1 { "-" } else { "--" };
             let equals = if value.is_empty() { "" } else { "=" };
             words.push(format!("{dashes}{name}{equals}{value}").into_bytes().leak());

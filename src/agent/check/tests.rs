@@ -1,4 +1,4 @@
-//! Reading command lines, judging answers, and the output for a probe's result.
+//! Tests of argument parsing, response matching and plugin output.
 
 use super::*;
 use crate::model::{Certificate, Failure, Flaw, Tls};
@@ -7,7 +7,7 @@ use crate::units::Family;
 const NOW: Wall = Wall(1_700_000_000_000);
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Reads a line whose words have a space between them. `_` stands for a space in a word.
+/// Parses a space-separated command line, in which `_` stands for a space within an argument.
 fn read(plugin: &str, line: &str) -> Result<Check, String> {
     let words = line.split(' ').map(|word| word.replace('_', " ").into()).collect();
     match arguments::read(plugin, words)? {
@@ -20,7 +20,7 @@ fn check(line: &str) -> Result<Check, String> {
     read("tcp", line)
 }
 
-/// The result of a probe that took 250 ms. The certificate is valid for so many more days.
+/// Returns the result of a probe that took 250 ms, with a certificate that expires in `days` days.
 fn seen(failure: Option<Why>, days: u32) -> Probed {
     let until = NOW.after(DAY * days);
     let certificate =
