@@ -1,5 +1,7 @@
-//! `tcpmon-agent join`: trades an invitation for a key, which stays in the data directory with the
-//! manager's address. From then on the agent needs no arguments.
+//! `tcpmon-agent join`, which exchanges an invitation for a permanent key.
+//!
+//! The key and the manager's address are saved in the data directory, so that the agent can later be
+//! started without arguments.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -20,9 +22,10 @@ use crate::units::HostPort;
 
 const KEY_FILE: &str = "manager.key";
 const ADDRESS_FILE: &str = "manager.address";
-/// Longest address in its file, in bytes. Other programs may write two for each letter.
+/// Maximum size of the address file. It allows for an editor saving the file as UTF-16.
 const ADDRESS_BYTES_MAX: usize = 1024;
-/// A pasted invitation may be in several parts, and have the command in front of it.
+/// Maximum number of positional arguments. A pasted invitation may be split into several words, and
+/// may include the command itself.
 const WORDS_MAX: usize = 8;
 
 pub const PROGRAM: Program = Program {
@@ -37,13 +40,13 @@ pub const PROGRAM: Program = Program {
     free_max: WORDS_MAX,
 };
 
-/// Joins, then hands over to `run`, unless that is not wanted.
+/// Joins the manager, then calls `run` with the data directory unless `--no-run` is given.
 pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), Fail>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
         let dir = super::own_dir(&args)?;
         let invitation = invitation(&args)?;
         join(&dir, &invitation)?;
-        let (agent, manager) = (&invitation.agent, &invitation.manager);
+        let Invitation { agent, manager, .. } = &invitation;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
         if !args.flag("--no-run") {
             run(&dir)?;
@@ -75,21 +78,23 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     };
     let keys = Some(vec![invitation.key.clone()]);
     let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me);
-    let channel = channel.map_err(|error| explained(error, dir, invitation))?;
+    let channel = channel.map_err(|error| explain_rejection(error, dir, invitation))?;
     let key = Key::new(invitation.agent.clone(), channel.fresh);
     files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
     files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
 
-fn explained(error: Error, dir: &Path, invitation: &Invitation) -> Error {
+/// Replaces an authentication failure with its likely cause. Other errors are returned unchanged.
+fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error {
     if error.kind() != ErrorKind::AuthenticationFailed {
         return error;
     }
     let Invitation { manager, agent, .. } = invitation;
     let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();
     if keys.iter().any(|key| key.agent.as_ref() == Some(agent)) {
-        let is_usual = files::data_dir("agent", None).is_ok_and(|usual| usual == *dir);
-        let data = if is_usual { String::new() } else { format!(" --data {}", files::shown(dir)) };
+        let is_default = files::data_dir("agent", None).is_ok_and(|default| default == *dir);
+        let data =
+            if is_default { String::new() } else { format!(" --data {}", files::shown(dir)) };
         return Error::new(format!(
             "this host has already joined as {agent}: run tcpmon-agent{data}"
         ));
@@ -105,7 +110,7 @@ pub struct Joined {
     pub key_file: PathBuf,
 }
 
-/// What the last `join` has left in the data directory.
+/// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a manager.
 pub fn joined(dir: &Path) -> Result<Option<Joined>> {
     let path = dir.join(ADDRESS_FILE);
     if !files::exists(&path) {

@@ -1,5 +1,7 @@
-//! What is said on a connection, as JSON. An agent gets a list of steps. In the fleet file, a
-//! preset's name may stand for them, and whether they are said inside TLS is a key of its own.
+//! The JSON form of probe scripts and TLS settings.
+//!
+//! An agent always receives an explicit list of steps. The fleet file can name a preset instead, and
+//! has separate keys for TLS; [`Exchange::expand`] converts one form to the other.
 
 use super::fields::Spot;
 use super::keys::{Entry, Keys, compact, line};
@@ -15,21 +17,23 @@ use crate::units::{Family, Host, HostPort, is_host};
 
 const CERT_EXPECTED: &str = "\"warn\", \"required\" or \"trusted\"";
 
+/// What a probe does after connecting, as written in a fleet or modules file.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Exchange {
     pub tls: Option<Begin>,
-    /// The host that TLS is for, if not the one of the address.
+    /// The host name for TLS and HTTP, if it differs from the host in the address.
     pub server_name: Option<String>,
     pub cert: CertRule,
-    /// `None`: nothing but TLS, if that.
+    /// If `None`, the probe only connects and, if configured, performs a TLS handshake.
     pub script: Option<FleetScript>,
 }
 
+/// When the TLS handshake starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Begin {
-    /// With the connection.
+    /// Immediately after connecting (implicit TLS).
     AtOnce,
-    /// When the server has agreed to it in clear.
+    /// After negotiating an upgrade in plaintext (STARTTLS).
     StartTls,
 }
 
@@ -59,28 +63,30 @@ impl Exchange {
             }
         }
         let begins_tls = |steps: &[Draft]| steps.iter().any(|step| step.tls.is_some());
-        let has_own = matches!(&self.script, Some(FleetScript::Steps(s)) if begins_tls(s));
-        if self.tls.is_some() && has_own {
+        let script_starts_tls =
+            matches!(&self.script, Some(FleetScript::Steps(s)) if begins_tls(s));
+        if self.tls.is_some() && script_starts_tls {
             object.problem_of("tls", "the script begins TLS itself; remove one of the two");
         }
-        let anywhere = HostPort::default();
-        let upgrades = |preset: &Preset| preset.starttls(&anywhere, StartTls::default()).is_some();
-        let does = matches!(&self.script, Some(FleetScript::Preset(preset)) if upgrades(preset));
-        if self.tls == Some(Begin::StartTls) && !does && !has_own {
-            let can = NAMES.into_iter().filter(|name| upgrades(&Preset::new(name)));
+
+        let can_upgrade =
+            matches!(&self.script, Some(FleetScript::Preset(preset)) if supports_starttls(preset));
+        if self.tls == Some(Begin::StartTls) && !can_upgrade && !script_starts_tls {
+            let can = NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name)));
             let can = can.collect::<Vec<_>>().join(", ");
             object.problem_of("tls", &format!("\"starttls\" goes with a preset that can: {can}"));
         }
     }
 
+    /// Returns the effective TLS mode. The `https` preset implies TLS.
     fn begins(&self) -> Option<Begin> {
         let is_https = matches!(&self.script, Some(FleetScript::Preset(p)) if p.name == "https");
         self.tls.or(is_https.then_some(Begin::AtOnce))
     }
 
-    /// The steps that it stands for, towards this address.
+    /// Expands the preset and the TLS settings into explicit steps for a target at `address`.
     pub fn expand(&self, address: &HostPort) -> Script {
-        // Most certificates are only for names. By its address alone, a host may have any.
+        // Certificates rarely list IP addresses, so the name is not checked for a literal address.
         let by_name = address.literal().is_none().then(|| address.host.to_string());
         let tls = StartTls {
             host: self.server_name.clone().or(by_name).unwrap_or_default(),
@@ -107,12 +113,16 @@ impl Exchange {
     }
 }
 
-fn read_tls(spot: &mut Spot<'_, '_>) -> Option<Begin> {
-    match (spot.value.bool(), spot.value.str().as_deref()) {
+fn supports_starttls(preset: &Preset) -> bool {
+    preset.starttls(&HostPort::default(), StartTls::default()).is_some()
+}
+
+fn read_tls(cx: &mut Spot<'_, '_>) -> Option<Begin> {
+    match (cx.value.bool(), cx.value.str().as_deref()) {
         (Some(is_on), _) => is_on.then_some(Begin::AtOnce),
         (_, Some("starttls")) => Some(Begin::StartTls),
         _ => {
-            spot.unexpected("expected true or \"starttls\"");
+            cx.unexpected("expected true or \"starttls\"");
             None
         }
     }
@@ -136,11 +146,11 @@ impl FleetScript {
     }
 }
 
-/// The presets that have keys of their own, beside their name.
+/// The object form of a preset, which is used when the preset has parameters.
 impl Entry for Preset {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["preset"]);
-        let read = |spot: &mut Spot<'_, '_>| spot.string("a preset's name in quotes", preset_name);
+        let read = |cx: &mut Spot<'_, '_>| cx.string("a preset's name in quotes", preset_name);
         keys.key("preset", &mut self.name, read, |name| quote(name));
         keys.checked("path", &mut self.path, "a path in quotes", path);
         keys.number("status", &mut self.status, 100..=599);
@@ -169,13 +179,13 @@ fn preset_name(text: &str) -> Result<&'static str, String> {
     })
 }
 
-/// An account's name: MariaDB allows 80 characters.
+/// Validates a database user name. The limit of 80 comes from MariaDB.
 fn user(text: &str) -> Result<String, String> {
     let fits = (1..=80).contains(&text.len()) && !text.contains(char::is_control);
     fits.then(|| text.to_string()).ok_or_else(|| "expected a name of 1 to 80 bytes".to_string())
 }
 
-/// A path of HTTP. Errors: what was expected.
+/// Validates the path of an HTTP request.
 pub fn path(text: &str) -> Result<String, String> {
     let fits = text.starts_with('/')
         && text.len() <= TEXT_BYTES_MAX / 2
@@ -194,18 +204,18 @@ fn bounded(bytes: Vec<u8>) -> Result<Vec<u8>, String> {
     fits.then_some(bytes).ok_or_else(expected)
 }
 
-fn read_fleet_script(spot: &mut Spot<'_, '_>) -> Option<FleetScript> {
-    if spot.value.kind() == Kind::Array {
-        return read_steps(spot).map(FleetScript::Steps);
+fn read_fleet_script(cx: &mut Spot<'_, '_>) -> Option<FleetScript> {
+    if cx.value.kind() == Kind::Array {
+        return read_steps(cx).map(FleetScript::Steps);
     }
-    if spot.value.kind() == Kind::Object {
-        return Some(FleetScript::Preset(spot.entry::<Preset>().into()));
+    if cx.value.kind() == Kind::Object {
+        return Some(FleetScript::Preset(cx.entry::<Preset>().into()));
     }
-    let name = spot.string("a list of steps, or a preset's name in quotes", preset_name)?;
+    let name = cx.string("a list of steps, or a preset's name in quotes", preset_name)?;
     Some(FleetScript::Preset(Preset::new(name).into()))
 }
 
-/// A step as its keys say.
+/// A script step as written, before its combination of keys has been validated.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Draft {
     comment: Option<String>,
@@ -219,7 +229,7 @@ pub struct Draft {
 
 impl Entry for Draft {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let read = |spot: &mut Spot<'_, '_>| spot.string("a text in quotes", text);
+        let read = |cx: &mut Spot<'_, '_>| cx.string("a text in quotes", text);
         keys.means("the text to send; no line end is added");
         keys.key("send", &mut self.send, read, |bytes| quote(&escape(bytes)));
         keys.means("one of these texts must arrive after the last `send`");
@@ -243,7 +253,7 @@ impl Entry for Draft {
 }
 
 impl Draft {
-    /// `None` if its keys do not fit together.
+    /// Converts to a [`Step`], or returns `None` unless the keys describe exactly one action.
     fn step(&self) -> Option<Step> {
         let Draft { send, expect: anywhere, expect_start: start, reject, tls, cert, .. } =
             self.clone();
@@ -256,13 +266,13 @@ impl Draft {
     }
 }
 
-/// A key with one text, or a list of them.
+/// Visits a key whose value is either one string or a list of strings.
 fn texts(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
-    let read = |spot: &mut Spot<'_, '_>| {
-        if spot.value.kind() == Kind::Array {
-            return spot.list(PATTERNS_MAX, |spot| spot.string("a text in quotes", text));
+    let read = |cx: &mut Spot<'_, '_>| {
+        if cx.value.kind() == Kind::Array {
+            return cx.list(PATTERNS_MAX, |cx| cx.string("a text in quotes", text));
         }
-        spot.string("a text in quotes, or a list of them", text).map(|text| vec![text])
+        cx.string("a text in quotes, or a list of them", text).map(|text| vec![text])
     };
     keys.key(name, slot, read, |texts| {
         let texts: Vec<String> = texts.iter().map(|text| quote(&escape(text))).collect();
@@ -270,7 +280,7 @@ fn texts(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
     });
 }
 
-/// The host that TLS is for; empty: any.
+/// Validates a TLS server name. An empty name accepts a certificate for any host.
 fn host_or_none(name: &str) -> Result<String, String> {
     let expected = || "expected a host's name, or nothing between the quotes".to_string();
     (name.is_empty() || is_host(name)).then(|| name.to_string()).ok_or_else(expected)
@@ -280,24 +290,25 @@ fn text(text: &str) -> Result<Vec<u8>, String> {
     bounded(unescape(text)?)
 }
 
-pub fn read_script(spot: &mut Spot<'_, '_>) -> Option<Script> {
-    Some(Script { steps: read_steps(spot)?.iter().filter_map(Draft::step).collect() })
+pub fn read_script(cx: &mut Spot<'_, '_>) -> Option<Script> {
+    Some(Script { steps: read_steps(cx)?.iter().filter_map(Draft::step).collect() })
 }
 
-fn read_steps(spot: &mut Spot<'_, '_>) -> Option<Vec<Draft>> {
-    // Where TLS begins is one more.
+fn read_steps(cx: &mut Spot<'_, '_>) -> Option<Vec<Draft>> {
+    // The limit allows one extra step for starting TLS.
     let mut begins = 0;
-    let steps = spot.list(STEPS_MAX + 1, |spot| {
-        let step: Draft = spot.entry();
+    let steps = cx.list(STEPS_MAX + 1, |cx| {
+        let step: Draft = cx.entry();
         begins += usize::from(step.tls.is_some());
         Some(step)
     })?;
     if begins > 1 {
-        spot.problem("TLS begins twice");
+        cx.problem("TLS begins twice");
     }
     Some(steps)
 }
 
+/// Visits the `family` and `want` keys.
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
     keys.means("the IP version to connect with");
     keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");
@@ -305,8 +316,8 @@ pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) 
     keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
 }
 
-/// Reports an IP address that is of another family than is meant, and a script for a port that is to
-/// be shut.
+/// Reports an IP address that contradicts `family`, and TLS or a script on a port that is expected to
+/// be closed.
 pub fn check_port(address: &HostPort, family: Family, want: Want, object: &mut Spot<'_, '_>) {
     if address.literal().is_some_and(|addr| !family.has(addr.ip())) {
         object.problem_of("family", &format!("{} is not an IPv{family} address", address.host));
@@ -318,7 +329,7 @@ pub fn check_port(address: &HostPort, family: Family, want: Want, object: &mut S
     }
 }
 
-/// The JSON of a script: reading gives back an equal one.
+/// Serializes a script as a JSON list of steps, which parses back to an equal script.
 pub fn script_json(script: &Script) -> String {
     let draft = |step: &Step| match step.clone() {
         Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },

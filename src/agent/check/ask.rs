@@ -1,5 +1,5 @@
-//! The probe of `check`: connects, talks and judges the answer as check_tcp does, and as soon. What it
-//! expects has to come within two seconds after whatever came last.
+//! The probe behind `check`, which connects and evaluates the response with the same rules and
+//! timing as `check_tcp`.
 
 use std::fmt;
 use std::io;
@@ -16,87 +16,87 @@ use crate::text::cut;
 use crate::tls::Offer;
 use crate::units::{HostPort, duration_text};
 
-/// How long more may take to come once something has come.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// How long leaving may take: somebody waits for the result.
-const LEAVE_WITHIN: Duration = Duration::from_secs(1);
-/// So much of an answer is judged at a time.
-const PART_BYTES: usize = 1024;
-/// Most bytes of a text that an error shows.
+/// How long to wait for more data once the server has started to respond.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time limit for the graceful close. It is short because it delays the plugin's output.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The response is evaluated after each chunk of this many bytes.
+const CHUNK_BYTES: usize = 1024;
+/// Maximum number of bytes of a string to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
 
-/// What a probe has found.
+/// The result of the probe.
 #[derive(Debug, Default)]
 pub struct Probed {
-    /// Without the delay that was asked for.
+    /// The response time, excluding any `--delay`.
     pub took: Duration,
     pub tls: Option<Tls>,
-    /// An address that did not answer quickly.
+    /// An address that was tried first but did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// With [`Why::Refused`] there is no connection, with [`Why::Mismatch`] another answer.
+    /// `None` on success. `--refuse` applies to [`Why::Refused`], and `--mismatch` to [`Why::Mismatch`].
     pub failure: Option<Failure>,
-    /// What was done, a line each, if that was asked for.
+    /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
 }
 
-/// The steps, each with the time since the first one.
+/// A timestamped log of the probe's steps. `text` is `None` unless `--verbose` is set.
 struct Trace {
-    began: Mono,
+    start: Mono,
     text: Option<String>,
 }
 
 impl Trace {
     fn add(&mut self, step: fmt::Arguments) {
-        let spent = clock::mono().since(self.began).as_secs_f64();
+        let spent = clock::mono().since(self.start).as_secs_f64();
         if let Some(text) = &mut self.text {
-            // A bar would begin performance data.
+            // An unescaped `|` would be taken as the start of the performance data.
             text.push_str(&format!("{spent:.6} s: {step}\n").replace('|', "\\x7c"));
         }
     }
 }
 
-/// Makes the probe, and leaves the server.
+/// Runs the probe and closes the connection gracefully.
 pub fn ask(check: &Check) -> Probed {
-    let began = clock::mono();
-    let until = began.after(check.timeout);
-    let mut steps = Trace { began, text: check.is_verbose.then(String::new) };
-    let mut seen = Probed::default();
-    let to = place(check);
+    let start = clock::mono();
+    let until = start.after(check.timeout);
+    let mut steps = Trace { start, text: check.is_verbose.then(String::new) };
+    let mut result = Probed::default();
+    let to = endpoint_text(check);
     steps.add(format_args!("connect to {to}"));
     match connect(check, until) {
-        Err(failure) => seen.failure = Some(failure),
+        Err(failure) => result.failure = Some(failure),
         Ok(mut call) => {
             let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
             steps.add(format_args!("connected{ip}"));
-            let mut talked = talk(check, &mut call, until, &mut seen, &mut steps);
+            let mut outcome = exchange(check, &mut call, until, &mut result, &mut steps);
             if call.line.is_offer_refused {
                 steps.add(format_args!("TLS was refused; connect again and offer all ciphers"));
                 if let Ok(second) = connect(check, until) {
                     call = second;
                     call.line.offer = Offer::Full;
-                    talked = talk(check, &mut call, until, &mut seen, &mut steps);
+                    outcome = exchange(check, &mut call, until, &mut result, &mut steps);
                 }
             }
-            seen.failure = talked.err().map(|Failure { why, text }| Failure {
+            result.failure = outcome.err().map(|Failure { why, text }| Failure {
                 why,
                 text: format!("talk to {to}: {text}"),
             });
             let now = clock::mono();
-            seen.took = now.since(began).saturating_sub(call.paused);
-            seen.slow = call.slow;
-            call.leave_within(until.since(now).min(LEAVE_WITHIN));
+            result.took = now.since(start).saturating_sub(call.paused);
+            result.slow = call.slow;
+            call.leave_within(until.since(now).min(CLOSE_TIMEOUT));
             steps.add(format_args!("closed"));
         }
     }
-    if let Some(failure) = &seen.failure {
+    if let Some(failure) = &result.failure {
         steps.add(format_args!("{}", failure.text));
     }
-    seen.steps = steps.text.unwrap_or_default();
-    seen
+    result.steps = steps.text.unwrap_or_default();
+    result
 }
 
-/// The server, for people.
-fn place(check: &Check) -> String {
+/// Formats the server's address for messages.
+fn endpoint_text(check: &Check) -> String {
     match (check.host.starts_with('/'), check.host.contains(':')) {
         (true, _) => check.host.to_string(),
         (_, true) => format!("[{}]:{}", check.host, check.port),
@@ -110,16 +110,17 @@ fn connect(check: &Check, until: Mono) -> Result<Call, Failure> {
     }
     let port = u16::try_from(check.port).ok().filter(|port| *port > 0).ok_or_else(|| {
         let cause = if check.port == 0 { "-p PORT is missing" } else { "there is no such port" };
-        Failure { why: Why::Refused, text: format!("connect to {}: {cause}", place(check)) }
+        Failure { why: Why::Refused, text: format!("connect to {}: {cause}", endpoint_text(check)) }
     })?;
     Call::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
 
-fn talk(
+/// Performs the TLS handshake, if any, then sends the request and checks the response.
+fn exchange(
     check: &Check,
     call: &mut Call,
     until: Mono,
-    seen: &mut Probed,
+    result: &mut Probed,
     steps: &mut Trace,
 ) -> Result<(), Failure> {
     call.line.stream.deadline = until;
@@ -132,44 +133,51 @@ fn talk(
                 steps.add(format_args!("its certificate {}", trust.about()));
             }
         }
-        seen.tls = tls;
-        if !may_talk(check, seen, handshake)? {
+        result.tls = tls;
+        if !should_exchange(check, result, handshake)? {
             return Ok(());
         }
     }
     if let Some(text) = &check.send {
-        say(call, text, steps);
+        send(call, text, steps);
     }
     if !check.delay.is_zero() {
         clock::sleep(check.delay.min(until.since(clock::mono())));
         call.paused += check.delay;
         steps.add(format_args!("waited"));
         if clock::mono() >= until {
-            return Err(Failure { why: Why::Timeout, text: silence(check) });
+            return Err(Failure { why: Why::Timeout, text: timeout_message(check) });
         }
     }
-    let is_heard = !check.wanted.texts.is_empty();
-    let heard = if is_heard { hear(check, call, until, steps) } else { Ok(()) };
-    let is_answered = heard.as_ref().err().is_none_or(|failure| failure.why == Why::Mismatch);
-    if let Some(text) = check.quit.as_ref().filter(|_| is_answered) {
-        // Of some servers, only the probe knows how to leave them.
-        if !call.line.leave.knows_better() {
-            say(call, text, steps);
+
+    let outcome =
+        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, steps) };
+    let may_quit = outcome.as_ref().err().is_none_or(|failure| failure.why == Why::Mismatch);
+    if let Some(text) = &check.quit {
+        // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
+        if may_quit && !call.line.leave.knows_better() {
+            send(call, text, steps);
             call.line.leave.fall_silent();
         }
     }
-    heard
+    outcome
 }
 
-/// Whether to talk inside TLS after this handshake: not if the certificate decides the result, or is
-/// all that can be had.
-fn may_talk(check: &Check, seen: &Probed, handshake: io::Result<()>) -> Result<bool, Failure> {
+/// Returns whether to exchange data after the TLS handshake. That is skipped if the certificate
+/// already fails the check, or if the handshake is unsupported but only the certificate was needed.
+fn should_exchange(
+    check: &Check,
+    result: &Probed,
+    handshake: io::Result<()>,
+) -> Result<bool, Failure> {
     let failure = handshake.map_err(|error| broken("TLS", &error)).err();
-    let is_read = seen.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
-    let is_bad = is_read && validity(check, seen.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
-    let is_enough = is_bad || is_read && check.send.is_none() && check.wanted.texts.is_empty();
+    let has_certificate = result.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
+    let is_bad =
+        has_certificate && validity(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
+    let is_enough =
+        is_bad || has_certificate && check.send.is_none() && check.wanted.texts.is_empty();
     match failure {
-        // It counts neither as refused nor as another answer.
+        // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
         Some(failure) if failure.why != Why::Unsupported => {
             Err(Failure { why: Why::Closed, ..failure })
         }
@@ -178,76 +186,77 @@ fn may_talk(check: &Check, seen: &Probed, handshake: io::Result<()>) -> Result<b
     }
 }
 
-/// What is lost shows in what comes back.
-fn say(call: &mut Call, text: &[u8], steps: &mut Trace) {
+/// Sends `text`. A write error is only traced, because it will show up as a missing response.
+fn send(call: &mut Call, text: &[u8], steps: &mut Trace) {
     let outcome = call.line.send(text).err().map(|error| format!(": {error}"));
     let outcome = outcome.unwrap_or_default();
     steps.add(format_args!("sent {}{outcome}", quoted(text, KEPT_BYTES_MAX)));
 }
 
-/// Reads until the answer is there, or until none can come any more.
-fn hear(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Result<(), Failure> {
-    let mut heard = Vec::new();
+/// Reads until the response matches or can no longer match.
+fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Result<(), Failure> {
+    let mut response = Vec::new();
     loop {
-        let patience = if heard.is_empty() { until } else { clock::mono().after(PATIENCE) };
-        call.line.stream.deadline = until.min(patience);
-        let came = match call.line.hear() {
-            Ok(came) if !came.is_empty() => came,
+        let idle_deadline =
+            if response.is_empty() { until } else { clock::mono().after(IDLE_TIMEOUT) };
+        call.line.stream.deadline = until.min(idle_deadline);
+        let received = match call.line.hear() {
+            Ok(received) if !received.is_empty() => received,
             end => {
-                let failure = ended(check, &heard, end.err());
+                let failure = end_of_response(check, &response, end.err());
                 steps.add(format_args!("nothing more came"));
                 return Err(failure);
             }
         };
-        steps.add(format_args!("heard {}", quoted(&came, KEPT_BYTES_MAX)));
-        for part in came.chunks(PART_BYTES) {
-            let is_first = heard.is_empty();
-            heard.extend_from_slice(part);
-            let verdict = match heard.len() {
-                // So much is enough, whatever it is.
+        steps.add(format_args!("heard {}", quoted(&received, KEPT_BYTES_MAX)));
+        for part in received.chunks(CHUNK_BYTES) {
+            let is_first = response.is_empty();
+            response.extend_from_slice(part);
+            let verdict = match response.len() {
+                // At `--maxbytes` the content is not examined, and only a first chunk passes.
                 len if check.bytes_max > 0 && len >= check.bytes_max => Some(is_first),
-                len => check.wanted.judge(&heard).or((len >= KEPT_BYTES_MAX).then_some(false)),
+                len => check.wanted.judge(&response).or((len >= KEPT_BYTES_MAX).then_some(false)),
             };
             match verdict {
                 Some(true) => {
                     steps.add(format_args!("that is enough"));
                     return Ok(());
                 }
-                Some(false) => return Err(unexpected(check, &heard, Why::Mismatch, "")),
+                Some(false) => return Err(unexpected(check, &response, Why::Mismatch, "")),
                 None => {}
             }
         }
     }
 }
 
-/// The failure if nothing comes after these bytes, with the error that ended it.
-fn ended(check: &Check, heard: &[u8], error: Option<io::Error>) -> Failure {
+/// Returns the failure for a response that ended without a match. `error` is `None` at EOF.
+fn end_of_response(check: &Check, response: &[u8], error: Option<io::Error>) -> Failure {
     let (why, cause) = match error.map(|error| broken("read", &error)) {
         None => (Why::Closed, "the connection closed".to_string()),
-        Some(failure) if failure.why == Why::Timeout => (Why::Timeout, silence(check)),
+        Some(failure) if failure.why == Why::Timeout => (Why::Timeout, timeout_message(check)),
         Some(failure) => (Why::Closed, failure.text),
     };
-    unexpected(check, heard, why, &cause)
+    unexpected(check, response, why, &cause)
 }
 
-fn silence(check: &Check) -> String {
+fn timeout_message(check: &Check) -> String {
     format!("got nothing within {}", duration_text(check.timeout))
 }
 
-/// The failure after these bytes. Without any, it is why none came.
-fn unexpected(check: &Check, heard: &[u8], why: Why, cause: &str) -> Failure {
+/// Returns a mismatch or, if nothing was received, a failure with the given reason and cause.
+fn unexpected(check: &Check, response: &[u8], why: Why, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();
     let wanted = texts.join(if check.wanted.all { " and " } else { " or " });
-    let (why, found) = match (heard, check.is_jailed) {
+    let (why, found) = match (response, check.is_jailed) {
         ([], _) => (why, cause.to_string()),
         (_, true) => (Why::Mismatch, "got another answer".to_string()),
-        _ => (Why::Mismatch, format!("got {}", quoted(heard, SHOWN_BYTES_MAX))),
+        _ => (Why::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX))),
     };
     Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }
 
-/// What the certificate is worth, if that was asked for, with a text about it.
+/// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the output.
 pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
     let Some((warning, critical)) = check.days else {
         return (PluginState::Ok, String::new());

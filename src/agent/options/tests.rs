@@ -1,4 +1,4 @@
-//! What the options of an agent mean.
+//! Tests of the agent's command-line options.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -14,7 +14,7 @@ fn an_alert_is_a_program_a_url_or_a_private_file_with_one() {
         fs::write(&path, url).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
     }
-    let way = |text: &str| alert(&"attic".parse().unwrap(), text).map(|rule| rule.way);
+    let way = |text: &str| parse_alert(&"attic".parse().unwrap(), text).map(|rule| rule.way);
     let file = |name: &str| dir.path().join(name).display().to_string();
     let posts = way(url);
     assert!(matches!(posts, Ok(Way::Webhook { .. })));
