@@ -1,34 +1,41 @@
-//! A bell wakes threads that wait for a change, without missing one: a thread says which ring it has
-//! seen last.
+//! Wakes threads that are waiting for a change, without lost wakeups.
 
 use std::sync::{Condvar, Mutex};
 
 use crate::clock;
 use crate::model::Mono;
 
-/// Counts rings; see the module text.
+/// A condition variable with a generation counter.
+///
+/// A waiter passes in the last generation that it saw, so it cannot miss a notification that
+/// arrives before it starts to wait.
 #[derive(Debug, Default)]
 pub struct Bell {
-    rings: Mutex<u64>,
-    rung: Condvar,
+    counter: Mutex<u64>,
+    changed: Condvar,
 }
 
 impl Bell {
     /// Wakes all waiting threads.
     pub fn ring(&self) {
-        *self.rings.lock().expect("bell") += 1;
-        self.rung.notify_all();
+        *self.counter.lock().expect("mutex poisoned") += 1;
+        self.changed.notify_all();
     }
 
-    /// The number of rings so far. Read it before looking for changes, then pass it to [`Bell::wait`].
+    /// Returns the current generation. Read it before checking for changes, and then pass it to
+    /// [`Bell::wait`].
     pub fn heard(&self) -> u64 {
-        *self.rings.lock().expect("bell")
+        *self.counter.lock().expect("mutex poisoned")
     }
 
-    /// Waits until there were more than `heard` rings, or until `deadline`.
-    pub fn wait(&self, heard: u64, deadline: Mono) {
-        let rings = self.rings.lock().expect("bell");
-        let left = deadline.since(clock::mono());
-        drop(self.rung.wait_timeout_while(rings, left, |rings| *rings == heard).expect("bell"));
+    /// Blocks until the generation differs from `seen`, or until `deadline`.
+    pub fn wait(&self, seen: u64, deadline: Mono) {
+        let counter = self.counter.lock().expect("mutex poisoned");
+        let timeout = deadline.since(clock::mono());
+        drop(
+            self.changed
+                .wait_timeout_while(counter, timeout, |counter| *counter == seen)
+                .expect("mutex poisoned"),
+        );
     }
 }

@@ -1,8 +1,10 @@
-//! Command lines: one table of options per program gives parsing, help and errors. Values are text
-//! here; callers say with [`Args::parsed`] what they mean.
+//! Command-line parsing, help text and exit codes.
 //!
-//! Always: a wrong command line ends with exit code 2 and a text that names the option, failed work
-//! with 1. A broken pipe never makes a program panic.
+//! Each program declares one table of options, which drives parsing, help and error messages.
+//! Values remain strings until a caller converts them with [`Args::parsed`].
+//!
+//! A usage error exits with code 2 and names the option, and any other failure exits with code 1. A
+//! broken pipe never causes a panic.
 
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -13,24 +15,26 @@ use crate::error::{Error, plain};
 use crate::log;
 use crate::text;
 
-/// Widest line of a help text, in columns.
+/// Maximum width of the help text, in columns.
 const HELP_COLUMNS: usize = 80;
-/// Where the text about an option starts, in columns.
+/// The column at which an option's description starts.
 const HELP_INDENT: usize = 26;
-/// Longest part of a wrong value that an error repeats, in bytes.
+/// Maximum number of bytes of an invalid value to quote in an error.
 const FOUND_LEN_MAX: usize = 60;
 
 const HELP: &str = "--help  print this text (also -h)";
 const VERSION: &str = "--version  print the version (also -V)";
 
-/// One option, read from its line in the help:
-/// `--listen ADDR  where to listen; may be repeated (default: 127.0.0.1:1)`. Two spaces end
-/// its name and what its value is called. That line is all there is to say of an option.
+/// An option, parsed from its line in the help text.
+///
+/// The line is the option's only definition, for example `--listen ADDR  where to listen; may be
+/// repeated (default: 127.0.0.1:1)`. Two spaces separate the name and value placeholder from the
+/// description.
 #[derive(Debug, Clone, Copy)]
 pub struct Opt {
-    /// With its dashes.
+    /// The option's name, including the leading dashes.
     pub name: &'static str,
-    /// Empty for a flag.
+    /// The value's placeholder, such as `ADDR`. Empty for a flag.
     pub value: &'static str,
     pub help: &'static str,
 }
@@ -45,48 +49,49 @@ impl Opt {
         Opt { name, value, help }
     }
 
-    /// What holds when it is not given.
+    /// Returns the default value stated in the description, if any.
     fn default(&self) -> Option<&'static str> {
         self.help.rsplit_once("(default: ")?.1.strip_suffix(')')
     }
 }
 
-/// What a program (or one of its subcommands) is called, does and takes.
+/// The command-line definition of a program or subcommand.
 #[derive(Debug, Clone, Copy)]
 pub struct Program {
-    /// Starts the help and every line on stderr: `tcpmon-agent`, `tcpmon-manager watch`.
+    /// The name that prefixes the help and error messages, such as `tcpmon-manager watch`.
     pub name: &'static str,
     pub about: &'static str,
-    /// Whole usage lines, each starting with the name.
+    /// Complete usage lines, each starting with the name.
     pub usage: &'static [&'static str],
-    /// A line an option: see [`Opt`].
+    /// One help line per option, in the format that [`Opt`] describes.
     pub opts: &'static [&'static str],
-    /// Text after the options; empty when there is none.
+    /// Text to print after the options. May be empty.
     pub more: &'static str,
-    /// Most positional arguments.
+    /// Maximum number of positional arguments.
     pub free_max: usize,
 }
 
 impl Program {
-    /// The word of a command: `watch` of `tcpmon-manager watch`.
+    /// Returns the subcommand, such as `watch`, or an empty string for a top-level program.
     pub fn command(&self) -> &'static str {
         self.name.split_once(' ').map_or("", |(_, word)| word)
     }
 
-    /// The options, `--help` and `--version` last.
+    /// Returns the program's options, followed by `--help` and `--version`.
     pub fn options(&self) -> impl Iterator<Item = Opt> {
         self.opts.iter().chain(&[HELP, VERSION]).map(|line| Opt::new(line))
     }
 }
 
-/// Why a program ends without having done its work.
+/// The reason why a program exits early.
 #[derive(Debug)]
 pub enum Fail {
-    /// The command line is wrong: exit code 2.
+    /// A usage error, which exits with code 2.
     Usage(String),
-    /// The work failed: exit code 1.
+    /// A runtime failure, which exits with code 1.
     Failed(Error),
-    /// This output is all: the help, or what was found to be wrong.
+    /// Text to print on stdout before exiting with the given code, such as the help or a list of
+    /// validation problems.
     Printed(String, ExitCode),
 }
 
@@ -96,14 +101,14 @@ impl From<Error> for Fail {
     }
 }
 
-/// Texts without a type are about the command line: see [`Args::parsed`].
+/// Plain string errors, such as those from [`Args::parsed`], are usage errors.
 impl From<String> for Fail {
     fn from(text: String) -> Fail {
         Fail::Usage(text)
     }
 }
 
-/// The options and positional arguments given, in order.
+/// A parsed command line.
 #[derive(Debug)]
 pub struct Args {
     pub program: &'static Program,
@@ -113,12 +118,12 @@ pub struct Args {
 }
 
 impl Args {
-    /// The option's value; the last one when it may repeat.
+    /// Returns the option's value, or its last value if it was repeated.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.given.iter().rev().find(|(n, _)| *n == name).map(|(_, value)| value.as_str())
     }
 
-    /// Every value of a repeatable option, in the order given.
+    /// Returns all values of a repeatable option, in order.
     pub fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.given.iter().filter(move |(n, _)| *n == name).map(|(_, value)| value.as_str())
     }
@@ -127,43 +132,55 @@ impl Args {
         self.get(name).is_some()
     }
 
-    /// The same command line for a process in another directory, which `sees` a path as another one. The data
-    /// directory is `data` there.
-    pub fn from_elsewhere(&self, data: &Path, sees: impl Fn(&Path) -> PathBuf) -> Vec<String> {
-        let given = self.given.iter().filter(|(name, _)| *name != "--data").map(|(name, value)| {
+    /// Rebuilds this command line for a process that runs in another directory.
+    ///
+    /// `translate` maps each file argument to the path that the other process must use, and `data`
+    /// replaces the value of `--data`.
+    pub fn from_elsewhere(&self, data: &Path, translate: impl Fn(&Path) -> PathBuf) -> Vec<String> {
+        let mut words = Vec::new();
+        if !self.program.command().is_empty() {
+            words.push(self.program.command().to_string());
+        }
+        for (name, value) in self.given.iter().filter(|(name, _)| *name != "--data") {
             let opt = self.program.options().find(|opt| opt.name == *name);
-            match opt.map_or("", |opt| opt.value) {
-                "" => name.to_string(),
-                kind if kind.starts_with("FILE") && !value.contains("://") => {
-                    format!("{name}={}", sees(value.as_ref()).display())
-                }
-                _ => format!("{name}={value}"),
+            let placeholder = opt.map_or("", |opt| opt.value);
+            if placeholder.is_empty() {
+                words.push(name.to_string());
+            } else if placeholder.starts_with("FILE") && !value.contains("://") {
+                words.push(format!("{name}={}", translate(value.as_ref()).display()));
+            } else {
+                words.push(format!("{name}={value}"));
             }
-        });
-        let command = Some(self.program.command().to_string()).filter(|word| !word.is_empty());
-        let options = given.chain([format!("--data={}", data.display()), "--".to_string()]);
-        command.into_iter().chain(options).chain(self.free.iter().cloned()).collect()
+        }
+        words.push(format!("--data={}", data.display()));
+        words.push("--".to_string());
+        words.extend(self.free.iter().cloned());
+        words
     }
 
-    /// The positional arguments.
+    /// Returns the positional arguments.
     pub fn free(&self) -> &[String] {
         &self.free
     }
 
-    /// The option's value as `how` understands it, `None` when it was not given. Errors:
-    /// `--spool-limit: expected a size such as "64MiB", found "x"`. The middle is from `how`.
+    /// Converts the option's value with `parse`. Returns `None` if the option was not given.
+    ///
+    /// # Errors
+    ///
+    /// Wraps the error from `parse` with the option and its value: `--spool-limit: expected a size
+    /// such as "64MiB", found "x"`.
     pub fn parsed<T>(
         &self,
         name: &str,
-        how: impl Fn(&str) -> Result<T, String>,
+        parse: impl Fn(&str) -> Result<T, String>,
     ) -> Result<Option<T>, String> {
         let Some(value) = self.get(name) else {
             return Ok(None);
         };
-        how(value).map(Some).map_err(|expected| wrong(name, &expected, value))
+        parse(value).map(Some).map_err(|expected| wrong(name, &expected, value))
     }
 
-    /// The option's value, or else the default that the help shows, as `f` understands it.
+    /// Like [`Args::parsed`], but falls back to the default stated in the help text.
     pub fn value<T>(&self, name: &str, f: impl Fn(&str) -> Result<T, String>) -> Result<T, String> {
         let default = || self.program.options().find(|opt| opt.name == name)?.default();
         let value = self.get(name).or_else(default).unwrap_or_default();
@@ -171,23 +188,24 @@ impl Args {
     }
 }
 
-/// The text for a value that is not what the option takes.
+/// Formats the error for an invalid option value.
 pub fn wrong(name: &str, expected: &str, found: &str) -> String {
     format!("{name}: {expected}, found \"{}\"", text::cut(found, FOUND_LEN_MAX))
 }
 
-/// Sorts `args` (without the program's own name) into options and the rest. Errors: what is wrong
-/// with the first argument that is, ready for stderr; or the help or the version, if that is wanted.
+/// Parses `args`, which must not include the program name.
+///
+/// # Errors
+///
+/// Returns [`Fail::Usage`] for the first invalid argument, and [`Fail::Printed`] if the help or
+/// version was requested.
 pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Fail> {
-    let no_text =
-        |raw: OsString| format!("argument \"{}\" is not valid UTF-8", raw.to_string_lossy());
-    let words = args.into_iter().map(|arg| arg.into_string().map_err(no_text));
-    let words: Result<Vec<String>, String> = words.collect();
-    let mut parsed = Args { program, words: words?, given: Vec::new(), free: Vec::new() };
+    let words = args.into_iter().map(into_utf8).collect::<Result<_, _>>()?;
+    let mut parsed = Args { program, words, given: Vec::new(), free: Vec::new() };
     let mut args = parsed.words.clone().into_iter();
-    let mut only_free = false;
+    let mut options_ended = false;
     while let Some(arg) = args.next() {
-        if only_free || arg == "-" || !arg.starts_with('-') {
+        if options_ended || arg == "-" || !arg.starts_with('-') {
             parsed.free.push(arg);
             if parsed.free.len() > program.free_max {
                 let last = parsed.free.last().map_or("", String::as_str);
@@ -196,17 +214,22 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Fai
             continue;
         }
         match arg.as_str() {
-            "--" => only_free = true,
+            "--" => options_ended = true,
             "--help" | "-h" => return Err(Fail::Printed(help(program), ExitCode::SUCCESS)),
             "--version" | "-V" => return Err(Fail::Printed(version(program), ExitCode::SUCCESS)),
-            _ => option(&arg, &mut args, &mut parsed)?,
+            _ => parse_option(&arg, &mut args, &mut parsed)?,
         }
     }
     Ok(parsed)
 }
 
-/// Takes one option, with its value from the same or the next argument.
-fn option(
+fn into_utf8(arg: OsString) -> Result<String, String> {
+    arg.into_string()
+        .map_err(|raw| format!("argument \"{}\" is not valid UTF-8", raw.to_string_lossy()))
+}
+
+/// Parses one option, taking its value from after `=` or from the next argument.
+fn parse_option(
     arg: &str,
     rest: &mut impl Iterator<Item = String>,
     parsed: &mut Args,
@@ -216,7 +239,7 @@ fn option(
         None => (arg, None),
     };
     let Some(opt) = parsed.program.options().find(|opt| opt.name == name) else {
-        return Err(unknown(parsed.program, name));
+        return Err(unknown_option_error(parsed.program, name));
     };
     if !opt.help.contains("may be repeated") && parsed.flag(opt.name) {
         return Err(format!("{name} is given twice"));
@@ -231,18 +254,18 @@ fn option(
     Ok(())
 }
 
-/// The next argument as a value. One that looks like an option is more likely a
-/// forgotten value, so such values need the `--option=value` form.
+/// Takes the next argument as the option's value.
+///
+/// An argument that looks like an option probably means that the value was forgotten, so such
+/// values require the `--option=value` form.
 fn next_value(opt: &Opt, rest: &mut impl Iterator<Item = String>) -> Result<String, String> {
-    let missing = || format!("{0} needs a value: {0} {1}", opt.name, opt.value);
-    let value = rest.next().ok_or_else(missing)?;
-    if value.starts_with("--") {
-        return Err(missing());
+    match rest.next() {
+        Some(value) if !value.starts_with("--") => Ok(value),
+        _ => Err(format!("{0} needs a value: {0} {1}", opt.name, opt.value)),
     }
-    Ok(value)
 }
 
-fn unknown(program: &Program, name: &str) -> String {
+fn unknown_option_error(program: &Program, name: &str) -> String {
     match text::nearest(name, program.options().map(|opt| opt.name)) {
         Some(option) => format!("unknown option {name}: did you mean {option}?"),
         None => format!("unknown option {name}"),
@@ -254,7 +277,7 @@ fn version(program: &Program) -> String {
     format!("{binary} {}\n", env!("CARGO_PKG_VERSION"))
 }
 
-/// The help text: usage, options with their defaults, and `more`, in lines of at most 80 columns.
+/// Renders the help text, wrapped at 80 columns.
 pub fn help(program: &Program) -> String {
     let mut out = wrap(&format!("{}: {}", program.name, program.about), 0) + "\n";
     for (i, usage) in program.usage.iter().enumerate() {
@@ -264,7 +287,7 @@ pub fn help(program: &Program) -> String {
     out += "\noptions:\n";
     for Opt { name, value, help } in program.options() {
         let mut head = format!("  {name} {value}").trim_end().to_string();
-        // A long one has a line of its own.
+        // A name that is too long for its column gets a line of its own.
         if head.len() + 2 > HELP_INDENT {
             out += &(std::mem::take(&mut head) + "\n");
         }
@@ -277,9 +300,10 @@ pub fn help(program: &Program) -> String {
     out
 }
 
-/// Breaks a line at spaces into lines of at most 80 columns, all but the first indented.
+/// Wraps a line at [`HELP_COLUMNS`], indenting continuation lines by `indent` spaces.
 fn wrap(whole: &str, indent: usize) -> String {
-    let (mut out, mut line) = (String::new(), String::new());
+    let mut out = String::new();
+    let mut line = String::new();
     for word in whole.split_inclusive(' ') {
         let width = text::width(&line) + text::width(word.trim_end());
         if width > HELP_COLUMNS && !line.trim().is_empty() {
@@ -291,13 +315,13 @@ fn wrap(whole: &str, indent: usize) -> String {
     out + line.trim_end() + "\n"
 }
 
-/// Writes to stdout and flushes. A reader that went away is no failure.
+/// Writes to stdout and flushes it, ignoring errors such as a closed pipe.
 pub fn print(text: &str) {
     let mut out = std::io::stdout().lock();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 
-/// Ends the process if the output can't be written. That nobody reads on is no failure.
+/// Exits the process if writing the output failed. A broken pipe exits with code 0.
 pub fn written(outcome: io::Result<()>) {
     match outcome {
         Ok(()) => {}
@@ -309,8 +333,10 @@ pub fn written(outcome: io::Result<()>) {
     }
 }
 
-/// The life of a program: arguments, `body`, exit code. Help and version go to
-/// stdout; what went wrong to stderr, each line starting with the program's name.
+/// Parses the arguments, runs `body` and returns the exit code.
+///
+/// The help and version go to stdout. Errors go to stderr, with the program's name before each
+/// line.
 pub fn run(
     program: &'static Program,
     args: Vec<OsString>,
@@ -325,8 +351,8 @@ pub fn run(
         Err(Fail::Usage(text)) => (format!("{text}\nsee {} --help", program.name), 2),
         Err(Fail::Failed(error)) => (error.to_string(), 1),
     };
-    let line = |line: &str| format!("{}: {}\n", program.name, text::escape(line));
-    let lines: String = text.lines().map(line).collect();
+    let lines: String =
+        text.lines().map(|line| format!("{}: {}\n", program.name, text::escape(line))).collect();
     let _ = std::io::stderr().lock().write_all(lines.as_bytes());
     ExitCode::from(code)
 }

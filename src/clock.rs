@@ -1,5 +1,7 @@
-//! The only place that reads a clock, sleeps or draws random numbers. Everything
-//! else takes time as an argument. A thread of the tests may have a clock of its own.
+//! Clocks, sleeping and non-cryptographic random numbers.
+//!
+//! This is the only module that accesses them; other logic takes the time as an argument. Tests can
+//! replace all three with a per-thread simulation.
 
 pub mod steady;
 
@@ -9,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::model::{Mono, Wall, micros, millis};
 
-/// Monotonic time since the first call in this process.
+/// Returns the monotonic time since the first call in this process.
 pub fn mono() -> Mono {
     #[cfg(test)]
     if let Some(time) = simulated::mono() {
@@ -19,7 +21,7 @@ pub fn mono() -> Mono {
     Mono(micros(START.get_or_init(Instant::now).elapsed()))
 }
 
-/// Wall time now; 0 when the host's clock stands before 1970.
+/// Returns the wall-clock time, or 0 if the host's clock is set before 1970.
 pub fn wall() -> Wall {
     #[cfg(test)]
     if let Some(time) = simulated::wall() {
@@ -35,8 +37,10 @@ pub fn sleep(d: Duration) {
     std::thread::sleep(d);
 }
 
-/// 64 random bits for ids and jitter, from the system's source by way of std's
-/// hash seeds. Unpredictable enough to be unique, not meant for secrets.
+/// Returns 64 random bits for IDs and jitter.
+///
+/// They come from std's randomly seeded hasher, which is good enough for uniqueness but must not be
+/// used for secrets.
 pub fn random() -> u64 {
     #[cfg(test)]
     if let Some(number) = simulated::random() {

@@ -1,8 +1,7 @@
-//! Exports: who gets results as they are stored, and the lines they get, in InfluxDB's line
-//! protocol.
+//! Export rules, and the encoding of results in InfluxDB's line protocol.
 //!
-//! Always: a line carries the time at which the probe began, by the record's own stamp, so
-//! that a line which is sent twice says the same twice.
+//! Each line is timestamped with the probe's start time from the record, so sending a line twice is
+//! idempotent.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -12,36 +11,41 @@ use crate::muted::{Pattern, means};
 use crate::record::{Body, Record, phase_keys};
 use crate::units::HttpUrl;
 
+/// An endpoint to which the manager exports results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExportRule {
     pub comment: Option<String>,
     pub name: Name,
     pub url: HttpUrl,
-    /// With the token for `Authorization: Token …`, as written.
+    /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
     pub token_file: Option<String>,
     pub targets: Vec<Pattern>,
-    /// How old results may be that a new export begins with; `None`: it begins now.
+    /// How far back a new export starts. If `None`, it starts with the current results.
     pub since: Option<Duration>,
     pub timeout: Duration,
 }
 
 impl ExportRule {
-    /// Appends the lines for what a record tells of; how many results that was. `manager_time`
-    /// converts the agent's times, and `called` gives the name and group of now for a name of then.
+    /// Appends a line for each matching result in `record`, and returns the number of lines.
+    ///
+    /// `manager_time` converts the agent's timestamps to the manager's clock. `current_name` maps a
+    /// target's name at a given time to its current name and group.
     pub fn write(
         &self,
         out: &mut String,
         agent: &Name,
         record: &Record,
         manager_time: impl Fn(Wall) -> Wall,
-        called: impl Fn(&Name, Wall) -> (Name, Option<Name>),
+        current_name: impl Fn(&Name, Wall) -> (Name, Option<Name>),
     ) -> u64 {
-        // Names need no escaping: they have no comma, space, equals sign or backslash.
+        // Names need no escaping, because they cannot contain a comma, space, `=` or backslash.
         let tags = |target: &Name| {
-            let (target, group) = called(target, manager_time(record.at));
-            let is_meant = means(&self.targets, (&target, group.as_ref()));
+            let (target, group) = current_name(target, manager_time(record.at));
+            if !means(&self.targets, (&target, group.as_ref())) {
+                return None;
+            }
             let group = group.map_or(String::new(), |group| format!(",group={group}"));
-            is_meant.then(|| format!("tcpmon,agent={agent},target={target}{group}"))
+            Some(format!("tcpmon,agent={agent},target={target}{group}"))
         };
         let mut count = 0;
         match &record.body {
@@ -50,8 +54,9 @@ impl ExportRule {
                 write_line(out, &tags, manager_time(sample.at), sample.us, Some(sample));
                 count += 1;
             }
-            Body::Summary { of, .. } => {
-                for (sums, tags) in of.iter().filter_map(|sums| Some((sums, tags(&sums.target)?))) {
+            Body::Summary { of: summaries, .. } => {
+                for sums in summaries {
+                    let Some(tags) = tags(&sums.target) else { continue };
                     for (at, us) in sums.results() {
                         write_line(out, &tags, manager_time(at), us, None);
                         count += 1;
@@ -64,13 +69,15 @@ impl ExportRule {
     }
 }
 
-/// Writes one result; without a sample it was answered, and no more is known.
+/// Writes one line. `sample` is `None` for a summarised result, which was a success with no further
+/// detail.
 fn write_line(out: &mut String, tags: &str, at: Wall, us: u64, sample: Option<&Sample>) {
     let failure = sample.and_then(|sample| sample.failure.as_ref());
     let _ = write!(out, "{tags} up={}i,us={us}i", u8::from(failure.is_none()));
-    let parts = sample.iter().flat_map(|sample| phase_keys(&sample.phases));
-    for (name, us) in parts.filter_map(|(name, us)| Some((name, us?))) {
-        let _ = write!(out, ",{name}={us}i");
+    for (name, us) in sample.iter().flat_map(|sample| phase_keys(&sample.phases)) {
+        if let Some(us) = us {
+            let _ = write!(out, ",{name}={us}i");
+        }
     }
     if let Some(failure) = failure {
         let _ = write!(out, ",why=\"{}\"", failure.why.as_str());

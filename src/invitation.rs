@@ -1,5 +1,4 @@
-//! An invitation: one line that a manager gives out and an agent joins with. It holds the
-//! manager's address, the agent's name, and a secret that works once.
+//! Invitations, which a manager issues so that an agent can join its fleet.
 
 use std::str::FromStr;
 
@@ -8,11 +7,13 @@ use crate::model::Name;
 use crate::text::cut;
 use crate::units::HostPort;
 
-const START: &str = "tcpmon:";
-/// A secret in base64 has so many letters, and a `=`, which mail programs also put where they break a line.
-const SECRET_LETTERS: usize = (SECRET_LEN * 8).div_ceil(6);
+const PREFIX: &str = "tcpmon:";
+/// The length of a secret in base64, without the final `=`. The parser discards every `=`, because
+/// mail programs also insert them at line breaks.
+const SECRET_BASE64_LEN: usize = (SECRET_LEN * 8).div_ceil(6);
 
-/// Written `tcpmon:HOST:PORT/NAME/SECRET`.
+/// The manager's address, the agent's name and a single-use secret, written as
+/// `tcpmon:HOST:PORT/NAME/SECRET`.
 #[derive(Debug, Clone)]
 pub struct Invitation {
     pub manager: HostPort,
@@ -21,29 +22,31 @@ pub struct Invitation {
 }
 
 impl Invitation {
-    /// The line to paste, a secret.
+    /// Returns the text form of the invitation, which contains the secret.
     pub fn line(&self) -> String {
-        format!("{START}{}/{}/{}", self.manager, self.agent, self.key.secret_text())
+        format!("{PREFIX}{}/{}/{}", self.manager, self.agent, self.key.secret_text())
     }
 }
 
 impl FromStr for Invitation {
-    /// What is wrong, without a word of the secret.
+    /// An error message, which never includes the secret.
     type Err = String;
 
-    /// Takes it out of what was pasted: mail programs break lines and put marks and quotes around them, and
-    /// the command may stand in front.
+    /// Extracts an invitation from pasted text.
+    ///
+    /// The text may start with a command, and mail programs may have added line breaks, quotes or
+    /// quoting markers.
     fn from_str(text: &str) -> Result<Invitation, String> {
-        let whole = "expected 'tcpmon:…', the whole line that tcpmon-manager invite prints";
-        let is_part = |c: &char| c.is_ascii_alphanumeric() || "[:]/._-+".contains(*c);
-        let (_, line) = text.split_once(START).ok_or(whole)?;
-        let line: String = line.chars().filter(is_part).collect();
+        let expected = "expected 'tcpmon:…', the whole line that tcpmon-manager invite prints";
+        let is_allowed = |c: &char| c.is_ascii_alphanumeric() || "[:]/._-+".contains(*c);
+        let (_, line) = text.split_once(PREFIX).ok_or(expected)?;
+        let line: String = line.chars().filter(is_allowed).collect();
         let parts: Vec<&str> = line.splitn(3, '/').collect();
-        let [manager, agent, secret] = parts[..] else { return Err(whole.to_string()) };
+        let [manager, agent, secret] = parts[..] else { return Err(expected.to_string()) };
         let agent: Name = agent.parse()?;
-        let secret = cut(secret, SECRET_LETTERS).to_string() + "=";
+        let secret = cut(secret, SECRET_BASE64_LEN).to_string() + "=";
         let secret = secret_from(&secret).ok_or_else(|| {
-            format!("it is cut short or changed: its secret is not {SECRET_LEN} bytes; {whole}")
+            format!("it is cut short or changed: its secret is not {SECRET_LEN} bytes; {expected}")
         })?;
         let key = Key::new(agent.clone(), secret);
         Ok(Invitation { manager: manager.parse()?, agent, key })

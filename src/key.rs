@@ -1,11 +1,13 @@
-//! Pre-shared keys: 32 secret bytes, what they may do, and the line of text that
-//! holds them. A manager's master key never leaves it; the key of each agent
-//! follows from it and the agent's name, so an agent's key speaks for that agent
-//! alone. Every word on the line is part of the key: who changes one has another key.
+//! Pre-shared keys, identities and their file formats.
 //!
-//! An [`Identity`] is what a program proves its id with, with and without keys.
+//! A [`Key`] is a 32-byte secret with an owner and access rights. A manager's master key never
+//! leaves the manager. Each agent's key is derived from it and the agent's name, so the key
+//! authenticates only that agent. The owner and rights are inputs to every derivation, so editing
+//! them in a key file yields a different key.
 //!
-//! No error and no `Debug` form tells a secret.
+//! An [`Identity`] lets a program prove its ID, whether or not the link uses a key.
+//!
+//! Error messages and `Debug` output never include a secret.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,30 +21,31 @@ use crate::text::saved;
 use crate::words::words;
 
 pub const SECRET_LEN: usize = 32;
-/// Most keys in a file: the one in use, and the one that comes or goes.
+/// Maximum number of keys in a file: the current key, and one more during a rotation.
 pub const KEYS_MAX: usize = 2;
-/// More than a file of so many keys needs, in bytes.
+/// Maximum size of a key file in bytes, which is ample for [`KEYS_MAX`] keys.
 pub const FILE_BYTES_MAX: usize = 4096;
 
-/// Sets these derivations apart from any other use of the same secret.
+/// The HKDF salt, which separates these derivations from any other use of the same secret.
 const SALT: &[u8] = b"tcpmon key 1";
-const WORD: &str = "tcpmon-key";
+const LINE_PREFIX: &str = "tcpmon-key";
 
 words! {
-    /// What the manager that holds a key may do with an agent.
+    /// The access to an agent that a key grants to a manager.
     pub enum Rights {
-        /// Receive results.
+        /// The manager may receive results.
         Read = "read",
-        /// Give it its configuration, too.
+        /// The manager may also configure the agent.
         Own = "own",
     }
 }
 
+/// A pre-shared key.
 #[derive(Clone)]
 pub struct Key {
     secret: [u8; SECRET_LEN],
     pub rights: Rights,
-    /// Whose key it is; a master key is nobody's.
+    /// The agent that the key belongs to, or `None` for a master key.
     pub agent: Option<Name>,
 }
 
@@ -51,7 +54,7 @@ impl Key {
         Key { secret, rights, agent: None }
     }
 
-    /// The key of one agent, made from no master key.
+    /// Creates an agent's key that is not derived from a master key.
     pub fn new(agent: Name, secret: [u8; SECRET_LEN]) -> Key {
         Key { secret, rights: Rights::Own, agent: Some(agent) }
     }
@@ -60,29 +63,29 @@ impl Key {
         base64(&self.secret)
     }
 
-    /// The key of the agent with this name that follows from a master key; an agent's
-    /// own key as it is.
+    /// Derives the key for the agent `name` from a master key. An agent's key is returned
+    /// unchanged.
     pub fn of_agent(&self, name: &Name) -> Key {
         if self.agent.is_some() {
             return self.clone();
         }
         let mut key = Key { agent: Some(name.clone()), ..self.clone() };
-        key.secret = derived(&self.secret, &key.words());
+        key.secret = derive_secret(&self.secret, &key.attributes());
         key
     }
 
-    /// Names the key without revealing it.
+    /// Returns an ID that identifies the key without revealing it.
     pub fn id(&self) -> KeyId {
-        KeyId(first_64_bits(&derived(&self.secret, &format!("id {}", self.words()))))
+        KeyId(first_64_bits(&derive_secret(&self.secret, &format!("id {}", self.attributes()))))
     }
 
-    /// What both ends of a link have to know.
+    /// Returns the secret that the handshake mixes into the session keys.
     pub fn link_secret(&self) -> [u8; 32] {
-        derived(&self.secret, &format!("link {}", self.words()))
+        derive_secret(&self.secret, &format!("link {}", self.attributes()))
     }
 
-    /// Whose it is and what it may do, as on its line.
-    fn words(&self) -> String {
+    /// Returns the key's owner and rights as they appear in a key file.
+    fn attributes(&self) -> String {
         let rights = self.rights.as_str();
         match &self.agent {
             Some(name) => format!("agent {name} {rights}"),
@@ -90,20 +93,21 @@ impl Key {
         }
     }
 
-    /// The line of a key file, newline included.
+    /// Serializes the key as a line of a key file, including the newline.
     pub fn line(&self) -> String {
-        format!("{WORD} {} {}\n", self.words(), base64(&self.secret))
+        format!("{LINE_PREFIX} {} {}\n", self.attributes(), base64(&self.secret))
     }
 }
 
-fn derived(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
+fn derive_secret(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
     let mut out = [0; 32];
     hkdf_expand(Hash::Sha256, &hmac_sha256(SALT, secret), info.as_bytes(), &mut out);
     out
 }
 
-/// A program's own secret number, and the id that follows from it: nobody else can prove
-/// that id, whatever keys they have.
+/// A program's long-term X25519 private key, and the ID derived from it.
+///
+/// No other program can prove that ID, whichever pre-shared keys it has.
 #[derive(Clone)]
 pub struct Identity {
     secret: [u8; SECRET_LEN],
@@ -111,27 +115,27 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// The identity with this secret, which may be any random bytes.
+    /// Creates an identity from 32 random bytes.
     pub fn new(secret: [u8; SECRET_LEN]) -> Identity {
         Identity { secret, id: id_of(&x25519_public(&secret)) }
     }
 
-    /// What the id follows from; everybody may know it.
+    /// Returns the public key from which the ID is derived.
     pub fn public(&self) -> [u8; 32] {
         x25519_public(&self.secret)
     }
 
-    /// The secret it shares with whoever has the secret to this public key.
+    /// Computes the X25519 shared secret with a peer. Returns `None` if the peer's key is invalid.
     pub fn shared_with(&self, theirs: &[u8; 32]) -> Option<[u8; 32]> {
         x25519_shared(&self.secret, theirs)
     }
 
-    /// A number that follows from a text, and that nobody else can work out.
+    /// Derives a value from `text` that only the owner of this identity can compute.
     pub fn number(&self, text: &str) -> [u8; 32] {
-        derived(&self.secret, text)
+        derive_secret(&self.secret, text)
     }
 
-    /// The text that a file keeps it as, newline included.
+    /// Serializes the identity, including its secret, as one line with a newline.
     pub fn line(&self) -> String {
         format!("{} {}\n", self.id, base64(&self.secret))
     }
@@ -147,21 +151,22 @@ impl FromStr for Identity {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Identity, String> {
-        let read = || {
-            let (id, secret) = line.split_once(' ')?;
-            let identity = Identity::new(secret_from(secret)?);
-            (identity.id.to_string() == id).then_some(identity)
-        };
-        read().ok_or_else(|| "expected an id and its secret".to_string())
+        let expected = "expected an id and its secret";
+        let (id, secret) = line.split_once(' ').ok_or(expected)?;
+        let identity = Identity::new(secret_from(secret).ok_or(expected)?);
+        if identity.id.to_string() != id {
+            return Err(expected.to_string());
+        }
+        Ok(identity)
     }
 }
 
-/// The id of whoever has the secret to this public key.
+/// Derives an ID from a public key.
 pub fn id_of(public: &[u8; 32]) -> Id {
     Id(first_64_bits(&sha256(public)))
 }
 
-/// What names a text or a key.
+/// Returns the first 64 bits of a digest as a big-endian integer, for use as a short identifier.
 pub fn first_64_bits(digest: &[u8; 32]) -> u64 {
     digest[..8].iter().fold(0, |id, b| id << 8 | u64::from(*b))
 }
@@ -172,11 +177,13 @@ pub fn base64(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// The 32 bytes that a text stands for.
+/// Decodes a base64 secret. Returns `None` unless it is exactly 32 bytes long.
 pub fn secret_from(text: &str) -> Option<[u8; SECRET_LEN]> {
     let mut bytes = Vec::new();
-    let decoded = base64_decode(text.as_bytes(), &mut bytes);
-    bytes.try_into().ok().filter(|_| decoded)
+    if !base64_decode(text.as_bytes(), &mut bytes) {
+        return None;
+    }
+    bytes.try_into().ok()
 }
 
 impl fmt::Debug for Key {
@@ -186,42 +193,41 @@ impl fmt::Debug for Key {
 }
 
 impl FromStr for Key {
-    /// What is wrong, without a word of what stood there.
+    /// An error message, which never quotes the input.
     type Err = String;
 
     fn from_str(line: &str) -> Result<Key, String> {
         let words: Vec<&str> = line.split(' ').collect();
         let (agent, rights, secret) = match words[..] {
-            [WORD, "master", rights, secret] => (None, rights, secret),
-            [WORD, "agent", name, rights, secret] => (Some(name), rights, secret),
+            [LINE_PREFIX, "master", rights, secret] => (None, rights, secret),
+            [LINE_PREFIX, "agent", name, rights, secret] => (Some(name), rights, secret),
             _ => {
                 return Err(
                     "not a key as tcpmon-manager keygen writes them: \"tcpmon-key master own SECRET\" or \"tcpmon-key agent NAME own SECRET\"".to_string(),
                 );
             }
         };
-        let not_whole = || format!("its secret is not {SECRET_LEN} bytes in base64");
-        Ok(Key {
-            secret: secret_from(secret).ok_or_else(not_whole)?,
-            rights: rights.parse()?,
-            agent: agent.map(str::parse).transpose()?,
-        })
+        let Some(secret) = secret_from(secret) else {
+            return Err(format!("its secret is not {SECRET_LEN} bytes in base64"));
+        };
+        Ok(Key { secret, rights: rights.parse()?, agent: agent.map(str::parse).transpose()? })
     }
 }
 
-/// The keys of a file, the one to use first; an empty file has none. They are of one
-/// kind: all master keys, or all of the same agent.
+/// Parses a key file, which lists the preferred key first and may be empty.
+///
+/// The keys must all be master keys, or all belong to the same agent.
 pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
     let bytes = saved::plain(bytes);
     let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
     let mut keys: Vec<Key> = Vec::new();
-    for (at, line) in text.lines().map(str::trim_end).enumerate() {
+    for (number, line) in (1..).zip(text.lines().map(str::trim_end)) {
         if line.is_empty() {
             continue;
         }
-        let key: Key = line.parse().map_err(|text: String| format!("line {}: {text}", at + 1))?;
+        let key: Key = line.parse().map_err(|text: String| format!("line {number}: {text}"))?;
         if keys.iter().any(|k| k.id() == key.id()) {
-            return Err(format!("line {}: the same key again", at + 1));
+            return Err(format!("line {number}: the same key again"));
         }
         keys.push(key);
     }

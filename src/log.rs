@@ -1,7 +1,7 @@
-//! What a program says while it runs: one line on stderr for each thing that
-//! happened, `2026-11-24T20:01:02.345Z text`. Every line is one write, so lines
-//! of several threads do not mix; text from outside cannot forge a second line;
-//! and a stderr that is gone stops nothing.
+//! Logging to stderr, one timestamped line per event: `2026-11-24T20:01:02.345Z text`.
+//!
+//! Each line is a single write, so lines from different threads do not interleave. The text is
+//! escaped so that untrusted input cannot forge a log line. Write errors are ignored.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -12,7 +12,7 @@ use crate::model::Mono;
 use crate::text;
 use crate::units;
 
-/// Writes one line with the time before it.
+/// Logs one line, prefixed with the current time.
 pub fn line(text: impl Display) {
     let text = text.to_string();
     #[cfg(test)]
@@ -23,8 +23,10 @@ pub fn line(text: impl Display) {
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
 }
 
-/// Lines of a kind that may come in floods: a few of them are logged each minute, and the next
-/// one says how many were skipped.
+/// A rate limiter for log messages that may come in floods.
+///
+/// It allows a few lines per minute, and the next line that it allows reports how many were
+/// suppressed.
 #[derive(Debug, Default)]
 pub struct LogLimit {
     since: Mono,
@@ -33,10 +35,11 @@ pub struct LogLimit {
 }
 
 impl LogLimit {
-    /// The line as it is to be logged, if it is one of the first `max` of its minute.
+    /// Returns the line to log, or `None` if `max` lines were already logged in the current minute.
     pub fn allow(&mut self, line: String, max: usize, now: Mono) -> Option<String> {
         if now.since(self.since) >= Duration::from_secs(60) {
-            (self.since, self.lines) = (now, 0);
+            self.since = now;
+            self.lines = 0;
         }
         if self.lines >= max {
             self.skipped += 1;

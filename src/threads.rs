@@ -1,5 +1,6 @@
-//! Starting threads: each has a name and a stack of the size it needs. In simulated time
-//! none is started; the test does their work itself.
+//! Named threads, thread pools and serial job queues.
+//!
+//! Under a simulated clock no thread is started, and the test drives the work itself.
 
 use std::collections::VecDeque;
 use std::io;
@@ -9,28 +10,31 @@ use std::time::Duration;
 
 use crate::error::{Context, Result};
 
-/// How long a thread of a pool is kept without work.
+/// How long an idle pool thread waits for a job before it exits.
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// The stack of a thread that is one of few: only what is touched costs memory. The system's resolver keeps its
-/// buffers there, and JSON nested as deep as the reader allows takes over 64 KiB without optimisation.
+/// The stack size for threads of which there are only a few.
+///
+/// Only the pages that are touched use memory. The system resolver keeps its buffers on the stack,
+/// and parsing maximally nested JSON needs over 64 KiB in a debug build.
 pub const STACK_BYTES: usize = 256 * 1024;
-/// Whoever gives a lane more jobs has to wait.
+/// Maximum number of jobs queued in a [`Lane`]. Submitting more blocks the caller.
 const LANE_JOBS_MAX: usize = 1_000;
 
-/// A thread that was started. Dropping it lets it run on by itself.
+/// A handle to a thread. Dropping it detaches the thread.
 #[derive(Debug)]
 pub struct Thread(Option<JoinHandle<()>>);
 
 impl Thread {
-    /// Waits for its end. A panic of its own ends the process before that, or is passed on.
+    /// Waits for the thread to finish. If the thread panicked without aborting the process, this
+    /// panics too.
     pub fn join(self) {
         if let Some(handle) = self.0 {
-            handle.join().expect("a thread does not panic");
+            handle.join().expect("joined thread panicked");
         }
     }
 }
 
-/// Starts a thread. Errors: `start the thread link-attic: resource temporarily unavailable`.
+/// Spawns a named thread. An error includes the thread's name.
 pub fn start(
     name: &str,
     stack_bytes: usize,
@@ -39,7 +43,7 @@ pub fn start(
     start_job(name, stack_bytes, Box::new(work))
 }
 
-/// The same for all kinds of work: std's code for this is long, and would be there once for each.
+/// The non-generic part of [`start`], which avoids a copy of std's large spawning code per closure.
 fn start_job(name: &str, stack_bytes: usize, work: Task) -> Result<Thread> {
     #[cfg(test)]
     if crate::clock::simulated::is_on() {
@@ -50,44 +54,54 @@ fn start_job(name: &str, stack_bytes: usize, work: Task) -> Result<Thread> {
     Ok(Thread(Some(handle)))
 }
 
-/// Locks a mutex for as long as the guard is there. A thread that panics ends the process, so nobody finds
-/// what it had locked.
+/// Locks a mutex. Poisoning needs no handling, because a panic aborts the process.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("no thread panics")
+    mutex.lock().expect("mutex poisoned")
 }
 
-/// What a thread of a pool does.
+/// A job for a [`Pool`] or [`Lane`].
 pub type Task = Box<dyn FnOnce() + Send>;
 
-/// Threads that wait for work: waking one costs far less than starting one. There are as many
-/// as there were jobs at once lately, and never more than `max`; other jobs wait their turn.
+/// A thread pool that grows on demand, up to `max` threads, and shrinks when threads are idle.
+///
+/// Waking a thread is much cheaper than spawning one. Jobs are queued while all threads are busy.
 pub struct Pool {
     name: &'static str,
     stack_bytes: usize,
     max: usize,
-    state: Mutex<Tasks>,
-    /// There is a job.
-    work: Condvar,
-    /// A job is done.
-    room: Condvar,
+    state: Mutex<PoolState>,
+    /// Signalled when a job is queued.
+    job_queued: Condvar,
+    /// Signalled when a job finishes.
+    job_finished: Condvar,
 }
 
 #[derive(Default)]
-struct Tasks {
+struct PoolState {
     jobs: VecDeque<Task>,
-    /// Jobs that wait or are being done.
-    open: usize,
+    /// The number of jobs that are queued or running.
+    unfinished: usize,
     threads: usize,
     idle: usize,
 }
 
 impl Pool {
     pub fn new(name: &'static str, stack_bytes: usize, max: usize) -> Arc<Pool> {
-        let (state, work, room) = (Mutex::default(), Condvar::new(), Condvar::new());
-        Arc::new(Pool { name, stack_bytes, max, state, work, room })
+        Arc::new(Pool {
+            name,
+            stack_bytes,
+            max,
+            state: Mutex::default(),
+            job_queued: Condvar::new(),
+            job_finished: Condvar::new(),
+        })
     }
 
-    /// Has a thread do this as soon as one is free.
+    /// Queues a job to run as soon as a thread is free.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the pool has no threads and cannot spawn one. The job is then dropped.
     pub fn run(self: &Arc<Pool>, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
         self.run_job(Box::new(job))
     }
@@ -95,29 +109,31 @@ impl Pool {
     fn run_job(self: &Arc<Pool>, job: Task) -> io::Result<()> {
         let mut state = lock(&self.state);
         state.jobs.push_back(job);
-        state.open += 1;
+        state.unfinished += 1;
         if state.idle < state.jobs.len() && state.threads < self.max {
             let pool = Arc::clone(self);
-            match start(self.name, self.stack_bytes, move || pool.serve()) {
+            match start(self.name, self.stack_bytes, move || pool.run_worker()) {
                 Ok(_) => state.threads += 1,
                 Err(error) if state.threads == 0 => {
                     state.jobs.pop_back();
-                    state.open -= 1;
+                    state.unfinished -= 1;
                     return Err(io::Error::other(error));
                 }
+                // An existing thread will run the job.
                 Err(_) => {}
             }
         }
         drop(state);
-        self.work.notify_one();
+        self.job_queued.notify_one();
         Ok(())
     }
 
-    /// Takes the jobs, to do them in simulated time.
+    /// Removes the queued jobs, so that a simulation can run them itself.
     #[cfg(test)]
     pub fn take_jobs(&self) -> Vec<Task> {
         let mut state = lock(&self.state);
-        (state.open, state.threads) = (0, 0);
+        state.unfinished = 0;
+        state.threads = 0;
         state.jobs.drain(..).collect()
     }
 
@@ -126,27 +142,27 @@ impl Pool {
         !lock(&self.state).jobs.is_empty()
     }
 
-    /// Blocks while there are as many jobs as there may be threads.
+    /// Blocks until fewer than `max` jobs are queued or running.
     pub fn wait_for_room(&self) {
-        let is_full = |s: &mut Tasks| s.open >= self.max;
-        drop(self.room.wait_while(lock(&self.state), is_full).expect("thread pool"));
+        let is_full = |s: &mut PoolState| s.unfinished >= self.max;
+        drop(self.job_finished.wait_while(lock(&self.state), is_full).expect("mutex poisoned"));
     }
 
-    fn serve(&self) {
+    fn run_worker(&self) {
         let mut state = lock(&self.state);
         loop {
             if let Some(job) = state.jobs.pop_front() {
                 drop(state);
                 job();
                 state = lock(&self.state);
-                state.open -= 1;
-                self.room.notify_all();
+                state.unfinished -= 1;
+                self.job_finished.notify_all();
                 continue;
             }
             state.idle += 1;
-            let is_idle = |s: &mut Tasks| s.jobs.is_empty();
-            let waited = self.work.wait_timeout_while(state, IDLE_MAX, is_idle);
-            state = waited.expect("thread pool").0;
+            let waited =
+                self.job_queued.wait_timeout_while(state, IDLE_MAX, |state| state.jobs.is_empty());
+            state = waited.expect("mutex poisoned").0;
             state.idle -= 1;
             if state.jobs.is_empty() {
                 state.threads -= 1;
@@ -156,58 +172,75 @@ impl Pool {
     }
 }
 
-/// Jobs that threads of a pool do one after the other.
+/// A queue of jobs that run one at a time, in order, on the threads of a [`Pool`].
 pub struct Lane {
     pool: Arc<Pool>,
-    /// Those that wait, and whether one is being done.
-    jobs: Mutex<(VecDeque<Task>, bool)>,
-    done: Condvar,
+    state: Mutex<LaneState>,
+    /// Signalled when a job is dequeued or the lane becomes idle.
+    progress: Condvar,
+}
+
+#[derive(Default)]
+struct LaneState {
+    jobs: VecDeque<Task>,
+    /// Whether a pool thread has been assigned to drain the queue.
+    is_running: bool,
 }
 
 impl Lane {
     pub fn new(pool: &Arc<Pool>) -> Arc<Lane> {
-        let (pool, jobs, done) = (Arc::clone(pool), Mutex::default(), Condvar::new());
-        Arc::new(Lane { pool, jobs, done })
+        Arc::new(Lane { pool: Arc::clone(pool), state: Mutex::default(), progress: Condvar::new() })
     }
 
-    /// Has this done after everything before.
+    /// Queues a job to run after all earlier ones. Blocks while the queue is full.
     ///
     /// # Errors
-    /// As [`Pool::run`]. Then nothing that waits is done.
+    ///
+    /// Fails if [`Pool::run`] does. All queued jobs are then dropped.
     pub fn run(self: &Arc<Lane>, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
         #[cfg(test)]
         if crate::clock::simulated::is_on() {
             job();
             return Ok(());
         }
-        let is_full = |jobs: &mut (VecDeque<Task>, bool)| jobs.0.len() >= LANE_JOBS_MAX;
-        let mut jobs = self.done.wait_while(lock(&self.jobs), is_full).expect("lane");
-        jobs.0.push_back(Box::new(job));
-        if std::mem::replace(&mut jobs.1, true) {
+        let is_full = |state: &mut LaneState| state.jobs.len() >= LANE_JOBS_MAX;
+        let mut state =
+            self.progress.wait_while(lock(&self.state), is_full).expect("mutex poisoned");
+        state.jobs.push_back(Box::new(job));
+        if state.is_running {
             return Ok(());
         }
-        drop(jobs);
+        state.is_running = true;
+        drop(state);
+
         let lane = Arc::clone(self);
-        let work = move || {
-            while let Some(job) = lane.next() {
+        let submitted = self.pool.run(move || {
+            while let Some(job) = lane.next_job() {
                 job();
             }
-        };
-        let begun = self.pool.run(work);
-        begun.inspect_err(|_| *lock(&self.jobs) = Default::default())
+        });
+        if submitted.is_err() {
+            *lock(&self.state) = LaneState::default();
+        }
+        submitted
     }
 
-    /// Waits until everything is done.
+    /// Blocks until all queued jobs have finished.
     #[cfg(test)]
     pub fn wait(&self) {
-        drop(self.done.wait_while(lock(&self.jobs), |jobs| jobs.1).expect("lane"));
+        drop(
+            self.progress
+                .wait_while(lock(&self.state), |state| state.is_running)
+                .expect("mutex poisoned"),
+        );
     }
 
-    fn next(&self) -> Option<Task> {
-        let mut jobs = lock(&self.jobs);
-        let next = jobs.0.pop_front();
-        jobs.1 = next.is_some();
-        self.done.notify_all();
+    /// Dequeues the next job, or marks the lane as idle if there is none.
+    fn next_job(&self) -> Option<Task> {
+        let mut state = lock(&self.state);
+        let next = state.jobs.pop_front();
+        state.is_running = next.is_some();
+        self.progress.notify_all();
         next
     }
 }

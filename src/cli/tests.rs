@@ -1,4 +1,4 @@
-//! Command lines, the errors about them, and the layout of help.
+//! Tests of argument parsing, usage errors and the layout of the help text.
 
 use std::path::absolute;
 

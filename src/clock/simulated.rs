@@ -1,5 +1,7 @@
-//! A simulated clock and random numbers for one thread of the tests. The time changes only when a
-//! test sets it, and the numbers depend only on a seed. So the same seed repeats a run.
+//! A per-thread simulated clock and random number generator for tests.
+//!
+//! Time advances only when the test sets it, and random numbers depend only on the seed, so a run
+//! is reproducible.
 
 use std::cell::RefCell;
 

@@ -1,8 +1,9 @@
-//! Wall time that does not jump when the host's clock is set.
+//! A wall clock that ignores sudden steps of the host's clock.
 //!
-//! Pure: what the clocks say comes in. It follows the host's wall clock. When that jumps
-//! against the monotonic one, this time goes on from where it was, and takes the new one over
-//! once that has held for a while: a clock that was just set may be set wrong.
+//! [`Steady`] normally follows the host's wall clock. When that clock steps relative to the
+//! monotonic clock, the step may be a mistake, so `Steady` continues from its previous time and
+//! adopts the new time only after it has been stable for [`HELD`]. The caller supplies all clock
+//! readings.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,114 +11,125 @@ use std::time::Duration;
 use crate::model::{Mono, Wall};
 use crate::units::age_text;
 
-/// Beyond this, a difference is a jump, in milliseconds. Less is a clock that is adjusted.
+/// Differences above this many milliseconds are steps. Smaller ones are routine adjustments.
 const JUMP_MS: u64 = 500;
-/// How long a new time has to hold before it is taken over.
+/// How long the host's clock must be stable after a step before its time is adopted.
 pub const HELD: Duration = Duration::from_secs(300);
-/// A clock that stands before 2025 was never set.
+/// The start of 2025. A clock that shows an earlier time has never been set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
-/// How far a clock may stand behind what was written down before, and still be right.
+/// How far a clock may lag behind the last persisted timestamp and still be trusted.
 const BEHIND_MAX: Duration = Duration::from_secs(60);
-/// The host has slept when its time since boot is ahead by so much, in milliseconds.
+/// Minimum growth of [`Reading::slept_ms`] that indicates that the host was suspended.
 const SLEPT_MS_MIN: u64 = 2_000;
 
-/// What the host's clocks say at one moment.
+/// A simultaneous reading of the host's clocks.
 #[derive(Debug, Clone, Copy)]
 pub struct Reading {
     pub wall: Wall,
     pub mono: Mono,
-    /// How much longer the host is up than `mono` has counted, in milliseconds: that clock
-    /// may stand still while the host sleeps.
+    /// The host's uptime that `mono` has not counted, in milliseconds. The monotonic clock may stop
+    /// while the host is suspended.
     pub slept_ms: u64,
 }
 
 impl Reading {
-    /// The wall time at monotonic time 0, in milliseconds.
+    /// Returns the wall time that corresponds to monotonic time 0, in milliseconds.
     fn zero_ms(&self) -> i64 {
         signed(self.wall.0) - signed(self.mono.0 / 1000)
     }
 }
 
+/// A wall clock that is derived from the monotonic clock and an offset.
 #[derive(Debug)]
 pub struct Steady {
-    /// This time at monotonic time 0, in milliseconds.
+    /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
-    /// The host's clock was not set yet; it is once it has reached this.
+    /// While the host's clock is unset, the time that it must reach to count as set.
     unset_until: Option<Wall>,
-    /// What the host's clock says instead, as [`Reading::zero_ms`], and since when.
-    doubted: Option<(i64, Mono)>,
+    /// A step that has not been adopted yet: the host clock's [`Reading::zero_ms`], and when it was
+    /// first seen.
+    pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
-    /// The latest time that [`Steady::now`] gave.
+    /// The latest time that [`Steady::now`] has returned.
     latest: Wall,
 }
 
-/// What came of a look at the host's clock.
+/// A change in the relation between the host's clock and the steady clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClockChange {
-    /// It is off by so many milliseconds from now on, and is ignored.
+    /// The host's clock stepped by this many milliseconds, and is being ignored.
     Jumped(i64),
-    /// It is back where it was.
+    /// The host's clock agrees with the steady clock again.
     Back,
-    /// It is used again: this time has moved by so many milliseconds.
+    /// The host's time was adopted, which moved the steady clock by this many milliseconds.
     Set(i64),
 }
 
 impl Steady {
-    /// Begins with what the clocks say. `past` is when its owner last wrote something down:
-    /// a clock that stands far behind that will be set soon, and time goes on from there.
-    pub fn new(at: Reading, past: Wall) -> Steady {
-        let earliest = past.max(NEVER_SET);
+    /// Creates a clock from a first reading.
+    ///
+    /// `last_saved` is the latest timestamp that the caller has persisted. If the host's clock is
+    /// far behind it, the clock is assumed not to be set yet, and time continues from `last_saved`.
+    pub fn new(at: Reading, last_saved: Wall) -> Steady {
+        let earliest = last_saved.max(NEVER_SET);
         let is_unset = at.wall.after(BEHIND_MAX) < earliest;
-        let wall = if is_unset { at.wall.max(past) } else { at.wall };
+        let wall = if is_unset { at.wall.max(last_saved) } else { at.wall };
         Steady {
             zero_ms: Reading { wall, ..at }.zero_ms(),
             unset_until: is_unset.then_some(earliest),
-            doubted: None,
+            pending_step: None,
             slept_ms: at.slept_ms,
             latest: Wall(0),
         }
     }
 
-    /// The time now. It stands still while the host's clock is adjusted back by less than a jump, so that what
-    /// was ended is over.
+    /// Returns the current time.
+    ///
+    /// If the host's clock is adjusted backwards by less than a step, the result pauses instead of
+    /// decreasing, so that a period that has ended stays ended.
     pub fn now(&mut self, mono: Mono) -> Wall {
         self.latest = self.latest.max(self.at(mono));
         self.latest
     }
 
-    /// The time at any moment.
+    /// Converts a monotonic time to this clock's wall time.
     pub fn at(&self, mono: Mono) -> Wall {
         let ms = self.zero_ms.saturating_add(signed(mono.0 / 1000));
         Wall(u64::try_from(ms).unwrap_or(0))
     }
 
-    /// Compares itself with the host's clock; to be called every second or so.
+    /// Updates this clock from a reading of the host's clocks. Call it about once per second.
     pub fn look(&mut self, at: Reading) -> Option<ClockChange> {
         let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
         if slept_ms >= SLEPT_MS_MIN {
-            // That time has passed, though the monotonic clock did not count it.
+            // Account for the time spent suspended, which the monotonic clock did not count.
             self.slept_ms = at.slept_ms;
             self.zero_ms = self.zero_ms.saturating_add(signed(slept_ms));
         }
         let zero_ms = at.zero_ms();
-        let is_first = self.unset_until.is_some_and(|until| at.wall >= until);
-        if is_first {
+        let was_just_set = self.unset_until.is_some_and(|until| at.wall >= until);
+        if was_just_set {
             self.unset_until = None;
         }
-        let by_ms = zero_ms - self.zero_ms;
-        if by_ms.unsigned_abs() <= JUMP_MS {
+        let step_ms = zero_ms - self.zero_ms;
+        if step_ms.unsigned_abs() <= JUMP_MS {
             self.zero_ms = zero_ms;
-            return self.doubted.take().map(|_| ClockChange::Back);
+            return self.pending_step.take().map(|_| ClockChange::Back);
         }
-        let same = |(known, _): &(i64, Mono)| known.abs_diff(zero_ms) <= JUMP_MS;
-        let since = self.doubted.filter(same).map_or(at.mono, |(_, since)| since);
+        let since = match self.pending_step {
+            Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
+            _ => at.mono,
+        };
         let has_held = at.mono.since(since) >= HELD && at.wall >= NEVER_SET;
-        if is_first || has_held {
-            (self.zero_ms, self.doubted, self.latest) = (zero_ms, None, Wall(0));
-            return Some(ClockChange::Set(by_ms));
+        if was_just_set || has_held {
+            self.zero_ms = zero_ms;
+            self.pending_step = None;
+            self.latest = Wall(0);
+            return Some(ClockChange::Set(step_ms));
         }
-        let was_told = self.doubted.replace((zero_ms, since)).is_some();
-        (!was_told).then_some(ClockChange::Jumped(by_ms))
+        let already_reported = self.pending_step.is_some();
+        self.pending_step = Some((zero_ms, since));
+        if already_reported { None } else { Some(ClockChange::Jumped(step_ms)) }
     }
 }
 
@@ -127,16 +139,17 @@ fn signed(ms: u64) -> i64 {
 
 impl fmt::Display for ClockChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let long = |ms: i64| age_text(Duration::from_millis(ms.unsigned_abs()));
         match *self {
             ClockChange::Jumped(ms) => {
-                let (long, way) = (long(ms), if ms < 0 { "behind" } else { "ahead" });
-                write!(f, "this host's clock is {long} {way}, and is ignored for now")
+                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let direction = if ms < 0 { "behind" } else { "ahead" };
+                write!(f, "this host's clock is {amount} {direction}, and is ignored for now")
             }
             ClockChange::Back => f.write_str("this host's clock is right again"),
             ClockChange::Set(ms) => {
-                let (long, way) = (long(ms), if ms < 0 { "back" } else { "forward" });
-                write!(f, "this host's clock is used again: time moves {long} {way}")
+                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let direction = if ms < 0 { "back" } else { "forward" };
+                write!(f, "this host's clock is used again: time moves {amount} {direction}")
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Results as lines in InfluxDB's line protocol.
+//! Tests of encoding results in InfluxDB's line protocol.
 
 use super::*;
 use crate::record::Record;

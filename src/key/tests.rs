@@ -1,4 +1,4 @@
-//! Keys and identities, written and read back.
+//! Tests of serializing and parsing keys and identities.
 
 use super::*;
 

@@ -1,6 +1,8 @@
-//! Lines from stdin, read by one thread that lasts as long as the process: a read of
-//! stdin cannot be given up in std, so whoever wants input, the menu or the live view,
-//! asks here in turn and never takes a line meant for the other.
+//! Reads lines from stdin on a dedicated thread.
+//!
+//! A blocking read of stdin cannot be cancelled with std alone. A single thread therefore reads for
+//! the life of the process, and the menu and the live view take turns receiving from it, so that
+//! neither consumes a line meant for the other.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -8,21 +10,22 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use crate::error::Result;
 use crate::threads;
 
-/// Longest line taken; what is beyond is dropped, in bytes.
+/// Maximum line length in bytes. The rest of a longer line is discarded.
 const LINE_LEN_MAX: usize = 4096;
-const AHEAD_MAX: usize = 16;
+const BUFFERED_LINES_MAX: usize = 16;
 const STACK_BYTES: usize = 64 * 1024;
 
-/// Lines without their ends; bytes that are not UTF-8 are replaced. After the last one, nobody sends any more.
+/// A channel of lines without their terminators, which disconnects at the end of the input. Invalid
+/// UTF-8 is replaced with U+FFFD.
 pub type Lines = Receiver<String>;
 
-/// Reads the lines of a stream, such as stdin or a script of answers.
+/// Spawns a thread that reads lines from `stream`, such as stdin or scripted input.
 pub fn lines(stream: impl Read + Send + 'static) -> Result<Lines> {
-    let (to, lines) = sync_channel(AHEAD_MAX);
+    let (sender, lines) = sync_channel(BUFFERED_LINES_MAX);
     threads::start("stdin", STACK_BYTES, move || {
         let mut stream = BufReader::new(stream);
         while let Ok(Some(line)) = read_line(&mut stream) {
-            if to.send(line).is_err() {
+            if sender.send(line).is_err() {
                 return;
             }
         }
@@ -30,7 +33,7 @@ pub fn lines(stream: impl Read + Send + 'static) -> Result<Lines> {
     Ok(lines)
 }
 
-/// The next line, cut to [`LINE_LEN_MAX`]; `None` at the end.
+/// Reads a line, truncated to [`LINE_LEN_MAX`]. Returns `None` at the end of the input.
 fn read_line(stream: &mut impl BufRead) -> io::Result<Option<String>> {
     let mut line = Vec::new();
     let limit = LINE_LEN_MAX as u64 + 1;

@@ -1,4 +1,4 @@
-//! The terminal without raw mode: how large it is, lines typed by a person, and whole frames.
+//! Terminal support without raw mode: window size, line input and full-screen frames.
 
 mod lines;
 mod screen;
@@ -12,13 +12,15 @@ pub struct Size {
     pub rows: usize,
 }
 
-/// The size of the terminal on stdout. Asking costs a process, as std can't tell without unsafe code.
+/// Returns the size of the terminal on stdout, or 80 by 24 if it is unknown.
+///
+/// This runs `stty`, because std cannot query the size without unsafe code.
 pub fn size() -> Size {
-    ask_stty().unwrap_or(Size { columns: 80, rows: 24 })
+    query_stty().unwrap_or(Size { columns: 80, rows: 24 })
 }
 
 #[cfg(unix)]
-fn ask_stty() -> Option<Size> {
+fn query_stty() -> Option<Size> {
     use std::os::fd::AsFd;
     use std::process::{Command, Stdio};
     let terminal = std::io::stdout().as_fd().try_clone_to_owned().ok()?;
@@ -26,12 +28,12 @@ fn ask_stty() -> Option<Size> {
         Command::new("stty").arg("size").stdin(terminal).stderr(Stdio::null()).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     let (rows, columns) = text.trim().split_once(' ')?;
-    // A serial console says 0, which means that it does not know.
-    let side = |word: &str| word.parse().ok().filter(|side| *side > 0);
-    Some(Size { columns: side(columns)?, rows: side(rows)? })
+    // A serial console reports 0 for an unknown size.
+    let dimension = |word: &str| word.parse().ok().filter(|dimension| *dimension > 0);
+    Some(Size { columns: dimension(columns)?, rows: dimension(rows)? })
 }
 
 #[cfg(not(unix))]
-fn ask_stty() -> Option<Size> {
+fn query_stty() -> Option<Size> {
     None
 }

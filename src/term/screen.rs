@@ -1,58 +1,66 @@
-//! Frames on the terminal, each in one write. After the first, only lines that have changed are written, as
-//! a serial console shows no more than a thousand characters a second. Entering scrolls what the person
-//! had on the screen out of the way, where scrolling back finds it; leaving goes on below the last frame.
+//! Draws full-screen frames on a terminal.
 //!
-//! The terminal's other screen is deliberately not used, and the cursor is hidden only
-//! within a frame's one write: there are no signal handlers, so Ctrl-C ends the program
-//! between two frames without a word, and must find a terminal that is fit for the shell.
+//! Each frame is a single write. After the first frame only the changed lines are sent, because a
+//! serial console displays only about a thousand characters per second. The previous screen
+//! contents are pushed into the scrollback, and later output continues below the last frame.
+//!
+//! The alternate screen is deliberately not used, and the cursor is hidden only within a write.
+//! There are no signal handlers, so Ctrl-C can end the program between any two frames and must
+//! leave the terminal usable.
 
 use std::io::{self, Write};
 
-/// Before and after a whole frame: no cursor racing over it, and two columns between it and
-/// what is typed.
+/// The sequences around a full redraw. They hide the cursor while drawing, and then leave it two
+/// columns after the frame, where typed input appears.
 const HIDE: &str = "\x1b[?25l";
 const SHOW: &str = "\x1b[2C\x1b[?25h";
-/// Before and after changes of a frame: the cursor stays where somebody types.
+/// The sequences around a partial redraw, which preserve the cursor position for typing.
 const SAVE: &str = "\x1b[?25l\x1b7";
 const RESTORE: &str = "\x1b8\x1b[?25h";
-/// The bottom line, wherever that is, and nothing on it.
+/// Moves the cursor to the bottom line and clears it.
 const LEAVE: &str = "\x1b[999;1H\x1b[K";
 
-/// A screen with frames. After an error, the reader is gone.
+/// A terminal on which frames are drawn. An error means that the output has been closed.
 #[derive(Debug)]
 pub struct Screen<W: Write> {
     out: W,
-    /// The lines of the last frame; none if the terminal may show something else.
+    /// The lines of the last frame, or empty if the terminal's contents are unknown.
     shown: Vec<String>,
 }
 
 impl<W: Write> Screen<W> {
-    /// Makes room on a terminal of `rows` lines.
+    /// Scrolls the current contents of a terminal with `rows` lines out of view.
     pub fn enter(out: W, rows: usize) -> io::Result<Screen<W>> {
         let mut screen = Screen { out, shown: Vec::new() };
         screen.write(&"\n".repeat(rows))?;
         Ok(screen)
     }
 
-    /// Has the next frame drawn whole, as others have written to the terminal.
+    /// Forces a full redraw of the next frame, for use after other output to the terminal.
     pub fn forget(&mut self) {
         self.shown.clear();
     }
 
-    /// Shows a frame. Line ends become `ESC [ E` (ECMA-48, CNL: next line), which never scrolls.
-    /// std's stdout writes at each line end, so without any the frame goes out in one piece.
+    /// Draws a frame.
+    ///
+    /// Newlines are replaced with `ESC [ E` (CNL in ECMA-48), which never scrolls. This also keeps
+    /// line-buffered stdout from splitting the frame into several writes.
     pub fn draw(&mut self, frame: &str) -> io::Result<()> {
         let lines: Vec<String> = frame.split('\n').map(str::to_string).collect();
-        let before = std::mem::replace(&mut self.shown, lines);
-        if before.len() != self.shown.len() {
+        let previous = std::mem::replace(&mut self.shown, lines);
+        if previous.len() != self.shown.len() {
             return self.write(&format!("{HIDE}{}{SHOW}", frame.replace('\n', "\x1b[E")));
         }
-        let lines = before.iter().zip(&self.shown).zip(1..).filter(|((old, new), _)| old != new);
-        let changes: String = lines.map(|((_, new), row)| format!("\x1b[{row};1H{new}")).collect();
+        let mut changes = String::new();
+        for (index, line) in self.shown.iter().enumerate() {
+            if *line != previous[index] {
+                changes += &format!("\x1b[{};1H{line}", index + 1);
+            }
+        }
         if changes.is_empty() { Ok(()) } else { self.write(&format!("{SAVE}{changes}{RESTORE}")) }
     }
 
-    /// Lets what comes next stand below the last frame.
+    /// Moves the cursor below the last frame, so that later output appears there.
     pub fn leave(mut self) -> io::Result<()> {
         self.write(LEAVE)
     }

@@ -1,4 +1,4 @@
-//! Steady time while the host's clock jumps, or was never set, or the host sleeps.
+//! Tests of the steady clock when the host's clock jumps or is unset, and when the host suspends.
 
 use super::*;
 
