@@ -1,5 +1,5 @@
-//! The running manager: starts the workers and owns the links. It is the same for the menu, the
-//! live view and `serve`.
+//! The core of a running manager, which starts the worker threads and owns the agent links. The
+//! menu, `watch` and `serve` all use it.
 
 mod force;
 pub mod joining;
@@ -28,24 +28,24 @@ use crate::threads::{self, STACK_BYTES, lock};
 
 /// How often to check whether the fleet file has changed.
 const WATCH_EVERY: Duration = Duration::from_secs(2);
-/// Such checks between two rounds of retention. These also save what is known of agents: more often, that would
-/// be half of what is written to the disk.
+/// Number of housekeeping rounds between two retention passes. Agent state is saved at the same
+/// interval, because saving it more often would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
-/// The file that the fleet in force was loaded from.
+/// The state of the file from which the current fleet was loaded.
 #[derive(Clone, Default)]
 struct FleetFile {
     path: Option<PathBuf>,
     stamp: Option<Stamp>,
-    /// Why it could not be loaded last. It is tried again.
+    /// The error from the last attempt to load the file. Loading is retried while this is set.
     trouble: Option<Error>,
-    /// What was loaded, until it is kept for the next start.
-    unkept: Option<Vec<u8>>,
+    /// The loaded contents, until a copy has been saved for the next start.
+    unsaved: Option<Vec<u8>>,
 }
 
 pub struct Core {
     shared: Arc<Shared>,
-    /// That of the data directory, until [`Core::stay`] takes it.
+    /// The lock on the data directory, until [`Core::stay`] takes it over.
     lock: Mutex<Option<DirLock>>,
     file: Mutex<FleetFile>,
     links: Mutex<BTreeMap<Name, Arc<Link>>>,
@@ -62,17 +62,18 @@ impl Deref for Core {
 }
 
 impl Core {
-    /// Takes the data directory and starts, without a fleet yet.
+    /// Locks the data directory and starts the worker threads. No fleet is loaded yet.
     pub fn start(options: ManagerOptions) -> Result<Arc<Core>> {
         let lock = files::take_dir(&options.data)?;
         let core = Core::assemble(options, Some(lock))?;
-        let (keeper, judge) = (Arc::clone(&core), Arc::clone(&core));
-        threads::start("keeper", STACK_BYTES, || keeper.keep())?;
+        let keeper = Arc::clone(&core);
+        let judge = Arc::clone(&core);
+        threads::start("keeper", STACK_BYTES, || keeper.housekeeping_loop())?;
         threads::start("judge", STACK_BYTES, || judge.judge())?;
         Ok(core)
     }
 
-    /// A manager without running workers.
+    /// Creates a manager without starting its worker threads.
     pub(super) fn assemble(options: ManagerOptions, lock: Option<DirLock>) -> Result<Arc<Core>> {
         for part in ["agents", "alerts", "history"] {
             files::ensure_dir(&options.data.join(part))?;
@@ -87,9 +88,11 @@ impl Core {
         }))
     }
 
-    /// Follows what becomes of the data directory. `listen` answers commands again.
+    /// Watches for the data directory being unmounted or remounted. `listen` is called to reopen
+    /// the control socket when the directory returns.
     pub fn stay(self: &Arc<Core>, listen: fn(&Arc<Core>)) -> Result<()> {
-        let (core, lock) = (Arc::clone(self), lock(&self.lock).take());
+        let core = Arc::clone(self);
+        let lock = lock(&self.lock).take();
         let back = move || {
             listen(&core);
             Ok(())
@@ -101,18 +104,22 @@ impl Core {
         lock(&self.links).get(name).cloned()
     }
 
-    /// The file that the fleet in force was loaded from.
+    /// Returns the path of the current fleet file, or `None` if none has been loaded.
     pub fn path(&self) -> Option<PathBuf> {
         lock(&self.file).path.clone()
     }
 
-    /// Reads a fleet file and puts it in force. Errors: all problems, a line each. Then nothing has
-    /// changed.
+    /// Reads a fleet file and applies it.
+    ///
+    /// # Errors
+    ///
+    /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
         let bytes = fleet_file::bytes_of(path)?;
         let mut fleet = fleet_file::checked(&bytes, path, self.options.key_rule)?;
-        let (mut file, before) = (lock(&self.file), self.fleet());
+        let mut file = lock(&self.file);
+        let before = self.fleet();
         let mut changes = Vec::new();
         if file.path.is_some() {
             let edits = fleet.edits_since(&before, self.now());
@@ -122,45 +129,52 @@ impl Core {
             fleet_file::remember(&mut fleet, &bytes, self.data(), self.now());
         }
         self.apply(fleet)?;
-        changes.into_iter().for_each(|change| self.notice(change));
+        for change in changes {
+            self.notice(change);
+        }
         let path = Some(path.to_path_buf());
-        *file = FleetFile { path, stamp, trouble: None, unkept: Some(bytes) };
+        *file = FleetFile { path, stamp, trouble: None, unsaved: Some(bytes) };
         drop(file);
-        self.keep_loaded();
+        self.save_fleet_copy();
         Ok(())
     }
 
-    /// Keeps what was loaded for the next start. If that fails, as on a full disk, it is tried again.
-    fn keep_loaded(&self) {
+    /// Saves a copy of the loaded fleet file for the next start. A failure, such as a full disk, is
+    /// retried in the next housekeeping round.
+    fn save_fleet_copy(&self) {
         let mut file = lock(&self.file);
-        if let (Some(path), Some(bytes)) = (&file.path, &file.unkept) {
+        if let (Some(path), Some(bytes)) = (&file.path, &file.unsaved) {
             match fleet_file::keep(self.data(), path, bytes, &self.fleet().edits.text) {
-                Ok(()) => file.unkept = None,
+                Ok(()) => file.unsaved = None,
                 Err(error) => self.failed(error.to_string()),
             }
         }
     }
 
-    fn keep(self: Arc<Core>) {
+    fn housekeeping_loop(self: Arc<Core>) {
         for round in 1.. {
             clock::sleep(WATCH_EVERY);
             self.keep_once(round);
         }
     }
 
-    /// One round, of which the first is 1.
+    /// Runs one housekeeping round. Rounds are numbered from 1.
     pub(super) fn keep_once(self: &Arc<Core>, round: u64) {
         self.watch_file();
-        self.keep_loaded();
+        self.save_fleet_copy();
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // The first save tells a host without a clock what time it was at the latest start.
+        // Save in the first round too, so that a host without a real-time clock has a recent lower
+        // bound for the time after a reboot.
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
-            let saved = if is_saving { link.save_if_changed() } else { Ok(()) };
-            saved.err().into_iter().for_each(|error| self.failed(error.to_string()));
+            if is_saving {
+                if let Err(error) = link.save_if_changed() {
+                    self.failed(error.to_string());
+                }
+            }
         }
         if is_retaining {
             self.retain();
@@ -168,7 +182,8 @@ impl Core {
         }
     }
 
-    /// Has every receiver save and deliver its messages with `send`. Returns when to do so again.
+    /// Makes every receiver save its messages and deliver them with `send`. Returns when the next
+    /// delivery is due.
     #[cfg(test)]
     pub(super) fn deliver_all(
         &self,
@@ -177,12 +192,13 @@ impl Core {
         self.receivers.turn_all(self, send)
     }
 
-    /// All links. A link may be locked for a while.
+    /// Returns a copy of the list of links, so that callers don't hold its lock while they wait for
+    /// a link.
     pub(super) fn all_links(&self) -> Vec<Arc<Link>> {
         lock(&self.links).values().cloned().collect()
     }
 
-    /// The bytes that each open history takes on disk.
+    /// Returns the size on disk, in bytes, of each open history.
     pub fn history_bytes(&self) -> Vec<(Name, u64)> {
         let bytes = |link: Arc<Link>| {
             let slot = self.history(link.state().id?);
@@ -192,12 +208,12 @@ impl Core {
         self.all_links().into_iter().filter_map(bytes).collect()
     }
 
-    /// Why the fleet file could not be loaded last; `None` once it is loaded.
+    /// Returns the error from the last attempt to load the fleet file, or `None` if it succeeded.
     pub fn trouble(&self) -> Option<Error> {
         lock(&self.file).trouble.clone()
     }
 
-    /// The board at `now`, with the agents that have not joined yet.
+    /// Returns a snapshot of the board, including invited agents that haven't joined yet.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         let mut snapshot = self.board().snapshot(now);
         let invited = |FleetAgent { name, .. }: &FleetAgent| {
@@ -207,22 +223,23 @@ impl Core {
         snapshot
     }
 
-    /// The judge's thread. It updates the board as results come in, and at least once a second. It
-    /// never waits for the disk or a receiver while it has the board locked.
+    /// Runs the evaluation thread, which updates the board when results arrive and at least once a
+    /// second. It never waits for the disk or a receiver while it holds the board's lock.
     fn judge(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {
-            let heard = self.bell.heard();
+            let generation = self.bell.heard();
             self.judge_once(&mut rounds);
             clock::sleep(rounds::GAP);
-            self.bell.wait(heard, clock::mono().after(rounds.rest(self.now())));
+            self.bell.wait(generation, clock::mono().after(rounds.rest(self.now())));
         }
     }
 
     pub(super) fn judge_once(&self, rounds: &mut Rounds) {
         self.watch_clock();
         let now = self.now();
-        let (fleet, silences) = (self.fleet(), self.silences());
+        let fleet = self.fleet();
+        let silences = self.silences();
         let receivers = self.receivers.facts();
         let mut board = self.board();
         board.receivers = receivers;
@@ -236,7 +253,8 @@ impl Core {
         }
     }
 
-    /// Follows the host's clock slowly: the manager's own time does not jump when that is set.
+    /// Tracks the system clock, so that the manager's own time doesn't jump when the clock is set.
+    /// If a change is accepted, all timestamps in memory are shifted to match.
     fn watch_clock(&self) {
         let change = lock(&self.time).look(reading());
         if let Some(ClockChange::Set(by_ms)) = change {
@@ -245,7 +263,9 @@ impl Core {
             self.all_links().iter().for_each(|link| link.move_times(by_ms));
             self.retold.fetch_add(1, Ordering::Relaxed);
         }
-        change.into_iter().for_each(|change| self.notice(change.to_string()));
+        if let Some(change) = change {
+            self.notice(change.to_string());
+        }
     }
 }
 

@@ -1,9 +1,11 @@
-//! What the manager shows over HTTP: the status page, the API, metrics, badges.
+//! The manager's HTTP interface: the status page, the API, metrics and badges.
 //!
-//! Always: it only looks, but for silences. It has threads of its own, and works out only what an
-//! answer shows: of most targets no more than the state, at most twice a second however many ask. It
-//! reads the history from disk as anyone could. What is for everyone has neither addresses nor agents
-//! nor what they said, and no name that tells an address.
+//! Apart from silences, the interface is read-only. It runs on its own threads, reads the history
+//! from disk, and computes only what a response needs. Target states are cached for half a second,
+//! however many clients there are.
+//!
+//! Public responses never contain addresses, agents, error messages from agents, or target names
+//! that are derived from an address.
 
 mod api;
 mod metrics;
@@ -45,38 +47,39 @@ struct Web {
     access: Arc<Access>,
     started: Wall,
     views: Mutex<Vec<Arc<View>>>,
-    /// Whoever holds it reads much of the history; the others wait.
+    /// Serializes requests that read much of the history.
     reading: Mutex<()>,
-    /// The same of all rows.
+    /// Serializes requests that copy every row of the board.
     copying: Mutex<()>,
-    /// The fleet at the last look, and its names for everyone, and for each group.
+    /// The most recently seen fleet, with its display names for the whole fleet and for each group.
     names: Mutex<(Arc<Fleet>, NamesByGroup)>,
 }
 
-/// What is seen at one moment, of which some may be hidden. Who sees a group is like everyone, but for its targets.
+/// A snapshot of what one access level may see. A group's token gives the same level of detail as
+/// public access, restricted to the group's targets.
 struct View {
     made: Mono,
     now: Wall,
     grant: Grant,
     names: Arc<ShownNames>,
-    /// Those that may be seen, by the names that are shown.
+    /// The visible targets, sorted by display name.
     targets: Vec<Listed>,
     agents: Vec<AgentStatus>,
     /// Oldest first.
     events: Vec<Arc<Event>>,
     trends: Arc<Trends>,
-    /// Finished pages, by what was asked for.
+    /// Rendered pages, cached by query.
     pages: Mutex<HashMap<Query, Arc<Page>>>,
 }
 
-/// A target in short.
+/// A target's position in the fleet, and its overall state.
 type Listed = (Ranked, Overall);
 type NamesByGroup = HashMap<Option<Name>, Arc<ShownNames>>;
 
-/// An answer, or the reply to what can't be answered.
+/// The result of a handler. The error is the HTTP error response.
 type Result<T = Reply> = std::result::Result<T, Reply>;
 
-/// Answers HTTP for this manager from now on; where.
+/// Starts the HTTP server, and returns the bound address.
 pub(in crate::manager) fn start(
     core: &Arc<Core>,
     access: Arc<Access>,
@@ -89,14 +92,16 @@ pub(in crate::manager) fn start(
 
 impl Web {
     fn new(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> Web {
-        let (core, started) = (Arc::clone(core), core.now());
+        let core = Arc::clone(core);
+        let started = core.now();
         let (views, reading, copying, names) = Default::default();
         Web { core, trends, access, started, views, reading, copying, names }
     }
 
-    /// What the targets of the fleet in force are called, or those of a group.
+    /// Returns the display names for the current fleet, or for one of its groups.
     fn names(&self, group: Option<&Name>) -> Arc<ShownNames> {
-        let (mut names, fleet) = (self.names.lock().expect("names"), self.core.fleet());
+        let mut names = self.names.lock().expect("names");
+        let fleet = self.core.fleet();
         if !Arc::ptr_eq(&names.0, &fleet) {
             *names = (Arc::clone(&fleet), HashMap::new());
         }
@@ -107,21 +112,30 @@ impl Web {
         Arc::clone(names.1.entry(group.cloned()).or_insert_with(|| Arc::new(make())))
     }
 
-    /// What a request may see. A group's token counts wherever the manager's own one would.
+    /// Determines a request's access level. A group's token is accepted wherever the manager's
+    /// token would be.
     fn grant(&self, request: &Request) -> Result<Grant> {
         let fleet = self.core.fleet();
-        let mut groups = fleet.groups.iter().filter(|_| request.header("authorization").is_some());
-        let group = groups.find(|group| {
-            let Some(file) = &group.token_file else { return false };
-            let file = fleet.base.join(file);
-            let read = read_token(&file).map_err(|error| self.core.failed(error.to_string()));
-            read.is_ok() && access::shows(request, &file)
-        });
-        let group = group.filter(|_| !request.is_for_another_site());
-        group.map_or_else(|| self.access.grant(request), |of| Ok(Grant::Group(of.name.clone())))
+        if request.header("authorization").is_some() {
+            for group in &fleet.groups {
+                let Some(file) = &group.token_file else { continue };
+                let file = fleet.base.join(file);
+                if let Err(error) = read_token(&file) {
+                    self.core.failed(error.to_string());
+                    continue;
+                }
+                if access::shows(request, &file) {
+                    if request.is_for_another_site() {
+                        break;
+                    }
+                    return Ok(Grant::Group(group.name.clone()));
+                }
+            }
+        }
+        self.access.grant(request)
     }
 
-    /// What is seen now, or was a moment ago.
+    /// Returns the view for an access level, reusing a cached one if it is fresh.
     fn view(&self, grant: &Grant) -> Arc<View> {
         let mut views = self.views.lock().expect("views");
         let made = clock::mono();
@@ -130,8 +144,11 @@ impl Web {
             return Arc::clone(view);
         }
         let group = if let Grant::Group(group) = grant { Some(group) } else { None };
-        let (now, names, grant) = (self.core.now(), self.names(group), grant.clone());
-        let (trends, is_public) = (Arc::clone(&self.trends), grant != Grant::Everything);
+        let now = self.core.now();
+        let names = self.names(group);
+        let grant = grant.clone();
+        let trends = Arc::clone(&self.trends);
+        let is_public = grant != Grant::Everything;
         let places = if is_public { &names.public } else { &names.everything };
         let board = self.core.board();
         let states = board.states(places.iter().map(|of| &names.fleet.targets[of.0].name), now);
@@ -140,16 +157,18 @@ impl Web {
         if is_public {
             events = events.iter().filter_map(|event| names.publish(event)).collect();
         }
-        // One that the fleet has no more is about to leave the board, too.
+        // Skip targets that aren't on the board, which can happen while the fleet is being
+        // replaced.
         let targets = places.iter().zip(states).filter_map(|(place, state)| Some((*place, state?)));
-        let (targets, pages) = (targets.collect(), Mutex::default());
+        let targets = targets.collect();
+        let pages = Mutex::default();
         trends.settle(&self.core, now);
         let view = View { made, now, grant, names, targets, agents, events, trends, pages };
         views.push(Arc::new(view));
         Arc::clone(&views[views.len() - 1])
     }
 
-    /// The rows of some targets. Their states and names are those of the view.
+    /// Returns the per-agent rows of `targets`, with the view's states and display names.
     fn rows(&self, view: &View, targets: &[&Listed]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let rows = |listed: &&Listed| {
@@ -159,15 +178,16 @@ impl Web {
         targets.iter().map(rows).collect()
     }
 
-    /// The rows of the target with this name, and what the fleet says of it. Who sees everything may use
-    /// the public name, too.
+    /// Returns the named target's rows and configuration. Clients with full access may also use its
+    /// public name.
     fn target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
         let own = view.names.own.get(name).filter(|_| !view.is_public());
         let listed = view.target(own.map_or(name, Name::as_str)).ok_or_else(not_found)?;
         Ok((self.rows(view, &[listed]).swap_remove(0), view.of(listed)))
     }
 
-    /// The board with all rows. No later answer is older.
+    /// Returns a snapshot of the whole board. Cached views are dropped, so that no later response
+    /// shows older data.
     fn whole(&self, view: &View) -> Snapshot {
         let whole = self.core.snapshot(view.now);
         self.views.lock().expect("views").clear();
@@ -199,13 +219,13 @@ impl View {
         &self.names.fleet.targets[place.0]
     }
 
-    /// What it is called here.
+    /// Returns a target's display name in this view.
     fn name(&self, listed: &Listed) -> &Name {
         let own = &self.of(listed).name;
         self.names.shown.get(own).filter(|_| self.is_public()).unwrap_or(own)
     }
 
-    /// The target that is called so, or was before.
+    /// Finds a target by its display name, or by a former name.
     fn target(&self, name: &str) -> Option<&Listed> {
         let find = |name: &str| {
             let place = self.targets.binary_search_by(|of| self.name(of).as_str().cmp(name));
@@ -215,13 +235,13 @@ impl View {
         find(name).or_else(|| find(later()?.as_str()))
     }
 
-    /// What the fleet file calls a target of this view.
+    /// Maps a display name back to the target's name in the fleet file.
     fn own_name<'n>(&'n self, shown: &'n Name) -> &'n Name {
         self.names.own.get(shown.as_str()).filter(|_| self.is_public()).unwrap_or(shown)
     }
 }
 
-/// Every address that there is, but for those of the API.
+/// Routes a request to its handler.
 fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let path = &request.path[1..];
     // Health checks need no token.

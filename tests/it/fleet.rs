@@ -80,10 +80,10 @@ fn a_manager_starts_with_the_last_fleet_if_its_file_is_damaged() {
         fs::write(&path, damaged).unwrap();
         manager = site.serve(&[]);
         manager.stderr.line("monitoring 2 targets from 1 agent");
-        manager.stderr.line("fleet.json: not loaded, the old fleet stays in force");
+        manager.stderr.line("fleet.json: not loaded; the previous configuration stays active");
         manager.stderr.line("fleet.json:1:");
         let status = site.reading(&["status"]);
-        assert!(status.contains("the old fleet stays in force"), "{status}");
+        assert!(status.contains("the previous configuration stays active"), "{status}");
         assert!(status.contains("\nt1 "), "{status}");
     }
     // As `status` says.
@@ -110,13 +110,13 @@ fn a_fleet_that_cannot_be_loaded_changes_nothing() {
     let state = site.path("manager/agents/zed.json");
     fs::create_dir(&state).unwrap();
     site.fleet(&[("here", here_at), ("zed", there_at)], 2, INTERVAL);
-    manager.stderr.line("the old fleet stays in force");
+    manager.stderr.line("the previous configuration stays active");
     manager.stderr.line("zed.json");
     site.grows("here", 10);
     site.grows("there", 10);
     assert_eq!(times(&mut here, "applied: 2 targets"), 0);
     assert_eq!(times(&mut manager, "away"), 0);
-    assert_eq!(times(&mut manager, "stays in force"), 1);
+    assert_eq!(times(&mut manager, "stays active"), 1);
     fs::remove_dir(&state).unwrap();
     manager.stderr.line("changed on disk: loaded");
     here.stderr.line("applied: 2 targets");
@@ -132,7 +132,7 @@ fn a_fleet_is_loaded_once_its_missing_key_file_exists() {
     let here = format!(r#"{{"name":"here","address":"{here_at}"}}"#);
     let late = r#"{"name":"late","dials_in":true,"key_file":"late.key"}"#.to_string();
     site.fleet_of(&[here, late], r#""interval":"200ms""#, 2);
-    manager.stderr.line("the old fleet stays in force");
+    manager.stderr.line("the previous configuration stays active");
     manager.stderr.line("late.key: no such file");
     site.keygen(&["--out", "late.key"]);
     manager.stderr.line("changed on disk: loaded");

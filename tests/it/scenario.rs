@@ -176,7 +176,7 @@ fn a_broken_fleet_file_does_not_change_the_fleet_in_force() {
     let mut manager = Running::start(&mut site.manager(&["serve"]));
     site.grows("local", 2);
     fs::write(site.path("fleet.json"), "{\"agents\": [{]}").unwrap();
-    manager.stderr.line("not loaded, the old fleet stays in force");
+    manager.stderr.line("not loaded; the previous configuration stays active");
     manager.stderr.line("fleet.json:1:");
     site.grows("local", 4);
     manager.kill();

@@ -138,7 +138,7 @@ fn load_failure_notice(core: &Core) -> Option<String> {
     let file = fleet_file::whole(&core.path().unwrap_or_default());
     Some(format!(
         "{error}\n\
-         This file is not loaded, the old fleet stays in force. To restore it:\n  cp {} {}\n\n",
+         This file is not loaded; the previous configuration stays active. To restore it:\n  cp {} {}\n\n",
         copy.display(),
         file.display()
     ))

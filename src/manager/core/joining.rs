@@ -19,10 +19,11 @@ use crate::net::listen;
 use crate::proto::Open;
 use crate::proto::handshake::Refusal;
 
-/// Begins to accept agents on `addr`. Returns the address that is bound.
+/// Starts accepting agents on `addr`, and returns the bound address.
 pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
-    let (joined, noted) = (Arc::clone(core), Arc::clone(core));
-    let door = Door::of_links(move |line| noted.notice(line));
+    let joined = Arc::clone(core);
+    let notifier = Arc::clone(core);
+    let door = Door::of_links(move |line| notifier.notice(line));
     // Once an agent is authenticated, its link takes over.
     let greet = move |stream, peer| greet(&joined, &door, stream, peer);
     let bound = listen::start(addr, "join", door::THREADS_MAX, greet)?;
@@ -35,8 +36,9 @@ fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr
     let Some(pass) = door.admit(&stream, peer) else {
         return;
     };
-    // The agent's name, and its link. An agent that was invited has none yet.
-    let (named, link) = (OnceCell::new(), OnceCell::new());
+    // The handshake fills in the agent's name and link. An invited agent has no link yet.
+    let named = OnceCell::new();
+    let link = OnceCell::new();
     let answered = channel::answer(
         stream,
         &core.me(),
@@ -54,9 +56,10 @@ fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr
         |hello, key, fresh| match link.get() {
             Some(link) => link.check_instance(hello),
             None => {
-                let (data, name) = (core.data(), &hello.name);
+                let data = core.data();
+                let name = &hello.name;
                 let joined = core.change_keys(|| {
-                    // Another connection may have used it since this one began.
+                    // Another connection may have used the invitation since this handshake began.
                     let known =
                         key.and_then(|k| invitations::find(data, name, k.id(), clock::wall()));
                     known.ok_or_else(|| Error::new("its invitation is not valid"))?;
@@ -75,7 +78,7 @@ fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr
             }
         }
         (Err(NoChannel::Failed(error)), None) => pass.failed(&error),
-        // Reported once, however often it comes.
+        // This is reported only once, however often the agent retries.
         (Err(NoChannel::Failed(error) | NoChannel::Refused(error)), Some(name)) => {
             core.failed(format!("agent {name} asks to join: {error}"));
         }
@@ -83,14 +86,15 @@ fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr
     }
 }
 
-/// The invitation that an agent of the fleet file comes with.
+/// Returns the invitation key that the agent presents, if it is valid and the agent is in the fleet
+/// file.
 fn invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
     let fleet = core.fleet();
     fleet.invited.iter().chain(&fleet.agents).find(|agent| agent.name == *name)?;
     invitations::find(core.data(), name, open.key?, clock::wall())
 }
 
-/// The link of the agent with this name, and its key.
+/// Returns the named agent's link and key, or the reason for refusing the connection.
 fn link_of(
     core: &Core,
     name: &Name,

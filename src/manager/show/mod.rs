@@ -1,4 +1,4 @@
-//! Numbers as text: tables, the live view's frames, JSON.
+//! Renders the manager's state as tables, live view frames and JSON.
 
 pub mod json;
 pub mod places;

@@ -1,7 +1,8 @@
-//! Who sees what: services as lines, places as columns. The page and the terminal only draw it.
+//! The matrix of targets (rows) and agent locations (columns) that the status page and the terminal
+//! both display.
 //!
-//! Pure. A line of failures is the service, a column of them a place. A place that sees nothing itself says so in
-//! each of its cells.
+//! A row of failures points to the service, and a column of failures to the location. An agent that
+//! is offline or has lost its network is marked as such in each of its cells.
 
 use crate::manager::board::{AgentStatus, Overall, RowStatus, State, TargetStatus};
 use crate::manager::judge::certificate::about;
@@ -10,16 +11,17 @@ use crate::text::listed;
 use crate::units::duration_text;
 use crate::words::words;
 
-/// Most places named in a text.
+/// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
 
 words! {
-    /// What a state looks like: a class of the page's style, which sets colour and shape. The worst first.
+    /// The visual category of a state, ordered from worst to best. The names are the CSS classes
+    /// that set its colour and shape on the status page.
     pub enum Class {
         Down = "down",
-        /// Or without results.
+        /// Unreachable, or without recent results.
         Unreachable = "unreachable",
-        /// Or flapping.
+        /// Slow or flapping.
         Slow = "slow",
         Muted = "muted",
         Up = "up",
@@ -37,11 +39,11 @@ pub fn class(status: &Overall) -> Class {
     }
 }
 
-/// What a place gets from a service.
+/// The status of one target from one location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cell {
     pub class: Class,
-    /// How long the answer took; else `text` says what there is instead.
+    /// The latency in microseconds. If this is `None`, `text` describes the state instead.
     pub us: Option<u64>,
     pub text: String,
 }
@@ -49,7 +51,7 @@ pub struct Cell {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     pub name: String,
-    /// It sees nothing now.
+    /// Whether the agent is offline or has lost its network.
     pub is_lost: bool,
 }
 
@@ -58,9 +60,9 @@ pub struct ServiceLine<'s> {
     pub target: &'s Name,
     pub class: Class,
     pub since: Option<Wall>,
-    /// By place; `None` where it does not look.
+    /// One cell per location; `None` if that location doesn't probe the target.
     pub cells: Vec<Option<Cell>>,
-    /// Whose fault it looks.
+    /// The likely source of the problem, or empty if there is none.
     pub fault: String,
 }
 
@@ -71,11 +73,14 @@ pub struct Places<'s> {
 }
 
 impl<'s> Places<'s> {
-    /// A line for each target, in this order, and a column for each agent that looks at one of them.
+    /// Builds a line for each target, in order, and a column for each agent that probes any of
+    /// them.
     pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> Places<'s> {
-        let looks = |of: &&AgentStatus| targets.iter().any(|target| cell(target, of).is_some());
+        let looks =
+            |agent: &&AgentStatus| targets.iter().any(|target| cell(target, agent).is_some());
         let looking: Vec<&AgentStatus> = agents.iter().filter(looks).collect();
-        let place = |of: &&AgentStatus| Place { name: of.name.to_string(), is_lost: of.is_lost };
+        let place =
+            |agent: &&AgentStatus| Place { name: agent.name.to_string(), is_lost: agent.is_lost };
         let line = |target: &TargetStatus<'s>| ServiceLine {
             target: target.name,
             class: class(target),
@@ -87,13 +92,14 @@ impl<'s> Places<'s> {
         Places { places, lines: targets.iter().map(line).collect() }
     }
 
-    /// The same with at most `most` columns: the places that differ from the others, and one for these.
+    /// Reduces the matrix to at most `most` columns. The locations that differ most from the rest
+    /// keep their own column, and the others are merged into one.
     pub fn narrowed(mut self, most: usize) -> Places<'s> {
         let count = self.places.len();
         if count <= most {
             return self;
         }
-        // Where each target has a place of its own, one column is enough.
+        // If every target is probed from a single location, one column is enough.
         let has_one = |line: &ServiceLine<'_>| line.cells.iter().flatten().count() <= 1;
         let own = if self.lines.iter().all(has_one) { 0 } else { most.saturating_sub(1) };
         let class =
@@ -101,11 +107,13 @@ impl<'s> Places<'s> {
         let looks = |place| self.lines.iter().map(|line| class(line, place)).collect::<Vec<_>>();
         let looks: Vec<_> = (0..count).map(looks).collect();
         let mut order: Vec<usize> = (0..count).collect();
-        order.sort_by_cached_key(|place| looks.iter().filter(|of| **of == looks[*place]).count());
+        order.sort_by_cached_key(|place| {
+            looks.iter().filter(|other| **other == looks[*place]).count()
+        });
         order[..own].sort_unstable();
         let (own, others) = order.split_at(own);
         for line in &mut self.lines {
-            let shared = together(others.iter().filter_map(|place| line.cells[*place].as_ref()));
+            let shared = merge_cells(others.iter().filter_map(|place| line.cells[*place].as_ref()));
             let cells = own.iter().map(|place| line.cells[*place].clone());
             line.cells = cells.chain([shared]).collect();
         }
@@ -117,9 +125,10 @@ impl<'s> Places<'s> {
     }
 }
 
-/// What several cells say in one.
-fn together<'c>(cells: impl Iterator<Item = &'c Cell> + Clone) -> Option<Cell> {
-    let (first, all) = (cells.clone().next()?, cells.clone().count());
+/// Merges the cells of several locations into one.
+fn merge_cells<'c>(cells: impl Iterator<Item = &'c Cell> + Clone) -> Option<Cell> {
+    let first = cells.clone().next()?;
+    let all = cells.clone().count();
     let up = cells.clone().filter(|cell| cell.us.is_some() || cell.class == Class::Up).count();
     let (class, text) = match first.class {
         _ if cells.clone().all(|cell| cell == first) => return Some(first.clone()),
@@ -140,19 +149,20 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         State::Down => (Class::Down, reason.unwrap_or("recovering")),
         _ => (Class::Unreachable, reason.unwrap_or("no data")),
     };
-    // Of the latest answer.
+    // Use the latency of the most recent successful probe.
     let us = row.us.filter(|_| row.why.is_none());
     let us = us.or_else(|| row.recent.iter().rev().find_map(|us| us.map(|us| us.get().into())));
     Some(Cell { class, us: us.filter(|_| text.is_empty()), text: text.to_string() })
 }
 
-/// Since when a target is as it is; of one that only some reach, since when the others don't.
+/// Returns when the target entered its state or, if only some agents reach it, when the first of
+/// the others saw it go down.
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     let down = target.rows.iter().filter(|row| target.is_apart && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
 }
 
-/// Why a probe failed, in a few words.
+/// Returns a short label for a failure kind.
 pub fn reason(why: Why) -> &'static str {
     match why {
         Why::Refused => "refused",
@@ -166,36 +176,52 @@ pub fn reason(why: Why) -> &'static str {
     }
 }
 
-/// An error without `connect to 10.0.0.7:443: `, where that is known.
+/// Removes the `connect to 10.0.0.7:443: ` prefix from an error message, if present.
 pub fn cause(text: &str) -> String {
     let Some((before, rest)) = text.split_once("connect to ") else { return text.to_string() };
     rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
 }
 
-/// All that there is to say of a target: whose fault it looks, the reason, and its certificate.
+/// Returns the notes for a target: the likely source of a problem, the error and any certificate
+/// warnings.
 pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> String {
     let fault = fault(target, agents);
-    let is_new = target.rows.iter().all(|row| row.at.is_none()) && fault.is_empty();
-    let within = target.rows.iter().map(|row| row.first_within).min().filter(|_| is_new);
-    let differs = target.partly.filter(|_| fault.is_empty());
-    let due = target.certificate.filter(|_| target.cert_due);
-    // If it is why the target is down, that is said already.
-    let trust = target.certificate.and_then(|is| is.trust).filter(|_| target.text.is_empty());
-    let trust = trust.filter(|trust| *trust != Trust::Trusted && !trust.is_unclear());
-    let notes = [
-        target.muted.map(|cause| cause.to_string()),
-        Some(fault),
-        Some(cause(target.text)),
-        within.map(|within| format!("first result within {}", duration_text(within))),
-        differs.map(|_| "another certificate from some places".to_string()),
-        due.map(|certificate| format!("certificate {}", about(certificate, now))),
-        trust.map(|trust| format!("certificate {}", trust.about())),
-    ];
-    let notes = notes.into_iter().flatten().filter(|note| !note.is_empty());
-    notes.collect::<Vec<_>>().join(", ")
+    let mut notes = Vec::new();
+    if let Some(cause) = target.muted {
+        notes.push(cause.to_string());
+    }
+    notes.push(fault.clone());
+    notes.push(cause(target.text));
+
+    if fault.is_empty() {
+        let is_new = target.rows.iter().all(|row| row.at.is_none());
+        let first_within = target.rows.iter().map(|row| row.first_within).min();
+        if let (true, Some(within)) = (is_new, first_within) {
+            notes.push(format!("first result within {}", duration_text(within)));
+        }
+        if target.partly.is_some() {
+            notes.push("another certificate from some places".to_string());
+        }
+    }
+
+    if let Some(certificate) = target.certificate {
+        if target.cert_due {
+            notes.push(format!("certificate {}", about(certificate, now)));
+        }
+        if let Some(trust) = certificate.trust {
+            // If the target has an error, that already covers an untrusted certificate.
+            if target.text.is_empty() && trust != Trust::Trusted && !trust.is_unclear() {
+                notes.push(format!("certificate {}", trust.about()));
+            }
+        }
+    }
+
+    notes.retain(|note| !note.is_empty());
+    notes.join(", ")
 }
 
-/// Which agents see nothing, and why: `attic has lost its network`.
+/// Describes the agents that can't provide results, such as `attic has lost its network`. Returns
+/// `None` if there are none.
 pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String> {
     let lost: Vec<&AgentStatus> = agents.filter(|agent| agent.is_lost).collect();
     let names: Vec<&str> = lost.iter().map(|agent| agent.name.as_str()).collect();
@@ -208,25 +234,29 @@ pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String>
     Some(format!("{} {what}", listed(&names, NAMED_MAX)))
 }
 
-/// Whose fault it looks, by who sees the same.
+/// Infers the likely source of a problem from which agents see it.
 fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
     let is_slow = target.state == State::Slow;
     let fails = |row: &RowStatus| row.state == if is_slow { State::Slow } else { State::Down };
     let names = |is: &dyn Fn(&RowStatus) -> bool| -> Vec<&str> {
         target.rows.iter().filter(|row| is(row)).map(|row| row.agent.as_str()).collect()
     };
-    let (ill, well) =
-        (names(&fails), names(&|row| !fails(row) && row.state.answers() == Some(true)));
-    match (ill.len(), well.len()) {
+    let failing = names(&fails);
+    let healthy = names(&|row| !fails(row) && row.state.answers() == Some(true));
+    match (failing.len(), healthy.len()) {
         _ if target.state == State::Unreachable => "behind what it depends on".to_string(),
         _ if target.flapping => "comes and goes".to_string(),
-        (0, 0) => lost(agents.iter().filter(|of| cell(target, of).is_some())).unwrap_or_default(),
+        (0, 0) => {
+            lost(agents.iter().filter(|agent| cell(target, agent).is_some())).unwrap_or_default()
+        }
         (0, _) => String::new(),
         (1, 0) if agents.len() == 1 => String::new(),
-        (1, 0) => format!("seen from {} alone", ill[0]),
+        (1, 0) => format!("seen from {} alone", failing[0]),
         (_, 0) => "the service itself".to_string(),
-        (ill, count) if ill > count => format!("fine from {} only", listed(&well, NAMED_MAX)),
-        _ => format!("the path from {}", listed(&ill, NAMED_MAX)),
+        (failing, count) if failing > count => {
+            format!("fine from {} only", listed(&healthy, NAMED_MAX))
+        }
+        _ => format!("the path from {}", listed(&failing, NAMED_MAX)),
     }
 }
 

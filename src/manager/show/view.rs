@@ -1,8 +1,7 @@
-//! The board as text: the live view's frames and the tables of `status`.
+//! Renders the board as frames for the live view and as tables for `status`.
 //!
-//! Pure. Always: a frame has at most `rows - 1` lines, none wider than the terminal, and all text
-//! from outside is escaped. How the height is shared depends on the size alone, so that pages stay
-//! put.
+//! A frame has at most `rows - 1` lines, none wider than the terminal, and all external text is
+//! escaped. The layout depends only on the terminal size, so page boundaries are stable.
 
 mod plain;
 mod table;
@@ -17,15 +16,14 @@ use crate::units::{clock_text, count_text};
 
 pub use plain::{tables, targets_table};
 
-/// Lines other than the table's rows and what stands below: the header, the titles, the footer, and
-/// blank lines between them.
+/// Number of lines taken by the header, column titles, footer and blank separators.
 const FRAME_LINES: usize = 6;
-/// Most lines set aside for notes and events, which get an eighth of the others.
+/// Maximum number of lines reserved for agent notes and events, which get an eighth of the height.
 const BOTTOM_MAX: usize = 10;
-/// Targets that are named without a line of their own.
+/// Maximum number of targets from later pages that are listed by name only.
 const OTHERS_MAX: usize = 40;
 
-/// How a piece of text looks in colour (ECMA-48, SGR).
+/// An SGR escape sequence (ECMA-48) that sets the colour of a piece of text.
 type Style = &'static str;
 const PLAIN: Style = "";
 const DIM: Style = "\x1b[2m";
@@ -38,12 +36,13 @@ enum Colour {
     Off,
 }
 
-/// The pieces of a line, not escaped. What is normal has no colour.
+/// A line as a sequence of unescaped, styled pieces. Only abnormal states are coloured.
 type StyledLine = Vec<(String, Style)>;
 
-/// The frame that a live view asks for: its page, columns and rows, and whether in colour.
-pub fn requested(board: &Board, now: Wall, terms: &[&str]) -> Option<String> {
-    let [page, columns, rows, colour] = terms else { return None };
+/// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
+/// flag. Returns `None` if they are malformed.
+pub fn requested(board: &Board, now: Wall, parameters: &[&str]) -> Option<String> {
+    let [page, columns, rows, colour] = parameters else { return None };
     let size = Size { columns: columns.parse().ok()?, rows: rows.parse().ok()? };
     let colour = if colour.is_empty() { Colour::Off } else { Colour::On };
     Some(draw(board, now, size, page.parse().ok()?, colour))
@@ -53,8 +52,10 @@ fn page_rows(size: Size) -> usize {
     size.rows.saturating_sub(FRAME_LINES + (size.rows / 8).min(BOTTOM_MAX)).max(1)
 }
 
-/// A whole frame that redraws in place: from the home position, each line cleared behind its text,
-/// the rest of the screen cleared at the end. The page after the last is the first.
+/// Renders a frame that overwrites the previous one in place.
+///
+/// The frame starts at the home position, and clears the rest of each line and of the screen.
+/// `page` wraps around.
 fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> String {
     let rows = page_rows(size);
     let pages = board.target_count().div_ceil(rows).max(1);
@@ -75,16 +76,17 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
     lines.resize(footer_at, StyledLine::default());
     let mut out = String::from("\x1b[H");
     for line in &lines {
-        // After a full line the cursor is on its last column, which clearing would delete.
+        // After a full line the cursor is still on the last column, so clearing would erase it.
         let is_full = draw_line(line, size.columns, colour, &mut out) == 0;
         out += if is_full { "\n" } else { "\x1b[K\n" };
     }
-    // One column less: the screen is cleared behind it.
+    // Leave the last column free, because the screen is cleared from the cursor onwards.
     draw_line(&footer(page, pages), size.columns.saturating_sub(1), colour, &mut out);
     out + "\x1b[K\x1b[J"
 }
 
-/// Draws a line, escaped, and cut with an ellipsis after `columns`. Returns how many columns are left.
+/// Appends an escaped line to `out`, truncated to `columns` with an ellipsis. Returns the number of
+/// unused columns.
 fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String) -> usize {
     let pieces: Vec<_> = line.iter().map(|(text, style)| (text::escape(text), *style)).collect();
     let width: usize = pieces.iter().map(|(text, _)| text::width(text)).sum();
@@ -100,15 +102,17 @@ fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String
     columns.saturating_sub(width)
 }
 
-/// The time and the counts, the most important first, as the line may be cut.
-fn header(s: &Snapshot) -> StyledLine {
-    let (connected, agents) = (s.connected().count(), s.agents.len());
-    let [down, slow, up, total] = [s.down, s.slow, s.up, s.total].map(|n| count_text(n as u64));
+/// Builds the header line. The most important counts come first, because it may be truncated.
+fn header(snapshot: &Snapshot) -> StyledLine {
+    let connected = snapshot.connected().count();
+    let agents = snapshot.agents.len();
+    let [down, slow, up, total] =
+        [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| count_text(n as u64));
     let text = format!(
         "{} UTC  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
-        clock_text(s.now)
+        clock_text(snapshot.now)
     );
-    let style = match (s.down, s.slow) {
+    let style = match (snapshot.down, snapshot.slow) {
         (1.., _) => RED,
         (0, 0) if connected == agents => PLAIN,
         _ => YELLOW,
@@ -116,12 +120,12 @@ fn header(s: &Snapshot) -> StyledLine {
     vec![(text, style)]
 }
 
-/// The names of targets that have no line here, in two; a blank one if there are none.
+/// Lists the targets that don't fit on this page in up to two lines, or returns one blank line.
 fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
-    let name = |of: &TargetStatus<'_>| match of.state {
-        _ if of.is_apart && of.is_wrong() => format!("{} partly up", of.name),
-        state if of.is_wrong() => format!("{} {state}", of.name),
-        _ => of.name.to_string(),
+    let name = |target: &TargetStatus<'_>| match target.state {
+        _ if target.is_apart && target.is_wrong() => format!("{} partly up", target.name),
+        state if target.is_wrong() => format!("{} {state}", target.name),
+        _ => target.name.to_string(),
     };
     let names = next.iter().map(name).collect::<Vec<String>>().join(", ");
     let text = if names.is_empty() { names } else { format!("also {names}") };
@@ -132,22 +136,24 @@ fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     [first].into_iter().chain(second).map(|line| vec![(line.to_string(), DIM)]).collect()
 }
 
-/// At most `room` lines: problems of agents in up to half of them, then the newest events.
-fn bottom(s: &Snapshot, room: usize) -> Vec<StyledLine> {
-    let mut agents: Vec<_> = s.agents.iter().collect();
+/// Builds up to `max_lines` lines: agent problems in at most half of them, then the newest events.
+fn bottom(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
+    let mut agents: Vec<_> = snapshot.agents.iter().collect();
     agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
-    let notes = agents.into_iter().map(|agent| (&agent.name, agent.notes(s.now).join(", ")));
+    let notes = agents.into_iter().map(|agent| (&agent.name, agent.notes(snapshot.now).join(", ")));
     let notes = notes.filter(|(_, notes)| !notes.is_empty());
     let mut notes: Vec<_> = notes.map(|(name, notes)| format!("{name} {notes}")).collect();
-    let most = room / 2;
-    if notes.len() > most {
-        let more = notes.len() + 1 - most;
-        notes.truncate(most);
-        notes.last_mut().into_iter().for_each(|last| *last = format!("and {more} more"));
+    let notes_max = max_lines / 2;
+    if notes.len() > notes_max {
+        let more = notes.len() + 1 - notes_max;
+        notes.truncate(notes_max);
+        if let Some(last) = notes.last_mut() {
+            *last = format!("and {more} more");
+        }
     }
-    let skipped = s.events.len().saturating_sub(room - notes.len());
+    let skipped = snapshot.events.len().saturating_sub(max_lines - notes.len());
     let notes = notes.into_iter().map(|note| vec![(note, YELLOW)]);
-    notes.chain(s.events[skipped..].iter().map(|e| event(e))).collect()
+    notes.chain(snapshot.events[skipped..].iter().map(|e| event(e))).collect()
 }
 
 fn event(event: &Event) -> StyledLine {

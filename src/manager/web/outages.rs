@@ -1,7 +1,7 @@
-//! Recent outages, for the pages and as an Atom feed (RFC 4287) for readers and chat bots.
+//! Recent outages, for the pages and for the Atom feed (RFC 4287).
 //!
-//! In the feed, an outage keeps its id while its beginning stays; links are relative, so that they hold
-//! behind a proxy under any path.
+//! A feed entry keeps its id as long as the outage's start time doesn't change. Links are relative,
+//! so that they work behind a proxy under any path.
 
 use std::time::Duration;
 
@@ -16,32 +16,38 @@ use crate::muted::Span;
 use crate::text::html;
 use crate::units::timestamp;
 
-/// How long ago recent outages began at most.
+/// Maximum age of an outage that counts as recent.
 pub const RECENT: Duration = Duration::from_secs(30 * 86_400);
 const ENTRIES_MAX: usize = 50;
 
-/// The outages of a window, of the targets that are asked for, the newest first.
+/// Returns the selected targets' outages within `window`, newest first.
 ///
 /// # Errors
-/// The history is still being read.
+///
+/// Fails with status 503 while the history is still being read.
 pub fn within(view: &View, is_asked: impl Fn(&Name) -> bool, window: Span) -> Result<Vec<Outage>> {
     let sums = view.trends.sums();
-    let outages = sums.is_complete.then(|| sums.past.outages(window, is_asked));
-    outages.ok_or_else(|| Reply::text(503, "the history is still being read"))
+    if !sums.is_complete {
+        return Err(Reply::text(503, "the history is still being read"));
+    }
+    Ok(sums.past.outages(window, is_asked))
 }
 
-/// The recent outages that the viewer may see. The public gets neither causes nor agents.
+/// Returns the recent outages that the viewer may see. Public views omit causes and agents.
 pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     let from = view.now.before(RECENT);
     let own = target.map(|target| view.own_name(target));
     let is_seen = |name: &Name| !view.is_public() || view.names.shown.contains_key(name);
     let is_asked = |name: &Name| own.is_none_or(|own| own == name) && is_seen(name);
     let mut all = within(view, is_asked, Span { from, until: view.now })?;
-    // When the others began is not known.
+    // Drop outages that began before the window, because their start time is unknown.
     all.retain(|outage| outage.from > from);
-    for outage in all.iter_mut().filter(|_| view.is_public()) {
-        outage.target = view.names.shown[&outage.target].clone();
-        (outage.cause, outage.agents) = (None, Vec::new());
+    if view.is_public() {
+        for outage in &mut all {
+            outage.target = view.names.shown[&outage.target].clone();
+            outage.cause = None;
+            outage.agents.clear();
+        }
     }
     Ok(all)
 }
@@ -53,13 +59,13 @@ pub fn feed(web: &Web, view: &View) -> Result {
     Ok(Reply::new(ATOM, text(web.core.identity.id, title, &outages, &view.names, web.started)))
 }
 
-/// The document. `since` is its date while there is no outage. An outage has the same id for everyone,
-/// which follows from the target's public name.
+/// Formats the feed. `since` is its date if there are no outages. Entry ids are derived from public
+/// names, so they are the same for every viewer.
 fn text(manager: Id, title: &str, outages: &[Outage], names: &ShownNames, since: Wall) -> String {
     let changed = |outage: &Outage| outage.until.unwrap_or(outage.from);
     let entry = |outage: &Outage| {
         let Outage { target, from, cause, agents, .. } = outage;
-        // `seen from attic: connect to …`; nothing for everyone.
+        // The summary reads like `seen from attic: connect to …`, and is empty in public views.
         let cause = cause.as_ref().map(|cause| cause.text.clone());
         let summary: Vec<String> = seen_by(agents, agents.len()).into_iter().chain(cause).collect();
         format!(
@@ -84,7 +90,7 @@ fn text(manager: Id, title: &str, outages: &[Outage], names: &ShownNames, since:
     )
 }
 
-/// An id that follows from a text (RFC 9562, section 5.8).
+/// Derives a version 8 UUID from a text (RFC 9562, section 5.8).
 fn id(of: &str) -> String {
     let mut bytes = sha256(of.as_bytes());
     bytes[6] = bytes[6] & 0x0f | 0x80;
@@ -94,7 +100,8 @@ fn id(of: &str) -> String {
     format!("urn:uuid:{a}-{b}-{c}-{d}-{e}")
 }
 
-/// A text escaped, without the two characters that XML can't have and HTML can (XML 1.0, section 2.2).
+/// Escapes text for XML, replacing the two characters that HTML allows but XML doesn't (XML 1.0,
+/// section 2.2).
 fn xml(text: &str) -> String {
     html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }

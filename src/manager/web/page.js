@@ -1,10 +1,10 @@
 (()=>{'use strict';
-// All of this is optional: without it the filter is a form, the counts are links, times are in UTC.
+// The page works without this script: the filter is a form, counts are links, times are in UTC.
 const all=(s,e=document)=>[...e.querySelectorAll(s)],one=s=>document.querySelector(s);
-// An address near the page's own, without the password that this may have: fetch refuses that.
+// Resolves a relative URL without the page's credentials, which fetch would reject.
 const near=to=>new URL(to,location.origin+location.pathname);
 const main=one('main'),live=one('.live'),field=one('form[data-all] input');
-// Times in the viewer's zone, as short as they can be told today.
+// Show times in the viewer's time zone, in the shortest unambiguous form.
 const clock={hour:'2-digit',minute:'2-digit',hourCycle:'h23'};
 const short=at=>{
   const days=(new Date().setHours(24,0,0,0)-at)/864e5;
@@ -13,9 +13,9 @@ const short=at=>{
 const forms=[clock,{weekday:'short'},{day:'numeric',month:'short'}];
 const times=e=>{for(const t of all('[data-s]',e)){const at=new Date(t.dataset.s*1000),f=forms[t.dataset.f];t.textContent=f?at.toLocaleString(undefined,f):short(at)}};
 times(main);
-// The filter, where the page has all targets.
+// Filter in the browser if the page contains all targets.
 let only='',said='';
-// What the server was asked for: the address changes with the filter, so that others see the same.
+// The original query. The URL is updated with the filter, so that it can be shared.
 const asked=location.search;
 const note=(text,state)=>{
   const query=new URLSearchParams(asked);
@@ -31,7 +31,7 @@ const show=()=>{
     row.hidden=!(names.join(' ').toLowerCase().includes(word)&&(!only||row.classList.contains(only)));
     found+=!row.hidden;
   }
-  // The server does not know what was clicked.
+  // The server doesn't know which filter was clicked.
   for(const count of all('#v [data-is]'))count.dataset.is===only?count.setAttribute('aria-current','true'):count.removeAttribute('aria-current');
   for(const group of all('details')){
     group.was??=group.open;
@@ -57,7 +57,7 @@ if(field){
     show();
   });
 }
-// A bar says its hour or day, and how that was, when pointed at.
+// Show a bar's period and state on hover.
 const looks={u:'all answered',p:'some failed',d:'down',m:'down in maintenance',x:'not measured',e:'before the start'};
 addEventListener('pointermove',e=>{
   const path=e.target.closest('.g path');
@@ -67,7 +67,7 @@ addEventListener('pointermove',e=>{
   const when=days?{day:'numeric',month:'short'}:{weekday:'short',hour:'2-digit'};
   svg.parentNode.title=(path.hasAttribute('stroke-dasharray')?'':at.toLocaleString(undefined,when)+': ')+looks[path.getAttribute('class')];
 });
-// Muting a target takes the token, which browsers never send by themselves.
+// Silencing a target requires a bearer token, which browsers never send automatically.
 addEventListener('click',async e=>{
   const link=e.target.closest('[data-for]');
   if(!link)return;
@@ -80,12 +80,12 @@ addEventListener('click',async e=>{
   try{
     const answer=await fetch(near(one('h1 a').getAttribute('href')+'api/v1/silences'+(long?'':'?target='+target)),{...ask,headers,redirect:'error'});
     if(answer.ok)sessionStorage.token=token;else delete sessionStorage.token;
-    // A proxy may answer with a page of its own.
+    // A proxy may respond with its own error page.
     const isPlain=/plain/.test(answer.headers.get('Content-Type'));
     say(answer.status==401?'Wrong token':answer.ok?long?'Silenced '+(long=='up'?'until up':'for '+link.textContent):'Lifted':isPlain?await answer.text():'Not done: HTTP '+answer.status);
   }catch(error){say('Not done: '+error.message)}
 });
-// What has changed, in place: nothing moves, folds or sorts itself.
+// Apply updates in place, without moving, collapsing or reordering anything.
 let last=Date.now(),began=0,lost=false,source;
 const put=([[id,at],html])=>{
   const e=document.getElementById(id),part=at?e?.children[at-1]:e;
@@ -113,7 +113,7 @@ const open=()=>{
     if(lost){lost=false;live.className='live i up';live.textContent='Live · 0 s ago'}
     const cells=JSON.parse(e.data);
     if(!cells.length)return;
-    // The first targets of all.
+    // The fleet has just gained its first targets.
     if(!one('.t')&&cells.some(([[id]])=>id.startsWith('t-')))return location.reload();
     cells.forEach(put);
     if(cells.some(([[id]])=>id==='v'))document.title=one('h2').textContent+document.title.slice(document.title.lastIndexOf(' · '));

@@ -1,8 +1,8 @@
-//! The frame of every page: one document with its style, its script and all it shows; and what
-//! changes on it, sent to whoever keeps it open.
+//! The HTML document around every page, and the event stream that updates an open page.
 //!
-//! Always: it loads nothing, and says so; without its script it is text with links; links are
-//! relative, so that it works below any path.
+//! A page is self-contained: its style and script are inline, and its content security policy
+//! forbids loading anything else. It works without JavaScript. Links are relative, so that it can
+//! be served under any path.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -25,12 +25,13 @@ use crate::units::clock_text;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
-/// How often to tell what has changed, be it nothing: that says that the manager is still there.
-const TELL_EVERY: Duration = Duration::from_secs(1);
+/// Interval between updates. Empty updates are sent too, as a keepalive.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What the page may do: its own style and script, and asking its own server.
+/// The content security policy, which allows only the inline style and script, and requests to the
+/// same origin.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
-    // As a policy names a text (CSP Level 3, section 2.3.1).
+    // These are hash sources (CSP Level 3, section 2.3.1).
     let [style, script] = [STYLE, SCRIPT].map(|text| base64(&sha256(text.as_bytes())));
     format!(
         "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -40,18 +41,19 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
 #[derive(Debug, Default)]
 pub struct Page {
     title: String,
-    /// That of the verdict.
+    /// The class of the page's verdict, which sets the icon's colour.
     class: Option<Class>,
     pub html: String,
     cells: Cells,
 }
 
-/// What changes in place. An element's id and a number name it: 0 is the element's class, 1 the
-/// content of its first child.
+/// The parts of a page that are updated in place, keyed by element id and index. Index 0 is the
+/// element's class, and index `n` is the content of its `n`th child.
 type Cells = BTreeMap<(String, u64), String>;
 
 impl Page {
-    /// Adds the verdict, of which `beside` has its tag. Its heading is the page's title, too.
+    /// Adds the verdict banner. `beside` is the tag and content of the element next to the heading.
+    /// The heading, without markup, also becomes the page title.
     pub fn verdict(&mut self, class: Class, heading: &str, beside: (&str, String), below: String) {
         let after_tag =
             |part: &str| part.split_once('>').map_or(part, |(_, text)| text).to_string();
@@ -61,8 +63,8 @@ impl Page {
         self.line("v", &format!("v {class}"), "section", &parts);
     }
 
-    /// Adds an element whose class and children change one by one. Each child has its tag, which may
-    /// have attributes, and its content.
+    /// Adds an element whose class and children can be updated individually. Each child is a tag,
+    /// optionally with attributes, and its content.
     pub fn line(&mut self, id: &str, class: &str, tag: &str, children: &[(&str, String)]) {
         let content: String = children.iter().map(|(tag, content)| element(tag, content)).collect();
         self.html += &element(&format!("{tag} id=\"{id}\" class=\"{class}\""), &content);
@@ -72,10 +74,10 @@ impl Page {
     }
 }
 
-/// The status page, or that of a target.
+/// Renders the status page or a target's page as a complete document.
 pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
     let page = web.page(view, query)?;
-    // Leads to the status page.
+    // This is the relative path to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
     let link = |to: &str, text: &str| format!(" · <a href=\"{root}{to}\">{text}</a>");
     let text = format!(
@@ -107,7 +109,8 @@ pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
     Ok(as_page(Reply::new(HTML, ""), text))
 }
 
-/// For a browser, a page with a way on instead of a reply that leads nowhere. It tells nothing of the fleet.
+/// Turns a 401 or 404 response to a browser into an HTML page with helpful links. The page reveals
+/// nothing about the fleet.
 pub fn dead_end(web: &Web, request: &Request, reply: Reply) -> Reply {
     let root = format!("./{}", "../".repeat(request.path.matches('/').count().saturating_sub(1)));
     let link = |to: &str, text: &str| format!("<a href=\"{root}{to}\">{text}</a>");
@@ -139,23 +142,24 @@ fn as_page(reply: Reply, text: String) -> Reply {
     reply.with("X-Frame-Options", "DENY")
 }
 
-/// The cells that have changed, as JSON, once a second. The first event has all of them, as the page may be
-/// older.
+/// Streams the changed cells as JSON once a second. The first event contains every cell, because
+/// the client's page may be out of date.
 pub fn live(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     let web = Arc::clone(web);
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
         loop {
-            // Without its target the stream ends: only sending shows that the reader is gone.
+            // End the stream if the target is removed. Without further writes, a disconnected
+            // client would go unnoticed.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
             events.send("cells", &changed(&sent.cells, &page.cells).json())?;
             sent = page;
-            clock::sleep(TELL_EVERY);
+            clock::sleep(UPDATE_INTERVAL);
         }
     }))
 }
 
-/// The cells that differ from what was sent, and a note if the page has other rows now.
+/// Returns the cells that differ from `sent`, plus a reload prompt if the set of cells has changed.
 fn changed(sent: &Cells, cells: &Cells) -> Cells {
     let differs = |(at, part): &(&(String, u64), &String)| sent.get(*at) != Some(*part);
     let changed = cells.iter().filter(differs).map(|(at, part)| (at.clone(), part.clone()));
@@ -164,7 +168,7 @@ fn changed(sent: &Cells, cells: &Cells) -> Cells {
     changed.chain(is_other.then(|| (("new".to_string(), 1), note))).collect()
 }
 
-/// An element; its tag may have attributes.
+/// Formats an HTML element. `tag` may include attributes.
 pub fn element(tag: &str, content: &str) -> String {
     let name = tag.split(' ').next().unwrap_or_default();
     format!("<{tag}>{content}</{name}>")

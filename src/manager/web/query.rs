@@ -1,4 +1,5 @@
-//! What a request for a page asks for. It is all in the address, so that a colleague sees the same.
+//! The parameters of a page request. They are all in the URL, so that any view can be shared as a
+//! link.
 
 use super::{Listed, View};
 use crate::config::FleetTarget;
@@ -8,20 +9,20 @@ use crate::stats::charts::Series;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Query {
-    /// The target whose page it is; `None` for the status page.
+    /// The target to show, or `None` for the status page.
     pub target: Option<String>,
-    /// How far the chart of that page reaches back; `None`: as far as something is known.
+    /// The time range of the target's chart, or `None` to choose one automatically.
     pub range: Option<Series>,
-    /// In a target's name, address, group or tags.
+    /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
     pub state: Option<Class>,
     pub by: Series,
-    /// From 1.
+    /// The page number, starting at 1.
     pub page: usize,
 }
 
 impl Query {
-    /// What a request asks for. What it says wrong counts as not said.
+    /// Parses a request's parameters. Invalid values fall back to their defaults.
     pub fn read(request: &Request) -> Query {
         let given = |name| request.query(name).unwrap_or_default();
         let target = request.path.strip_prefix("/target");
@@ -35,7 +36,7 @@ impl Query {
         }
     }
 
-    /// A link to another page of the same, or with other bars.
+    /// Returns a link with the same filters, but the given page and bar resolution.
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
         let is_this = (page, by) == (self.page, self.by);
         let current = if is_this { " aria-current=\"true\"" } else { "" };

@@ -1,8 +1,9 @@
-//! What targets are called on the public page. One that the fleet file gives only as `HOST:PORT` is
-//! named after its address. Everyone else sees a number instead: `target-3f9c2a7d10be`.
+//! The display names of targets on the public page.
 //!
-//! Always: the number stays the same, also when the fleet changes and after a restart, so links and
-//! badges hold. Only the manager can work it out from the address.
+//! A target that is configured only as `HOST:PORT` is named after its address. To keep the address
+//! private, the public page shows a pseudonym such as `target-3f9c2a7d10be`. The pseudonym is
+//! stable across edits and restarts, so links and badges keep working, and only the manager can
+//! derive it from the address.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -16,44 +17,46 @@ use crate::manager::past::trends::Cached;
 use crate::model::Name;
 use crate::muted::means;
 
-/// A target's number in the fleet, and that of its group by name. Those without one come last.
+/// A target's index in the fleet, and its group's rank by name. Ungrouped targets rank last.
 pub type Ranked = (usize, usize);
 
 #[derive(Default)]
 pub struct ShownNames {
     pub fleet: Arc<Fleet>,
-    /// All targets, by name, and those that everyone may see, by their public names.
+    /// All targets, sorted by name.
     pub everything: Vec<Ranked>,
+    /// The publicly visible targets, sorted by public name.
     pub public: Vec<Ranked>,
-    /// What everyone calls the targets that they may see, by their names in the fleet file.
+    /// Maps the name of each publicly visible target to its public name.
     pub shown: HashMap<Name, Name>,
-    /// The other way round, where the names differ.
+    /// The inverse of `shown`, for the names that differ.
     pub own: HashMap<Name, Name>,
-    /// The figures of all targets together, and of those that everyone may see.
+    /// The cached combined uptime of all targets, and of the publicly visible ones.
     pub all: [Mutex<Cached<Figures>>; 2],
 }
 
 impl ShownNames {
-    /// The names of a fleet, with numbers from this manager. `None`: there is no public page.
+    /// Builds the names for a fleet, deriving pseudonyms from `manager`. Pass `None` if there is no
+    /// public page.
     pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> ShownNames {
         let public = |target: &FleetTarget| {
             let (name, manager) = (&target.name, manager?);
             let is_own = !target.is_named_by_address();
             Some(if is_own { name.clone() } else { numbered(name, manager) })
         };
-        ShownNames::called(fleet, public)
+        ShownNames::called_by(fleet, public)
     }
 
-    /// Those of a group, for who may see only that. Nothing else of the fleet is left.
+    /// Builds the names for a client that may see only `group`. The rest of the fleet is omitted.
     pub fn of_group(fleet: &Fleet, group: &Name) -> ShownNames {
         let own = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
         let page = PageSettings { title: Some(group.to_string()), ..PageSettings::default() };
         let (targets, edits) = (own.cloned().collect(), Arc::clone(&fleet.edits));
         let fleet = Fleet { targets, page, edits, ..Fleet::default() };
-        ShownNames::called(fleet.into(), |target| Some(target.name.clone()))
+        ShownNames::called_by(fleet.into(), |target| Some(target.name.clone()))
     }
 
-    fn called(fleet: Arc<Fleet>, public: impl Fn(&FleetTarget) -> Option<Name>) -> ShownNames {
+    fn called_by(fleet: Arc<Fleet>, public: impl Fn(&FleetTarget) -> Option<Name>) -> ShownNames {
         let targets = &fleet.targets;
         let groups: BTreeSet<&Name> = targets.iter().filter_map(|of| of.group.as_ref()).collect();
         let groups: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
@@ -72,7 +75,8 @@ impl ShownNames {
         ShownNames { everything, public, shown, own, fleet, all: Default::default() }
     }
 
-    /// An event as everyone may see it, if it is of a target that they see.
+    /// Returns an event with the target's public name, or `None` unless it concerns a publicly
+    /// visible target.
     pub fn publish(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };

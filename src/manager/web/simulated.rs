@@ -1,13 +1,13 @@
-//! The web pages without sockets.
+//! Test helpers that request pages without opening sockets.
 
 use super::*;
 
-/// What a request for `path` is answered with.
+/// Returns the response body for `path` from a new web interface.
 pub(in crate::manager) fn look(core: &Arc<Core>, trends: &Arc<Trends>, path: &str) -> String {
     ask(&Arc::new(Web::new(core, Arc::clone(trends), Access::of_test().into())), path)
 }
 
-/// The same of one that has answered before.
+/// Returns the response body for `path` from an existing web interface, with its caches.
 pub(super) fn ask(web: &Arc<Web>, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
     let request = Request::parse(request.as_bytes()).unwrap();

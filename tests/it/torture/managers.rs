@@ -69,7 +69,7 @@ fn a_manager_on_copied_data_is_refused_and_disturbs_nobody() {
     assert!(!manager.stderr.seen().contains("away"));
     // An empty fleet file changes nothing. The next valid one is loaded.
     fs::write(site.path("fleet.json"), "").unwrap();
-    manager.stderr.line("not loaded, the old fleet stays in force");
+    manager.stderr.line("not loaded; the previous configuration stays active");
     site.grows("alpha", 20);
     site.fleet(&[("alpha", at)], 12, "200ms");
     manager.stderr.line("changed on disk: loaded");

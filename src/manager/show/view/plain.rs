@@ -1,4 +1,4 @@
-//! Plain tables for `status` and the menu: no escapes, no colours.
+//! Plain-text tables, without escape sequences, for `status` and the menu.
 
 use super::{Colour, draw_line, table};
 use crate::manager::alerts::receiver::Receiver;
@@ -9,16 +9,19 @@ use crate::text;
 use crate::text::columns::below;
 use crate::units::{age_text, count_text};
 
-/// All that `status` prints. What is wrong comes last, where it stays on the screen. `s` holds all rows.
+/// Formats the complete output of `status`. The snapshot must contain all rows.
+///
+/// Unhealthy targets come last, so that they stay visible when the output scrolls.
 pub fn tables(s: &Snapshot, receivers: &[Receiver], exports: &[ExportRow], width: usize) -> String {
-    let (wrong, well): (Vec<_>, Vec<_>) = s.listed().into_iter().partition(|of| of.is_wrong());
+    let (unhealthy, healthy): (Vec<_>, Vec<_>) =
+        s.listed().into_iter().partition(|target| target.is_wrong());
     let none = if s.total == 0 { "The fleet has no targets.\n" } else { "" };
     let all = [
-        targets_table(s, &well, width),
+        targets_table(s, &healthy, width),
         agents_table(s),
         receivers_table(receivers, s.now),
         exports_table(exports, s.now),
-        targets_table(s, &wrong, width) + none,
+        targets_table(s, &unhealthy, width) + none,
     ];
     let all = all.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty());
     let all = all.collect::<Vec<&str>>().join("\n");
@@ -26,10 +29,13 @@ pub fn tables(s: &Snapshot, receivers: &[Receiver], exports: &[ExportRow], width
     all.lines().map(line).collect()
 }
 
-/// A table of some targets, in lines of at most `columns`; nothing without any.
+/// Formats a table of `targets` at most `columns` wide, or an empty string if there are none.
 pub fn targets_table(s: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> String {
     let mut out = String::new();
-    for line in table::lines(s, targets, columns).iter().filter(|_| !targets.is_empty()) {
+    if targets.is_empty() {
+        return out;
+    }
+    for line in table::lines(s, targets, columns).iter() {
         draw_line(line, columns, Colour::Off, &mut out);
         out.truncate(out.trim_end().len());
         out += "\n";
