@@ -1,7 +1,8 @@
-//! The authorities that this host trusts to sign certificates. They stand in text files (PEM, RFC 7468), where
-//! programs with OpenSSL look for them, too.
+//! Loads the host's trusted CA certificates from PEM files (RFC 7468), using the same locations as
+//! OpenSSL.
 
 use std::env;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::ErrorKind::{NotFound, PermissionDenied};
 use std::io::{self, BufRead, BufReader, Read};
@@ -10,11 +11,11 @@ use std::time::SystemTime;
 
 use crate::crypto::base64_decode;
 
-/// Where systems keep them in one file. The first that exists counts.
-const FILES: [&str; 8] = [
+/// The CA bundle paths of common systems. The first one that exists is used.
+const CA_BUNDLES: [&str; 8] = [
     // Debian, Alpine, Arch and OpenWrt.
     "/etc/ssl/certs/ca-certificates.crt",
-    // Fedora and its relatives.
+    // Fedora and derivatives.
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     // SUSE.
@@ -28,29 +29,43 @@ const FILES: [&str; 8] = [
     // DragonFly.
     "/usr/local/share/certs/ca-root-nss.crt",
 ];
-/// The most that is read of a file.
+/// Maximum number of bytes read from each file.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// The files and directories with authorities, and when each was changed. Empty: this host has none.
+/// Returns the CA files and directories with their modification times. The list is empty if the
+/// host has no trust store.
 pub fn places() -> Vec<(PathBuf, Option<SystemTime>)> {
-    let named = |variable| env::var_os(variable).filter(|value| !value.is_empty());
-    let directories = named("SSL_CERT_DIR");
-    let directories = directories.iter().flat_map(env::split_paths);
-    let mut places: Vec<PathBuf> =
-        named("SSL_CERT_FILE").map(PathBuf::from).into_iter().chain(directories).collect();
-    if places.is_empty() {
-        places.extend(FILES.iter().map(PathBuf::from).find(|file| file.exists()));
+    let mut paths = Vec::new();
+    if let Some(file) = non_empty_var("SSL_CERT_FILE") {
+        paths.push(PathBuf::from(file));
     }
-    let changed = |place: &Path| fs::metadata(place).and_then(|known| known.modified()).ok();
-    places.into_iter().map(|place| (place.clone(), changed(&place))).collect()
+    if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
+        paths.extend(env::split_paths(&directories));
+    }
+    if paths.is_empty() {
+        paths.extend(CA_BUNDLES.iter().map(PathBuf::from).find(|file| file.exists()));
+    }
+    paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
 }
 
-/// The certificates there that are wanted, in DER. What can't be read is skipped. Errors: this host
-/// lacks the means to read a file now.
-pub fn authorities(places: &[PathBuf], wanted: impl Fn(&[u8]) -> bool) -> io::Result<Vec<Vec<u8>>> {
-    let files = places.iter().flat_map(|place| match fs::read_dir(place) {
+fn non_empty_var(name: &str) -> Option<OsString> {
+    env::var_os(name).filter(|value| !value.is_empty())
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
+}
+
+/// Reads the certificates in `paths` that satisfy `wanted`, and returns them in DER form. Missing,
+/// inaccessible and malformed files are skipped.
+///
+/// # Errors
+///
+/// Fails if a file cannot be opened for another reason, such as running out of file descriptors.
+pub fn authorities(paths: &[PathBuf], wanted: impl Fn(&[u8]) -> bool) -> io::Result<Vec<Vec<u8>>> {
+    let files = paths.iter().flat_map(|path| match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
-        Err(_) => vec![place.clone()],
+        Err(_) => vec![path.clone()],
     });
     let mut found = Vec::new();
     for file in files {
@@ -65,9 +80,9 @@ pub fn authorities(places: &[PathBuf], wanted: impl Fn(&[u8]) -> bool) -> io::Re
                 "-----BEGIN CERTIFICATE-----" => text.clear(),
                 "-----END CERTIFICATE-----" => {
                     let mut certificate = Vec::new();
-                    let is_whole = base64_decode(text.as_bytes(), &mut certificate);
-                    // Directories have each of them several times.
-                    if is_whole && wanted(&certificate) && !found.contains(&certificate) {
+                    let is_valid = base64_decode(text.as_bytes(), &mut certificate);
+                    // CA directories contain each certificate under several names.
+                    if is_valid && wanted(&certificate) && !found.contains(&certificate) {
                         found.push(certificate);
                     }
                 }

@@ -1,5 +1,5 @@
-//! All calls to the file system. Tests have `simulated.rs` in its place, whose disk fails, forgets
-//! and fills up.
+//! The file system operations used for stored data. Unit tests substitute a simulated disk that can
+//! fail, fill up and lose unsynced writes.
 
 use std::fs::{self, OpenOptions};
 pub use std::fs::{File, remove_file as remove, rename};
@@ -8,29 +8,29 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
-/// What can be seen of a file without reading it.
+/// The subset of file metadata that the simulated disk can also provide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileFacts {
     pub modified: Option<SystemTime>,
     pub bytes: u64,
     pub is_dir: bool,
-    /// Device and inode, which tell two files apart; 0 where there are none.
+    /// The device and inode numbers, which identify the file. Both are 0 on non-Unix systems.
     pub device: u64,
     pub inode: u64,
 }
 
-fn seen(found: &fs::Metadata) -> FileFacts {
+fn from_metadata(metadata: &fs::Metadata) -> FileFacts {
     #[cfg(unix)]
     let (device, inode) = {
         use std::os::unix::fs::MetadataExt;
-        (found.dev(), found.ino())
+        (metadata.dev(), metadata.ino())
     };
     #[cfg(not(unix))]
     let (device, inode) = (0, 0);
     FileFacts {
-        modified: found.modified().ok(),
-        bytes: found.len(),
-        is_dir: found.is_dir(),
+        modified: metadata.modified().ok(),
+        bytes: metadata.len(),
+        is_dir: metadata.is_dir(),
         device,
         inode,
     }
@@ -40,76 +40,81 @@ pub fn open(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// Creates a file for its owner alone (mode 0600 on Unix), or empties the one that is there.
+/// Creates a file with mode 0600 on Unix, or truncates an existing one.
 pub fn create(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(false);
-    // If others shorten it, the next write leaves no hole. On Windows, appending forbids that.
+    // Append mode avoids a hole if another process truncates the file. On Windows it would prevent
+    // our own truncation below.
     #[cfg(unix)]
     options.append(true);
-    let file = for_owner(&mut options).open(path)?;
+    let file = owner_only(&mut options).open(path)?;
     file.set_len(0)?;
     Ok(file)
 }
 
-/// Who may use a new file.
+/// The permissions of a new file.
 #[derive(Debug, Clone, Copy)]
 pub enum FileMode {
-    /// Its owner alone (mode 0600 on Unix).
+    /// Accessible only to the owner (mode 0600 on Unix).
     Owner,
-    /// Whoever may use the file that it replaces; without one, whom the user's umask lets.
+    /// Copied from the file being replaced, or determined by the umask if there is none.
     AsBefore,
 }
 
-/// Creates a file that was not there, to replace `old`. It has its mode before it has content.
+/// Creates a new file that is going to replace `old`. Permissions are set before any data is
+/// written.
 pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     if let FileMode::Owner = mode {
-        for_owner(&mut options);
+        owner_only(&mut options);
     }
     let file = options.open(path)?;
-    let before = fs::symlink_metadata(old).ok();
-    let before = before.filter(|found| matches!(mode, FileMode::AsBefore) && found.is_file());
-    if let Some(found) = before {
+    let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
+    if let (FileMode::AsBefore, Some(previous)) = (mode, previous) {
         #[cfg(unix)]
-        give(&file, &found)?;
-        file.set_permissions(found.permissions())?;
+        copy_ownership(&file, &previous)?;
+        file.set_permissions(previous.permissions())?;
     }
     Ok(file)
 }
 
-/// The new file belongs to whom the old one did. Users other than root can only keep a group, and only if it
-/// is theirs. A service has nothing to change here: systemd would end it for trying.
+/// Gives `file` the owner and group of the file that it replaces, as far as permitted.
+///
+/// Unprivileged users can only change the group, and only to one of their own. The call is skipped
+/// if nothing would change, because systemd's system call filter kills a service that tries it.
 #[cfg(unix)]
-fn give(file: &File, before: &fs::Metadata) -> io::Result<()> {
+fn copy_ownership(file: &File, previous: &fs::Metadata) -> io::Result<()> {
     use std::os::unix::fs::{MetadataExt, fchown};
-    let (new, uid, gid) = (file.metadata()?, before.uid(), before.gid());
+    let new = file.metadata()?;
+    let uid = previous.uid();
+    let gid = previous.gid();
     if (new.uid(), new.gid()) != (uid, gid) {
         let _ = fchown(file, Some(uid), Some(gid)).or_else(|_| fchown(file, None, Some(gid)));
     }
     Ok(())
 }
 
-fn for_owner(options: &mut OpenOptions) -> &mut OpenOptions {
+fn owner_only(options: &mut OpenOptions) -> &mut OpenOptions {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(options, 0o600);
     options
 }
 
-/// Makes durable what others have written to a file.
+/// Flushes a file's data to disk, including data written through other handles.
 pub fn sync_file(path: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).open(path)?.sync_data()
 }
 
-/// Looks at a file, or at what a symbolic link points to.
+/// Returns the metadata of a file, following symlinks.
 pub fn look(path: &Path) -> io::Result<FileFacts> {
-    fs::metadata(path).map(|found| seen(&found))
+    fs::metadata(path).map(|metadata| from_metadata(&metadata))
 }
 
-/// Looks at an open file itself, whatever its name leads to by now.
+/// Returns the metadata of an open file, even if it has since been renamed or replaced.
 pub fn look_at_open(file: &File) -> io::Result<FileFacts> {
-    file.metadata().map(|found| seen(&found))
+    file.metadata().map(|metadata| from_metadata(&metadata))
 }
 
 pub fn names(dir: &Path) -> io::Result<Vec<String>> {
@@ -120,7 +125,8 @@ pub fn names(dir: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Writes over the beginning of a file that is there, durably. So it takes no room that it does not have.
+/// Overwrites the start of an existing file and fsyncs it. The file never grows, so this works on a
+/// full disk. Fails with `StorageFull` if the file is too short.
 pub fn overwrite(path: &Path, bytes: &[u8]) -> io::Result<File> {
     let mut file = OpenOptions::new().write(true).open(path)?;
     if file.metadata()?.len() < bytes.len() as u64 {
@@ -131,26 +137,30 @@ pub fn overwrite(path: &Path, bytes: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
-/// How large a directory's disk is, in bytes; `None` if nothing tells. The standard library can't ask, but
-/// POSIX has `df`.
+/// Returns the total size in bytes of the file system that holds `dir`, or `None` if it is unknown.
+/// The standard library has no `statvfs`, so this runs the POSIX `df` utility.
 pub fn size(dir: &Path) -> Option<u64> {
     if cfg!(not(unix)) {
         return None;
     }
     let mut df = Command::new("df");
     df.arg("-Pk").arg(fs::canonicalize(dir).ok()?);
-    let told = df.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-    size_in(&String::from_utf8_lossy(&told.stdout))
+    let output = df.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
+    parse_df_size(&String::from_utf8_lossy(&output.stdout))
 }
 
-/// Reads what POSIX says `df -P` prints: after the device's name, which may have spaces, three numbers
-/// of blocks and a percentage.
-fn size_in(text: &str) -> Option<u64> {
+/// Parses the output of `df -Pk`. POSIX specifies a device name, which may contain spaces, followed
+/// by three block counts and a percentage.
+fn parse_df_size(text: &str) -> Option<u64> {
     let fields: Vec<&str> = text.lines().last()?.split_whitespace().collect();
-    let is_number = |field: &&str| field.bytes().all(|byte| byte.is_ascii_digit());
-    let is_told = |four: &&[&str]| four[..3].iter().all(is_number) && four[3].ends_with('%');
-    let found = fields.windows(4).find(is_told)?;
-    found[0].parse::<u64>().ok()?.checked_mul(1024)
+    for columns in fields.windows(4) {
+        let has_counts =
+            columns[..3].iter().all(|column| column.bytes().all(|byte| byte.is_ascii_digit()));
+        if has_counts && columns[3].ends_with('%') {
+            return columns[0].parse::<u64>().ok()?.checked_mul(1024);
+        }
+    }
+    None
 }
 
 pub fn make_dirs(path: &Path) -> io::Result<()> {
@@ -161,17 +171,18 @@ pub fn make_dirs(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
-/// Makes the names in a directory durable.
+/// Fsyncs a directory, making changes to its entries durable.
 #[cfg(unix)]
 pub fn sync_dir(path: &Path) -> io::Result<()> {
     match File::open(path)?.sync_all() {
-        // Some file systems (FUSE, SMB) know no sync of a directory and say so with EINVAL.
+        // Some file systems (FUSE, SMB) do not support fsync on directories and return EINVAL.
         Err(cause) if cause.kind() == io::ErrorKind::InvalidInput => Ok(()),
         other => other,
     }
 }
 
-/// A directory can't be opened for syncing here; NTFS journals names itself.
+/// Does nothing: directories cannot be opened for syncing on Windows, and NTFS journals their
+/// entries.
 #[cfg(not(unix))]
 pub fn sync_dir(_: &Path) -> io::Result<()> {
     Ok(())
@@ -190,8 +201,8 @@ mod tests {
             ("tmpfs 1024 1024 0 100% /tmp", Some(1024 * 1024)),
             ("none - - - - /proc", None),
         ] {
-            assert_eq!(size_in(&format!("{head}{line}\n")), size, "{line}");
+            assert_eq!(parse_df_size(&format!("{head}{line}\n")), size, "{line}");
         }
-        assert_eq!(size_in(""), None);
+        assert_eq!(parse_df_size(""), None);
     }
 }

@@ -1,14 +1,14 @@
-//! The data directory's lock, for one process at a time. The kernel releases it when the process
-//! ends in whatever way, so there are no stale locks.
+//! An exclusive lock on a data directory. The kernel releases the lock however the process ends, so
+//! it cannot become stale.
 //!
-//! - Linux: a Unix socket `lock` in the directory. One that refuses connections was left by a process
-//!   that has ended. So that two starters do not both replace it, each first takes an abstract socket
-//!   (unix(7)) named after the directory's device and inode. Any user can take that name, too, so who
-//!   has it without the socket is not waited for. Where a directory can have no sockets, the name is
-//!   all there is.
-//! - macOS and the BSDs: the file `lock` in the directory, opened with `O_EXLOCK`
-//!   (open(2)): opened and locked in one step.
-//! - Windows: the file `lock`, opened with no sharing.
+//! On Linux, the lock is a Unix socket named `lock` in the directory. A socket that refuses
+//! connections was left by a dead process and can be replaced. To stop two processes from replacing
+//! it at once, each first binds an abstract socket (see unix(7)) named after the directory's device
+//! and inode. Any user can bind that name, so a process that holds only the abstract socket is
+//! ignored after a timeout. On file systems without sockets, the abstract socket is the only lock.
+//!
+//! On macOS and the BSDs, the file `lock` is opened and locked atomically with `O_EXLOCK` (see
+//! open(2)). On Windows, it is opened with sharing disabled.
 
 use std::io;
 use std::path::Path;
@@ -18,11 +18,9 @@ use crate::error::{Context, Error, Result};
 /// The control socket's name in the data directory.
 pub const CONTROL: &str = "control";
 
-/// A directory held by this process until this value is dropped: the open socket or file. And whether it is
-/// still the lock of what has this name now.
 pub use system::{DirLock, is_on};
 
-/// Takes the lock of an existing directory, or fails at once when another process has it.
+/// Locks an existing directory. Fails without blocking if another process holds the lock.
 pub fn lock(dir: &Path) -> Result<DirLock> {
     match try_lock(dir)? {
         Some(lock) => Ok(lock),
@@ -35,15 +33,16 @@ pub fn lock(dir: &Path) -> Result<DirLock> {
     }
 }
 
+/// Locks an existing directory, or returns `None` if another process holds the lock.
 pub fn try_lock(dir: &Path) -> Result<Option<DirLock>> {
-    match system::hold(dir) {
+    match system::acquire(dir) {
         Ok(lock) => Ok(Some(lock)),
-        Err(cause) if system::is_taken(&cause) => Ok(None),
+        Err(cause) if system::is_contended(&cause) => Ok(None),
         Err(cause) => Err(cause).context(|| format!("lock data directory {}", dir.display())),
     }
 }
 
-/// Whether a process has the lock of a directory; false where there is no directory.
+/// Returns whether any process holds the lock on `dir`. A missing directory is not locked.
 pub fn is_locked(dir: &Path) -> Result<bool> {
     Ok(dir.is_dir() && try_lock(dir)?.is_none())
 }
@@ -60,48 +59,52 @@ mod system {
     use crate::clock;
 
     const LOCK: &str = "lock";
-    /// A starter that has the name binds the socket within this time.
-    const START_MAX: Duration = Duration::from_secs(1);
-    const LOOK_EVERY: Duration = Duration::from_millis(10);
+    /// How long to wait for the holder of the abstract socket to bind the socket in the directory.
+    const BIND_TIMEOUT: Duration = Duration::from_secs(1);
+    const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+    /// A lock on a directory, which is released when dropped.
     #[derive(Debug)]
     pub struct DirLock {
         name: Option<UnixListener>,
         socket: Option<UnixDatagram>,
     }
 
-    /// Without a socket in the directory, its device and inode tell.
+    /// Returns whether `held` still locks the directory that `dir` currently refers to.
     pub fn is_on(held: &DirLock, dir: &Path) -> bool {
         if held.socket.is_some() {
-            // A process that can open no more files can't ask.
+            // If we are out of file descriptors and cannot check, assume that nothing has changed.
             return UnixDatagram::unbound()
-                .map_or(true, |asks| asks.connect(dir.join(LOCK)).is_ok());
+                .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
         }
-        let own = held.name.as_ref().and_then(|name| name.local_addr().ok());
-        let own = own.as_ref().and_then(SocketAddr::as_abstract_name);
-        name_of(dir).is_ok_and(|now| now.as_abstract_name() == own)
+        // Without a socket in the directory, compare the device and inode in the abstract name.
+        let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
+        let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
+        abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)
     }
 
-    fn name_of(dir: &Path) -> io::Result<SocketAddr> {
-        let found = fs::metadata(dir)?;
-        if !found.is_dir() {
+    fn abstract_address(dir: &Path) -> io::Result<SocketAddr> {
+        let metadata = fs::metadata(dir)?;
+        if !metadata.is_dir() {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        let name = format!("tcpmon-lock-{:x}-{:x}", found.dev(), found.ino());
+        let name = format!("tcpmon-lock-{:x}-{:x}", metadata.dev(), metadata.ino());
         SocketAddr::from_abstract_name(name)
     }
 
-    pub fn hold(dir: &Path) -> io::Result<DirLock> {
-        let name = name_of(dir)?;
-        let until = clock::mono().after(START_MAX);
+    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
+        let address = abstract_address(dir)?;
+        let deadline = clock::mono().after(BIND_TIMEOUT);
         let name = loop {
-            let taken = UnixListener::bind_addr(&name);
-            if is_answered(dir) {
+            let bound = UnixListener::bind_addr(&address);
+            if has_listener(dir) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
-            match taken {
-                Err(error) if is_taken(&error) && clock::mono() < until => clock::sleep(LOOK_EVERY),
-                taken => break taken,
+            match bound {
+                Err(error) if is_contended(&error) && clock::mono() < deadline => {
+                    clock::sleep(POLL_INTERVAL)
+                }
+                bound => break bound,
             }
         };
         match (name, bind(&dir.join(LOCK))) {
@@ -110,9 +113,9 @@ mod system {
         }
     }
 
-    /// Takes the place of a socket that an ended process has left.
+    /// Binds the lock socket, replacing one that a dead process has left behind.
     fn bind(path: &Path) -> io::Result<UnixDatagram> {
-        if fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) {
+        if fs::symlink_metadata(path).is_ok_and(|metadata| metadata.file_type().is_socket()) {
             fs::remove_file(path)?;
         }
         let socket = UnixDatagram::bind(path)?;
@@ -120,14 +123,14 @@ mod system {
         Ok(socket)
     }
 
-    /// Whether a program, in whatever namespace, has one of the directory's sockets. Earlier releases
-    /// have only the one for commands.
-    fn is_answered(dir: &Path) -> bool {
+    /// Returns whether a process in any network namespace is listening on the directory's lock or
+    /// control socket. Earlier releases bind only the control socket.
+    fn has_listener(dir: &Path) -> bool {
         let lock = UnixDatagram::unbound().and_then(|socket| socket.connect(dir.join(LOCK)));
         lock.is_ok() || UnixStream::connect(dir.join(CONTROL)).is_ok()
     }
 
-    pub fn is_taken(cause: &io::Error) -> bool {
+    pub fn is_contended(cause: &io::Error) -> bool {
         cause.kind() == io::ErrorKind::AddrInUse
     }
 }
@@ -144,16 +147,20 @@ mod system {
     use super::{Path, io};
     use std::fs::{File, OpenOptions};
 
+    /// A lock on a directory, which is released when dropped.
     pub type DirLock = File;
 
-    /// Where files have no inodes, a disk that is in use can't be taken away.
+    /// Returns whether `held` still locks the directory that `dir` currently refers to. This is
+    /// always true on Windows, where a disk that is in use cannot be unmounted.
     pub fn is_on(held: &DirLock, dir: &Path) -> bool {
         #[cfg(unix)]
         {
             use std::os::unix::fs::MetadataExt;
-            let place = |found: std::fs::Metadata| (found.dev(), found.ino());
-            let now = std::fs::metadata(dir.join("lock")).map(place);
-            now.is_ok_and(|now| held.metadata().is_ok_and(|own| place(own) == now))
+            let (Ok(current), Ok(held)) = (std::fs::metadata(dir.join("lock")), held.metadata())
+            else {
+                return false;
+            };
+            current.dev() == held.dev() && current.ino() == held.ino()
         }
         #[cfg(not(unix))]
         {
@@ -162,19 +169,20 @@ mod system {
         }
     }
 
-    pub fn hold(dir: &Path) -> io::Result<DirLock> {
+    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
         let mut options = OpenOptions::new();
         options.write(true).create(true).truncate(false);
         #[cfg(windows)]
         std::os::windows::fs::OpenOptionsExt::share_mode(&mut options, 0);
-        // `O_NONBLOCK` and `O_EXLOCK` of these systems' `<fcntl.h>`.
+        // `O_NONBLOCK | O_EXLOCK`, as defined in `<fcntl.h>` on these systems.
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, 0x4 | 0x20);
         options.open(dir.join("lock"))
     }
 
-    /// On Windows: `ERROR_SHARING_VIOLATION` of `<winerror.h>`.
-    pub fn is_taken(cause: &io::Error) -> bool {
+    /// Returns whether the error means that another process holds the lock. On Windows, 32 is
+    /// `ERROR_SHARING_VIOLATION` from `<winerror.h>`.
+    pub fn is_contended(cause: &io::Error) -> bool {
         if cfg!(windows) {
             cause.raw_os_error() == Some(32)
         } else {

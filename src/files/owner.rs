@@ -1,11 +1,15 @@
-//! Root follows no path that another user can change, and gives nobody its terminal. What lies in a
-//! directory of another user, such as that of a service, is done by a process of that user. A link
-//! leads it only to where that user may go, and what it leaves is that user's.
+//! Drops root privileges for work in directories that another user controls.
 //!
-//! The standard library can change the user only of a program that it starts, and can't begin a
-//! session. So root starts this program again, by `setsid` if there is a terminal. That process enters
-//! the directory, as its owner may not be able to do so from outside (`DynamicUser=` of systemd), and
-//! goes on as the owner. Elsewhere than on Unix, users have no such rights over others' files.
+//! Root must not follow a path that another user can modify, or give that user its terminal. Work
+//! in such a directory, for example a service's data directory, is therefore outcome by a process
+//! running as the directory's owner. A planted symlink then grants no extra access, and new files
+//! belong to the right user.
+//!
+//! The standard library can only set the user of a program that it executes, and cannot create a
+//! session. So root runs this program again, through `setsid` if there is a terminal. The new
+//! process first enters the directory, which the owner may be unable to reach from outside (as with
+//! systemd's `DynamicUser=`), and then re-executes itself as the owner. None of this applies
+//! outside Unix.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -18,53 +22,57 @@ use crate::text;
 use crate::threads::{self, STACK_BYTES, Thread};
 
 #[cfg(not(unix))]
-use others as system;
+use non_unix as system;
 pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
 
-/// The first word of a process that does the work of root's, and ends with that.
-const ATTEND: &str = "@attend";
-/// The exit code of a process that has found nothing.
-const NOTHING: i32 = 3;
-/// Longest part of a line that is passed on in one piece, in bytes.
+/// The first argument of a child that runs a command for root and must exit when its parent does.
+const CHILD_MARKER: &str = "@attend";
+/// The exit code with which a child reports `Ok(None)`.
+const EXIT_NOT_FOUND: i32 = 3;
+/// Maximum number of bytes of a line that are buffered when relaying a child's output.
 const PART_BYTES_MAX: u64 = 1 << 20;
 
-/// What a deed returns; `None` if there is nothing.
+/// The output of a file operation, or `None` if it found nothing.
 pub type DeedResult = Result<Option<Vec<u8>>>;
 
-/// Something that is done with a path and an input, also by other processes, which know it by its name.
+/// A named operation on a path and an input. The name lets a child process run the operation.
 pub struct Deed(pub &'static str, pub fn(&Path, &[u8]) -> DeedResult);
 
 impl Deed {
-    /// Does it. If another user can change what root's path leads to, a process of that user does.
+    /// Runs the operation. If this process is root and another user controls `path`, the operation
+    /// runs in a child process as that user.
     pub fn on(&self, path: &Path, input: &[u8]) -> DeedResult {
         let Some(owner) = Owner::of(path) else {
             return (self.1)(path, input);
         };
         let mut child = owner.start(&[self.0.into(), path.into()])?;
-        // If it has ended already, it says why.
-        let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
-        let done = child.wait_with_output().context(|| "wait for another process".to_string())?;
-        let said = String::from_utf8_lossy(&done.stderr);
-        match (done.status.code(), said.trim_end()) {
-            (Some(0), _) => Ok(Some(done.stdout)),
-            (Some(NOTHING), _) => Ok(None),
-            (_, said) if said.ends_with("permission denied") => Err(Error::new(format!(
-                "{said} to user {}, who owns {}: give it to that user, or move it",
+        if let Some(mut stdin) = child.stdin.take() {
+            // If the child has already exited, its stderr explains why.
+            let _ = stdin.write_all(input);
+        }
+        let outcome =
+            child.wait_with_output().context(|| "wait for another process".to_string())?;
+        let message = String::from_utf8_lossy(&outcome.stderr);
+        match (outcome.status.code(), message.trim_end()) {
+            (Some(0), _) => Ok(Some(outcome.stdout)),
+            (Some(EXIT_NOT_FOUND), _) => Ok(None),
+            (_, message) if message.ends_with("permission denied") => Err(Error::new(format!(
+                "{message} to user {}, who owns {}: give it to that user, or move it",
                 owner.uid,
                 owner.dir.display()
             ))),
-            (_, said) => Err(Error::new(said)),
+            (_, message) => Err(Error::new(message)),
         }
     }
 
-    /// Does it for another process, as the owner of the path. Returns the exit code.
-    fn answer(&self, path: &Path) -> i32 {
+    /// Runs the operation in the child process, as the owner of `path`, and returns the exit code.
+    fn run_in_child(&self, path: &Path) -> i32 {
         let mut input = Vec::new();
-        // Nobody waits for a pipe.
+        // Treat special files as missing, because opening a FIFO would block.
         let is_pipe = path.exists() && !path.is_file() && !path.is_dir();
-        let done = match Owner::of(path) {
+        let outcome = match Owner::of(path) {
             Some(owner) => Err(owner.take_over(&[self.0.into(), owner.rest.display().to_string()])),
             None if is_pipe => Ok(None),
             None => {
@@ -72,9 +80,9 @@ impl Deed {
                 read.context(|| "read the request".to_string()).and_then(|_| (self.1)(path, &input))
             }
         };
-        match done {
+        match outcome {
             Ok(Some(answer)) => i32::from(io::stdout().write_all(&answer).is_err()),
-            Ok(None) => NOTHING,
+            Ok(None) => EXIT_NOT_FOUND,
             Err(error) => {
                 let _ = writeln!(io::stderr(), "{error}");
                 1
@@ -83,54 +91,65 @@ impl Deed {
     }
 }
 
-/// Another user who can change what a path of root's leads to.
+/// A non-root user who controls what a path resolves to.
 #[derive(Debug)]
 pub struct Owner {
     pub uid: u32,
     gid: u32,
-    /// That user's directory on the way.
+    /// The directory on the path that this user controls.
     dir: PathBuf,
-    /// The path, from there.
+    /// The rest of the path, relative to that directory.
     pub rest: PathBuf,
 }
 
 impl Owner {
-    /// A path of this process, as one of the owner has it in its directory.
+    /// Translates `path` for use by the owner's process, which runs in the owner's directory.
     pub fn sees(&self, path: &Path) -> PathBuf {
-        let whole = match Owner::of(path) {
+        let resolved = match Owner::of(path) {
             Some(other) => other.dir.join(other.rest),
             None => absolute(path).unwrap_or_else(|_| path.to_path_buf()),
         };
-        whole.strip_prefix(&self.dir).map_or_else(|_| whole.clone(), Path::to_path_buf)
+        resolved.strip_prefix(&self.dir).map_or_else(|_| resolved.clone(), Path::to_path_buf)
     }
 
-    /// Has the owner go on with the work of this process, which then has these arguments. Returns only if
-    /// that fails.
+    /// Continues the current command as the owner, with the given arguments. Returns only on
+    /// failure.
     pub fn take_over(&self, args: &[String]) -> Error {
         if has_terminal() {
-            let own = [ATTEND.into()].into_iter().chain(std::env::args_os().skip(1));
-            let begun = self.start(&own.collect::<Vec<_>>());
-            return begun.map_or_else(|error| error, |child| exit(pass_on(child)));
+            let mut child_args = vec![OsString::from(CHILD_MARKER)];
+            child_args.extend(std::env::args_os().skip(1));
+            match self.start(&child_args) {
+                Ok(child) => exit(relay_output(child)),
+                Err(error) => return error,
+            }
         }
         let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
         let error = match moved {
-            // Its owner has put a link in its place.
+            // The owner has replaced the directory with a symlink.
             Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
-            Ok(_) => self.go_on(args),
+            Ok(_) => self.exec_as_owner(args),
             Err(error) => error,
         };
-        let (dir, cause) = (self.dir.display(), plain(&error.to_string()));
+        let dir = self.dir.display();
+        let cause = plain(&error.to_string());
         Error::new(format!("act as user {} in {dir}: {cause}", self.uid))
     }
 
-    /// Starts this program again, without a terminal that the owner could get.
+    /// Spawns this program with piped standard streams and no controlling terminal.
     fn start(&self, args: &[OsString]) -> Result<Child> {
-        let itself = std::env::current_exe().context(|| "find this program".to_string())?;
-        let mut command = Command::new(if has_terminal() { Path::new("setsid") } else { &itself });
-        command.args(has_terminal().then_some(&itself)).args(args);
+        let executable = std::env::current_exe().context(|| "find this program".to_string())?;
+        let mut command = if has_terminal() {
+            let mut setsid = Command::new("setsid");
+            setsid.arg(&executable);
+            setsid
+        } else {
+            Command::new(&executable)
+        };
+        command.args(args);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().map_err(|error| {
-            let (uid, cause) = (self.uid, plain(&error.to_string()));
+            let uid = self.uid;
+            let cause = plain(&error.to_string());
             let instead = typed(&format!("sudo -u '#{uid}'"));
             Error::new(format!(
                 "start setsid, which keeps this terminal from user {uid}: {cause}; instead, type: {instead}"
@@ -139,54 +158,65 @@ impl Owner {
     }
 }
 
-/// Whether this process could pass on a terminal. A process opens its own by this name.
+/// Returns whether a child would inherit a terminal, either as a standard stream or as `/dev/tty`.
 fn has_terminal() -> bool {
     let streams =
         [io::stdin().is_terminal(), io::stdout().is_terminal(), io::stderr().is_terminal()];
     File::open("/dev/tty").is_ok() || streams.contains(&true)
 }
 
-/// This command line, for whoever types `first` before it.
-pub fn typed(first: &str) -> String {
-    let word = |word: OsString| match word.to_string_lossy() {
-        word if word.contains(|c: char| " *?&;$'\"".contains(c)) => format!("{word:?}"),
-        word => word.into_owned(),
-    };
-    let words = std::env::args_os().filter(|word| word != ATTEND).map(word);
-    format!("{first} {}", words.collect::<Vec<_>>().join(" "))
+/// Returns this process's command line with `prefix` (such as `sudo`) prepended, for use in a hint.
+pub fn typed(prefix: &str) -> String {
+    let words: Vec<String> =
+        std::env::args_os().filter(|word| word != CHILD_MARKER).map(quote_if_needed).collect();
+    format!("{prefix} {}", words.join(" "))
 }
 
-/// What each program does first, as root may have started it for another user: one of these `deeds`, or
-/// else what its other arguments say.
-pub fn begin(args: &mut Vec<OsString>, deeds: &[Deed]) {
-    if args.first().is_some_and(|word| word == ATTEND) {
+fn quote_if_needed(word: OsString) -> String {
+    let word = word.to_string_lossy();
+    if word.contains(|c: char| " *?&;$'\"".contains(c)) {
+        format!("{word:?}")
+    } else {
+        word.into_owned()
+    }
+}
+
+/// Handles the internal arguments that root passes when it delegates work. Every program calls this
+/// first.
+///
+/// If `args` names one of `operations`, this runs it and exits. Otherwise it returns, leaving only
+/// the ordinary arguments in `args`.
+pub fn begin(args: &mut Vec<OsString>, operations: &[Deed]) {
+    if args.first().is_some_and(|word| word == CHILD_MARKER) {
         args.remove(0);
         let _ = threads::start("stdin", STACK_BYTES, || {
             let _ = io::stdin().read_to_end(&mut Vec::new());
             exit(1);
         });
     }
-    let deed = args.first().and_then(|word| deeds.iter().find(|deed| deed.0 == word));
-    if let (Some(deed), Some(path)) = (deed, args.get(1)) {
-        exit(deed.answer(path.as_ref()));
+    let operation =
+        args.first().and_then(|word| operations.iter().find(|operation| operation.0 == word));
+    if let (Some(operation), Some(path)) = (operation, args.get(1)) {
+        exit(operation.run_in_child(path.as_ref()));
     }
 }
 
-/// Prints what a process prints, as text that does nothing to a terminal. Returns its exit code.
-fn pass_on(mut child: Child) -> i32 {
-    // The process ends when this is closed.
+/// Relays a child's output with terminal control characters escaped, and returns its exit code.
+fn relay_output(mut child: Child) -> i32 {
+    // The child exits when its stdin is closed, so keep it open.
     let _stdin = child.stdin.take();
-    let (out, errors) = (child.stdout.take(), child.stderr.take());
-    let (mut out, mut errors) = (out.expect("a pipe"), errors.expect("a pipe"));
-    let print_errors = move || print(&mut errors, &mut io::stderr());
-    let printing = threads::start("stderr", STACK_BYTES, print_errors);
-    print(&mut out, &mut io::stdout());
-    let _ = printing.map(Thread::join);
+    let mut stdout = child.stdout.take().expect("stdout is piped");
+    let mut stderr = child.stderr.take().expect("stderr is piped");
+    let stderr_thread =
+        threads::start("stderr", STACK_BYTES, move || copy_escaped(&mut stderr, &mut io::stderr()));
+    copy_escaped(&mut stdout, &mut io::stdout());
+    let _ = stderr_thread.map(Thread::join);
     child.wait().ok().and_then(|status| status.code()).unwrap_or(1)
 }
 
-fn print(from: &mut dyn Read, to: &mut dyn Write) {
-    let (mut from, mut line) = (BufReader::new(from), Vec::new());
+fn copy_escaped(from: &mut dyn Read, to: &mut dyn Write) {
+    let mut from = BufReader::new(from);
+    let mut line = Vec::new();
     while from.by_ref().take(PART_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|len| len > 0) {
         let text = text::escape_lines(&String::from_utf8_lossy(&line));
         if to.write_all(text.as_bytes()).and_then(|()| to.flush()).is_err() {
@@ -206,94 +236,129 @@ mod unix {
 
     use super::*;
 
-    /// Variables that the owner's process gets from root. Others may be secret.
-    const VARIABLES: [&str; 6] = ["PATH", "TERM", "TZ", "LANG", "LC_ALL", "NO_COLOR"];
-    /// As many links in a path as Linux follows.
+    /// The environment variables passed to the owner's process. Others might contain root's
+    /// secrets.
+    const INHERITED_VARIABLES: [&str; 6] = ["PATH", "TERM", "TZ", "LANG", "LC_ALL", "NO_COLOR"];
+    /// Maximum number of symlinks followed in one path, as on Linux.
     const LINKS_MAX: usize = 40;
 
-    /// The user of this process: the one to whom a new socket belongs.
+    /// Returns this process's user ID. The standard library has no `geteuid`, so this inspects the
+    /// owner of a new socket.
     fn uid() -> io::Result<u32> {
         let (socket, _) = UnixStream::pair()?;
         Ok(File::from(OwnedFd::from(socket)).metadata()?.uid())
     }
 
-    /// Whether a file that nobody has named may be used: it is this user's, root's, or that of whoever
-    /// has called `sudo`. Others could have put it there. A link of root's is as good as what it leads to.
+    /// Returns whether it is safe to use a file that the user did not name explicitly.
+    ///
+    /// The file must belong to the current user, root or the user who invoked `sudo`; otherwise it
+    /// may have been planted. A symlink owned by root is judged by its target.
     pub fn is_trusted(path: &Path) -> bool {
-        let found = fs::symlink_metadata(path);
+        let metadata = fs::symlink_metadata(path);
         let is_roots_link =
-            found.as_ref().is_ok_and(|found| found.is_symlink() && found.uid() == 0);
-        let found = if is_roots_link { fs::metadata(path) } else { found };
-        let (Ok(owner), Ok(me)) = (found.map(|found| found.uid()), uid()) else {
+            metadata.as_ref().is_ok_and(|metadata| metadata.is_symlink() && metadata.uid() == 0);
+        let metadata = if is_roots_link { fs::metadata(path) } else { metadata };
+        let (Ok(owner), Ok(me)) = (metadata.map(|metadata| metadata.uid()), uid()) else {
             return false;
         };
-        let caller = std::env::var("SUDO_UID").ok().filter(|_| me == 0);
-        owner == me || owner == 0 || caller.is_some_and(|uid| uid == owner.to_string())
+        let is_sudo_user =
+            me == 0 && std::env::var("SUDO_UID").is_ok_and(|uid| uid == owner.to_string());
+        owner == me || owner == 0 || is_sudo_user
     }
 
     impl Owner {
-        /// Who else can change what a path leads to, if this is root's process. Follows the path as the system does,
-        /// up to the first thing that others can replace.
+        /// Returns the user who controls what `path` resolves to, or `None` if this process is not
+        /// root or no other user does.
+        ///
+        /// The path is resolved as the kernel would, up to the first component that another user
+        /// can replace.
         pub fn of(path: &Path) -> Option<Owner> {
             if uid().ok()? != 0 {
                 return None;
             }
-            // What is left of the path: its next part comes last.
-            let parts = |path: &Path| path.iter().rev().map(OsString::from).collect::<Vec<_>>();
-            let mut left = parts(&absolute(path).ok()?);
-            let (mut dir, mut links) = (PathBuf::new(), 0..LINKS_MAX);
-            while let Some(part) = left.pop() {
+            // The unresolved components form a stack, with the next one on top.
+            let mut remaining = reversed_components(&absolute(path).ok()?);
+            let mut dir = PathBuf::new();
+            let mut links_followed = 0;
+            while let Some(part) = remaining.pop() {
                 let next = dir.join(&part);
                 match fs::symlink_metadata(&next) {
                     _ if part == ".." => _ = dir.pop(),
-                    Ok(found) if found.is_dir() => dir = next,
-                    Ok(found) if found.is_symlink() && who_replaces(&dir, &part).is_none() => {
-                        links.next()?;
-                        left.extend(parts(&fs::read_link(next).ok()?));
+                    Ok(metadata) if metadata.is_dir() => dir = next,
+                    Ok(metadata)
+                        if metadata.is_symlink()
+                            && find_controlling_user(&dir, &part).is_none() =>
+                    {
+                        if links_followed == LINKS_MAX {
+                            return None;
+                        }
+                        links_followed += 1;
+                        remaining.extend(reversed_components(&fs::read_link(next).ok()?));
                     }
                     _ => {
-                        left.push(part);
+                        remaining.push(part);
                         break;
                     }
                 }
             }
-            let (theirs, found) = who_replaces(&dir, left.last().unwrap_or(&".".into()))?;
-            let rest = dir.strip_prefix(&theirs).ok()?.join(left.iter().rev().collect::<PathBuf>());
+            let (owner_dir, metadata) =
+                find_controlling_user(&dir, remaining.last().unwrap_or(&".".into()))?;
+            let rest = dir
+                .strip_prefix(&owner_dir)
+                .ok()?
+                .join(remaining.iter().rev().collect::<PathBuf>());
             let rest = if rest.as_os_str().is_empty() { ".".into() } else { rest };
-            // A group of root's would have more rights than the user.
-            let gid = if found.gid() == 0 { found.uid() } else { found.gid() };
-            Some(Owner { uid: found.uid(), gid, dir: theirs, rest })
+            // Never run with root's group, which could grant more access than the user has.
+            let gid = if metadata.gid() == 0 { metadata.uid() } else { metadata.gid() };
+            Some(Owner { uid: metadata.uid(), gid, dir: owner_dir, rest })
         }
 
-        /// Makes this process the owner's, with these arguments. Returns only if that fails.
-        pub(super) fn go_on(&self, args: &[String]) -> io::Error {
-            let attends = std::env::args_os().nth(1).filter(|word| word == ATTEND);
-            let known = VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
-            let again = |path: &Path| {
-                let mut command = Command::new(path);
-                command.args(&attends).args(args).env_clear().envs(known.clone());
-                command.uid(self.uid).gid(self.gid).exec()
-            };
-            // By its own name, unless others can't enter its directory.
-            let _ = std::env::current_exe().map(|itself| again(&itself));
-            again(Path::new("/proc/self/exe"))
+        /// Re-executes this program as the owner with the given arguments. Returns only on failure.
+        pub(super) fn exec_as_owner(&self, args: &[String]) -> io::Error {
+            if let Ok(executable) = std::env::current_exe() {
+                let _ = self.exec(&executable, args);
+            }
+            // The owner may be unable to enter the directory that holds the executable.
+            self.exec(Path::new("/proc/self/exe"), args)
+        }
+
+        fn exec(&self, executable: &Path, args: &[String]) -> io::Error {
+            let marker = std::env::args_os().nth(1).filter(|word| word == CHILD_MARKER);
+            let variables =
+                INHERITED_VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+            let mut command = Command::new(executable);
+            command.args(marker).args(args).env_clear().envs(variables);
+            command.uid(self.uid).gid(self.gid).exec()
         }
     }
 
-    /// Who, beside root, can replace an entry of a directory, and where that user's rights begin: the owner of
-    /// the last directory on the way that is not root's. In one for all, such as /tmp, whoever has made the entry.
-    fn who_replaces(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
-        let with_found = |dir: &Path| Some((dir.to_path_buf(), fs::metadata(dir).ok()?));
-        let theirs = dir.ancestors().filter_map(with_found).find(|(_, found)| found.uid() != 0);
-        let is_for_all = fs::metadata(dir).is_ok_and(|found| found.mode() & 0o022 != 0);
-        let entry = fs::symlink_metadata(dir.join(entry)).ok();
-        let entry = entry.filter(|entry| is_for_all && entry.uid() != 0);
-        theirs.or_else(|| Some((dir.to_path_buf(), entry?)))
+    fn reversed_components(path: &Path) -> Vec<OsString> {
+        path.iter().rev().map(OsString::from).collect()
+    }
+
+    /// Finds a non-root user who can replace `entry` in `dir`. Returns the directory that the user
+    /// controls, and metadata that identifies the user.
+    ///
+    /// This is the owner of the nearest ancestor that does not belong to root or, in a shared
+    /// directory such as `/tmp`, the owner of the entry itself.
+    fn find_controlling_user(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
+        for ancestor in dir.ancestors() {
+            match fs::metadata(ancestor) {
+                Ok(metadata) if metadata.uid() != 0 => {
+                    return Some((ancestor.to_path_buf(), metadata));
+                }
+                _ => {}
+            }
+        }
+
+        let is_shared = fs::metadata(dir).is_ok_and(|metadata| metadata.mode() & 0o022 != 0);
+        let entry = fs::symlink_metadata(dir.join(entry)).ok()?;
+        if is_shared && entry.uid() != 0 { Some((dir.to_path_buf(), entry)) } else { None }
     }
 }
 
 #[cfg(not(unix))]
-mod others {
+mod non_unix {
     use super::*;
 
     pub fn is_trusted(_: &Path) -> bool {
@@ -305,7 +370,7 @@ mod others {
             None
         }
 
-        pub(super) fn go_on(&self, _: &[String]) -> io::Error {
+        pub(super) fn exec_as_owner(&self, _: &[String]) -> io::Error {
             io::ErrorKind::Unsupported.into()
         }
     }

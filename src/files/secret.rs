@@ -1,13 +1,13 @@
-//! Secrets at the edge: 32 bytes nobody can guess, and files that hold keys. A key
-//! file is made for its owner alone, and one that others may read is refused.
+//! Random secrets and key files. Key files are created with owner-only permissions, and are
+//! rejected if other users can access them.
 
 use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::disk::{self, FileMode};
-use super::{exists, sync_parent};
+use super::disk::FileMode;
+use super::{exists, sync_parent, write_new};
 use crate::clock;
 use crate::error::{Context, Error, Result};
 use crate::key::{self, Key, SECRET_LEN};
@@ -15,7 +15,7 @@ use crate::model::Name;
 use crate::threads::{self, STACK_BYTES, lock};
 use crate::units::size_text;
 
-/// 32 random bytes that nobody can guess.
+/// Returns 32 cryptographically secure random bytes.
 pub fn secret() -> Result<[u8; SECRET_LEN]> {
     #[cfg(test)]
     if crate::clock::simulated::is_on() {
@@ -26,8 +26,8 @@ pub fn secret() -> Result<[u8; SECRET_LEN]> {
     from_device(Path::new("/dev/urandom"))
 }
 
-/// On a host without this device, std still gets randomness from the kernel. Elsewhere than on Unix, anybody could
-/// make a file of this name.
+/// Reads a secret from the random device at `path`. Falls back to the standard library's randomness
+/// if the device is missing, and on non-Unix systems, where any user could create that path.
 fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
     if cfg!(not(unix)) || !exists(path) {
         return from_threads();
@@ -39,25 +39,32 @@ fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
     Ok(bytes)
 }
 
-/// As far as std hands out the system's randomness: it seeds the hasher of each thread's first
-/// map from it. The seeds of two threads are independent; those of one are not. 32 seeds of
-/// 128 bits, of which a hash shows 64.
+/// Derives a secret from the OS randomness that seeds `RandomState`, the only source that the
+/// standard library exposes.
+///
+/// Each thread gets one independent 128-bit seed, of which a hash reveals 64 bits. This function
+/// therefore combines one hash from each of 32 new threads.
 fn from_threads() -> Result<[u8; SECRET_LEN]> {
     const THREADS: usize = 32;
     let seeds = Arc::new(Mutex::new(Vec::new()));
     for _ in 0..THREADS {
-        let all = Arc::clone(&seeds);
-        let add = move || lock(&all).extend(clock::random().to_be_bytes());
-        threads::start("seed", STACK_BYTES, add)?.join();
+        let seeds = Arc::clone(&seeds);
+        threads::start("seed", STACK_BYTES, move || {
+            lock(&seeds).extend(clock::random().to_be_bytes())
+        })?
+        .join();
     }
     Ok(crate::crypto::sha256(&lock(&seeds)))
 }
 
-/// Reads the keys of a file, the one to use first. Errors: `key file attic.key: others may read it
-/// (mode 644): chmod 600 attic.key`, that it is empty, and what is wrong with its text, which is
-/// never shown.
+/// Reads the keys in a file, starting with the preferred one.
+///
+/// # Errors
+///
+/// Fails if the file is unreadable, accessible to other users, empty or malformed. The message
+/// never includes the file's content.
 pub fn read_keys(path: &Path) -> Result<Vec<Key>> {
-    let keys = keys_in(path)?;
+    let keys = read_keys_or_empty(path)?;
     if keys.is_empty() {
         Err(Error::new(format!("key file {}: empty", path.display())))
     } else {
@@ -65,87 +72,86 @@ pub fn read_keys(path: &Path) -> Result<Vec<Key>> {
     }
 }
 
-/// As [`read_keys`]; an empty file has none.
-fn keys_in(path: &Path) -> Result<Vec<Key>> {
+/// Like [`read_keys`], but accepts an empty file.
+fn read_keys_or_empty(path: &Path) -> Result<Vec<Key>> {
     let bytes = read_private(path, "key file", key::FILE_BYTES_MAX)?;
     let keys = key::parse_file(&bytes);
     keys.map_err(|text| Error::new(format!("key file {}: {text}", path.display())))
 }
 
-/// Reads a file that is for its owner alone; `what` it is goes into the error.
-pub fn read_private(path: &Path, what: &str, max: usize) -> Result<Vec<u8>> {
+/// Reads a file of at most `max` bytes that only its owner may access. `kind` describes the file in
+/// error messages.
+pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
     let shown = path.display();
-    let doing = || format!("read {what} {shown}");
-    // Before it is opened: opening a pipe would wait for its other end.
-    if !std::fs::metadata(path).context(doing)?.is_file() {
-        return Err(Error::new(format!("{what} {shown}: not a file")));
+    let operation = || format!("read {kind} {shown}");
+    // Check the type first, because opening a FIFO would block.
+    if !std::fs::metadata(path).context(operation)?.is_file() {
+        return Err(Error::new(format!("{kind} {shown}: not a file")));
     }
-    let file = File::open(path).context(doing)?;
-    if let Some(mode) = open_to_others(path, &file.metadata().context(doing)?) {
+    let file = File::open(path).context(operation)?;
+    if let Some(mode) = open_to_others(path, &file.metadata().context(operation)?) {
         return Err(Error::new(format!(
-            "{what} {shown}: others may read it (mode {mode:o}): chmod 600 {shown}"
+            "{kind} {shown}: others may read it (mode {mode:o}): chmod 600 {shown}"
         )));
     }
     let mut bytes = Vec::new();
     let limit = max as u64;
-    file.take(limit + 1).read_to_end(&mut bytes).context(doing)?;
+    file.take(limit + 1).read_to_end(&mut bytes).context(operation)?;
     if bytes.len() > max {
-        Err(Error::new(format!("{what} {shown}: larger than {}", size_text(limit))))
+        Err(Error::new(format!("{kind} {shown}: larger than {}", size_text(limit))))
     } else {
         Ok(bytes)
     }
 }
 
-/// The mode of a file or directory that others may use. What root only lends to this process, as
-/// systemd does, may have rights for a group: an access list shows as such, too.
+/// Returns the mode of a file or directory if other users can access it.
+///
+/// Group permissions are tolerated on a read-only file owned by root. systemd passes credentials
+/// that way, and the ACL that grants access shows up in the group bits.
 #[cfg(unix)]
-pub(super) fn open_to_others(path: &Path, found: &std::fs::Metadata) -> Option<u32> {
+pub(super) fn open_to_others(path: &Path, metadata: &std::fs::Metadata) -> Option<u32> {
     use std::os::unix::fs::MetadataExt;
-    let mode = found.mode() & 0o777;
-    let is_lent = || found.uid() == 0 && found.is_file() && !super::may_change(path);
-    let is_closed = mode & 0o077 == 0 || mode & 0o007 == 0 && is_lent();
-    (!is_closed).then_some(mode)
+    let mode = metadata.mode() & 0o777;
+    let is_credential = || metadata.uid() == 0 && metadata.is_file() && !super::may_change(path);
+    let is_private = mode & 0o077 == 0 || (mode & 0o007 == 0 && is_credential());
+    if is_private { None } else { Some(mode) }
 }
 
-/// Who may read a file is not told by a mode here.
+/// Returns `None`, because non-Unix systems do not express permissions as a mode.
 #[cfg(not(unix))]
-pub(super) fn open_to_others(_path: &Path, _found: &std::fs::Metadata) -> Option<u32> {
+pub(super) fn open_to_others(_path: &Path, _metadata: &std::fs::Metadata) -> Option<u32> {
     None
 }
 
-/// Writes keys to a new file, for its owner alone (mode 0600 on Unix), durably. Errors: the
-/// system's; also when the file is there already.
+/// Durably writes keys to a new file with mode 0600 on Unix. Fails if the file already exists.
 pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
     let text: String = keys.iter().map(Key::line).collect();
-    let write = || {
-        let mut file = disk::create_new(path, path, FileMode::Owner)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        sync_parent(path)
-    };
-    write().context(|| format!("write key file {}", path.display()))
+    write_new(path, path, text.as_bytes(), FileMode::Owner)
+        .and_then(|()| sync_parent(path))
+        .context(|| format!("write key file {}", path.display()))
 }
 
-/// Whose side of a link a key file is for.
+/// The side of a link that uses a key file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Holder {
-    /// An agent, which has keys of its own and no master key.
+    /// An agent, which may hold its own keys but never a master key.
     Agent,
-    /// A manager, for its link to the agent of this name.
+    /// A manager, for its link to the named agent.
     ManagerOf(Name),
 }
 
 impl Holder {
-    /// The keys for the link, out of those in the file.
-    fn fit(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
-        let wrong = |text: String| Err(Error::new(format!("key file {}: {text}", path.display())));
+    /// Checks that the keys suit this holder, and derives the agent's keys from any master keys.
+    fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
+        let invalid =
+            |text: String| Err(Error::new(format!("key file {}: {text}", path.display())));
         match (self, keys.first().map(|key| key.agent.as_ref())) {
-            (Holder::Agent, Some(None)) => wrong(
+            (Holder::Agent, Some(None)) => invalid(
                 "a master key, which never leaves its manager: tcpmon-manager keygen --agent NAME makes the agent's own"
                     .to_string(),
             ),
             (Holder::ManagerOf(name), Some(Some(other))) if name != other => {
-                wrong(format!("the key of agent {other}, not of {name}"))
+                invalid(format!("the key of agent {other}, not of {name}"))
             }
             (Holder::ManagerOf(name), _) => Ok(keys.iter().map(|k| k.of_agent(name)).collect()),
             _ => Ok(keys),
@@ -153,42 +159,45 @@ impl Holder {
     }
 }
 
-/// A key file that is read again and again, so that keys can come and go.
+/// A key file that is reread periodically, so that keys can be rotated and revoked.
 ///
-/// A file that is empty or gone has no keys. One that can't be used is told once, and the
-/// keys before it stay.
+/// An empty or missing file revokes all keys. If the file is unusable for any other reason, the
+/// problem is reported once and the previous keys remain valid.
 #[derive(Debug)]
 pub struct KeyFile {
     pub path: PathBuf,
     holder: Holder,
-    state: Mutex<KeysRead>,
+    state: Mutex<KeyFileState>,
 }
 
 #[derive(Debug, Default)]
-struct KeysRead {
+struct KeyFileState {
     keys: Vec<Key>,
-    trouble: Option<String>,
+    problem: Option<String>,
 }
 
 impl KeyFile {
-    /// Reads the file for the first time, when any trouble is an error; so is a file
-    /// without keys.
+    /// Reads the file for the first time. Fails if it is unusable or contains no keys.
     pub fn open(path: PathBuf, holder: Holder) -> Result<KeyFile> {
-        let keys = holder.fit(&path, read_keys(&path)?)?;
-        let state = KeysRead { keys, trouble: None };
+        let keys = holder.link_keys(&path, read_keys(&path)?)?;
+        let state = KeyFileState { keys, problem: None };
         Ok(KeyFile { path, holder, state: Mutex::new(state) })
     }
 
-    /// Reads it again: the keys now, and what is to be told of it.
+    /// Rereads the file. Returns the current keys, and a message to log if there is a new problem.
     pub fn reread(&self) -> (Vec<Key>, Option<String>) {
         let mut state = lock(&self.state);
         let path = self.path.display();
-        let read = keys_in(&self.path).and_then(|keys| self.holder.fit(&self.path, keys));
-        let trouble = match read {
+        let read =
+            read_keys_or_empty(&self.path).and_then(|keys| self.holder.link_keys(&self.path, keys));
+        let problem = match read {
             Ok(keys) => {
                 state.keys = keys;
-                let none = state.keys.is_empty();
-                none.then(|| format!("key file {path} is empty: its keys are no longer valid"))
+                if state.keys.is_empty() {
+                    Some(format!("key file {path} is empty: its keys are no longer valid"))
+                } else {
+                    None
+                }
             }
             Err(_) if !exists(&self.path) => {
                 state.keys.clear();
@@ -196,8 +205,8 @@ impl KeyFile {
             }
             Err(error) => Some(format!("{error}; the old keys stay in force")),
         };
-        let line = trouble.clone().filter(|_| trouble != state.trouble);
-        state.trouble = trouble;
+        let line = if problem == state.problem { None } else { problem.clone() };
+        state.problem = problem;
         (state.keys.clone(), line)
     }
 }

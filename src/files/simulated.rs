@@ -1,9 +1,10 @@
-//! A simulated disk for one thread of the tests. For each file and each name, it knows what was
-//! written and what of that is durable. So a power cut can remove everything that POSIX allows it
-//! to. Each host has one directory: everything below it is that host's disk.
+//! A simulated disk for single-threaded tests.
 //!
-//! In tests, this module takes the place of `disk.rs`. Threads without a simulated disk still use
-//! the real one.
+//! The disk tracks which file contents and directory entries have been fsynced, so a simulated
+//! power cut can discard everything that POSIX allows to be lost. Each simulated host has one
+//! directory, and everything below it is on that host's disk.
+//!
+//! This module replaces `disk` in unit tests. Threads without a simulated disk use the real one.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,8 +117,8 @@ pub fn with<T>(what: impl FnOnce(&mut Disk) -> T) -> Option<T> {
     DISK.with(|disk| disk.borrow_mut().as_mut().map(what))
 }
 
-/// How long the syncs since the last call took. Whoever simulates a thread lets it do nothing for so
-/// long.
+/// How long the syncs since the last call took. Whoever simulates a thread lets it do nothing for
+/// so long.
 pub fn took() -> Duration {
     let took = |disk: &mut Disk| std::mem::take(&mut disk.faults.lock().expect("faults").took);
     with(took).unwrap_or_default()

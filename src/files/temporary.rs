@@ -1,4 +1,4 @@
-//! A directory for data that nobody needs once its process has ended.
+//! Temporary data directories.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,34 +9,35 @@ use crate::clock;
 use crate::error::Result;
 use crate::model::Id;
 
-/// Younger ones may be about to be locked.
-const LEFT_OVER_AFTER: Duration = Duration::from_secs(60);
+/// Minimum age of an unlocked directory that counts as abandoned. A newer one may belong to a
+/// process that has not locked it yet.
+const ABANDONED_AFTER: Duration = Duration::from_secs(60);
 
-/// How often to try to remove one.
+/// Maximum number of attempts to remove the directory on drop.
 const REMOVALS_MAX: usize = 10;
 
-/// Removed when dropped, with all that is in it.
+/// A temporary directory that is removed with its contents when dropped.
 pub struct TempDir {
     pub path: PathBuf,
 }
 
 impl TempDir {
-    /// Makes one in the system's directory for such. Those of this `prefix` whose process was
-    /// killed are removed.
+    /// Creates a directory in the system's temporary directory, and removes any with the same
+    /// `prefix` that killed processes have left behind.
     pub fn new(prefix: &str) -> Result<TempDir> {
-        let place = std::env::temp_dir();
-        let old = clock::wall().before(LEFT_OVER_AFTER);
-        for name in names_in(&place)?.iter().filter(|name| name.starts_with(prefix)) {
-            let dir = place.join(name);
-            // Others could have put a link there.
-            let is_own =
-                fs::symlink_metadata(&dir).is_ok_and(|found| found.is_dir()) && is_trusted(&dir);
-            let is_old = modified(&dir).is_some_and(|at| at < old);
+        let parent = std::env::temp_dir();
+        let cutoff = clock::wall().before(ABANDONED_AFTER);
+        for name in names_in(&parent)?.iter().filter(|name| name.starts_with(prefix)) {
+            let dir = parent.join(name);
+            // Do not follow a symlink that another user may have planted.
+            let is_own = fs::symlink_metadata(&dir).is_ok_and(|metadata| metadata.is_dir())
+                && is_trusted(&dir);
+            let is_old = modified(&dir).is_some_and(|at| at < cutoff);
             if is_own && is_old && is_locked(&dir).is_ok_and(|locked| !locked) {
                 let _ = fs::remove_dir_all(dir);
             }
         }
-        let path = place.join(format!("{prefix}{}", Id(clock::random())));
+        let path = parent.join(format!("{prefix}{}", Id(clock::random())));
         ensure_dir(&path)?;
         Ok(TempDir { path })
     }
@@ -44,8 +45,12 @@ impl TempDir {
 
 impl Drop for TempDir {
     fn drop(&mut self) {
-        // Threads that still write can be in the way. What is left over then goes when the next one
-        // is made.
-        let _ = (0..REMOVALS_MAX).any(|_| fs::remove_dir_all(&self.path).is_ok());
+        // Removal can fail while other threads are still writing. If every attempt fails, a later
+        // call to `new` cleans up.
+        for _ in 0..REMOVALS_MAX {
+            if fs::remove_dir_all(&self.path).is_ok() {
+                break;
+            }
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Files are replaced whole, read with a limit, and renamed when damaged.
+//! Tests for atomic replacement, size-limited reads and the handling of corrupt files.
 
 use super::*;
 

@@ -1,5 +1,5 @@
-//! A token in a file of its owner alone: one line that whoever asks has to show. The file is read
-//! each time, so a token can be replaced while the program runs. The same for a URL with a key in it.
+//! Reads bearer tokens and secret URLs from files that only their owner can access. The files are
+//! read on every use, so a secret can be rotated without a restart.
 
 use std::path::Path;
 
@@ -8,11 +8,15 @@ use crate::error::{Context, Error, Result};
 use crate::text::saved;
 use crate::units::{HttpUrl, URL_LEN_MAX};
 
-/// Shortest and longest token, in bytes. Shorter ones can be guessed.
+/// Minimum token length in bytes. Shorter tokens could be guessed.
 const TOKEN_LEN_MIN: usize = 16;
 const TOKEN_LEN_MAX: usize = 256;
 
-/// The token that a file holds now. Errors: it cannot be read, others may read it, or it holds no token.
+/// Reads a token from a file.
+///
+/// # Errors
+///
+/// Fails if the file is unreadable, is accessible to other users or does not contain a valid token.
 pub fn read_token(path: &Path) -> Result<String> {
     let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
     let token = saved::word(&bytes);
@@ -26,7 +30,11 @@ pub fn read_token(path: &Path) -> Result<String> {
     )))
 }
 
-/// The URL that a file holds now. Errors: as of [`read_token`], without the URL.
+/// Reads a webhook URL from a file.
+///
+/// # Errors
+///
+/// Fails like [`read_token`]. The message never includes the URL.
 pub fn read_url(path: &Path) -> Result<HttpUrl> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
     saved::word(&bytes).parse::<HttpUrl>().context(|| format!("webhook file {}", path.display()))

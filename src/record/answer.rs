@@ -1,13 +1,14 @@
-//! A quick way to read the lines that histories are full of: answers, exactly as records are written.
+//! A fast path for parsing successful results, which make up most of a history.
 //!
-//! Always: it reads what the way through JSON reads, or nothing.
+//! The parser accepts only the exact key order and formatting that the agent writes. For any input,
+//! it returns either the same record as the general JSON parser or `None`.
 
-use super::{CHECKSUM_LEN, Record, SEQ_MAX, ToName, US_MAX, leading_u64};
+use super::{CHECKSUM_LEN, NameParser, Record, SEQ_MAX, US_MAX, leading_u64};
 use crate::model::{Phases, Sample, Wall};
 use crate::record::Body;
 
-/// Reads a line whose checksum is right. `None` if it is to be read as JSON.
-pub(super) fn read(line: &[u8], names: &mut ToName<'_>) -> Option<Record> {
+/// Parses a line with a verified checksum. Returns `None` if the line needs the general parser.
+pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
     let rest = &mut line.strip_prefix(b"{")?;
     let seq = number(rest, br#""seq":"#, SEQ_MAX)?;
     let at = Wall(number(rest, br#""at":"#, Wall::LAST.0)?);
@@ -26,7 +27,7 @@ pub(super) fn read(line: &[u8], names: &mut ToName<'_>) -> Option<Record> {
         Some(addr) => Some(Box::new(addr.parse().ok()?)),
         None => None,
     };
-    // It follows from the address.
+    // The family is implied by the address, so skip it.
     number(rest, br#""family":"#, 6);
     if rest.len() != CHECKSUM_LEN {
         return None;
@@ -47,7 +48,7 @@ pub(super) fn read(line: &[u8], names: &mut ToName<'_>) -> Option<Record> {
     Some(Record { seq, at, body: Body::Result(sample) })
 }
 
-/// Takes a key, its text and a comma from the front. The caller makes sure that it has no escapes.
+/// Consumes `key`, a string value and a comma. The caller must reject values that contain escapes.
 fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l str> {
     let text = rest.strip_prefix(key)?;
     let (text, end) = text.split_at(text.iter().position(|byte| *byte == b'"')?);
@@ -56,12 +57,16 @@ fn text<'l, const N: usize>(rest: &mut &'l [u8], key: &[u8; N]) -> Option<&'l st
     Some(text)
 }
 
-/// The same with a number. As the key's length is known, comparing it takes next to no time.
+/// Consumes `key`, a number of at most `max` and a comma. The key's length is a const parameter so
+/// that the comparison can be inlined.
 fn number<const N: usize>(rest: &mut &[u8], key: &[u8; N], max: u64) -> Option<u64> {
     let digits = rest.strip_prefix(key)?;
     let (number, end) = leading_u64(digits)?;
-    let is_plain = digits[0] != b'0' || digits.len() == end.len() + 1;
-    *rest = end.strip_prefix(b",").filter(|_| is_plain && number <= max)?;
+    let has_leading_zero = digits[0] == b'0' && digits.len() != end.len() + 1;
+    if has_leading_zero || number > max {
+        return None;
+    }
+    *rest = end.strip_prefix(b",")?;
     Some(number)
 }
 
@@ -84,7 +89,7 @@ mod tests {
         let names = &mut |name: &str| name.parse::<Name>();
         for line in LINES {
             let record = read(line.as_bytes(), names).expect(line);
-            assert_eq!(Ok(record), record::read(line.as_bytes(), names), "{line}");
+            assert_eq!(Ok(record), record::parse_json(line.as_bytes(), names), "{line}");
         }
         let mut dice = Dice::new(1);
         let mut count = 0;
@@ -103,7 +108,7 @@ mod tests {
             if let Some(record) = read(&line, names) {
                 count += 1;
                 let text = String::from_utf8_lossy(&line);
-                assert_eq!(record::read(&line, names), Ok(record), "{text}");
+                assert_eq!(record::parse_json(&line, names), Ok(record), "{text}");
             }
         }
         assert!(count > 1_000, "{count}");

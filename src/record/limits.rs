@@ -1,23 +1,23 @@
-//! Limits for the numbers and texts in records and messages. No peer is trusted, whatever key it
-//! has. Within these limits no sum overflows and no loop runs long.
+//! Limits on the numbers and strings in records and messages. Peers are untrusted even when they
+//! are authenticated, and these limits prevent arithmetic overflow and long-running loops.
 
 use std::time::Duration;
 
-/// No record has a higher number: a thousand a second take 8,000 years, and the sums of
-/// thousands of runs are still numbers.
+/// Maximum sequence number. At 1,000 records per second it lasts over 8,000 years, and totals over
+/// thousands of runs still fit in a `u64`.
 pub const SEQ_MAX: u64 = 1 << 48;
-/// Longest time that a part of a probe takes, in microseconds: a year. No timeout is longer
-/// than a week, but the host may have been stopped meanwhile.
+/// Maximum duration of a probe phase in microseconds: one year. Timeouts are at most a week, but
+/// the host may be suspended during a probe.
 pub const US_MAX: u64 = 366 * 86_400 * 1_000_000;
-/// Most connection attempts of one probe: every try at every address that fits an answer of
-/// the DNS.
+/// Maximum number of connection attempts in one probe. This allows for every retry on every address
+/// that fits in a DNS response.
 pub const TRIES_MAX: u64 = 65_535;
-/// Most ticks that one record tells to have been skipped: 13 years of the shortest interval.
+/// Maximum number of skipped probes in one record: 13 years at the shortest interval.
 pub const SKIPPED_MAX: u64 = u32::MAX as u64;
-/// Rows that one summary tells of, so that its line stays well below the longest.
+/// Maximum number of targets in one summary, which keeps the line well below the length limit.
 pub const SUMS_MAX: usize = 100;
-/// From the first to the last of the results that are summed up together.
+/// Maximum time between the first and the last result of a target in one summary.
 pub const SUMS_WITHIN: Duration = Duration::from_secs(1800);
-/// Most results that one summary tells of. Another line costs an agent little, and whoever reads
-/// the summary works through all of them.
+/// Maximum number of results in one summary. Readers expand every summarised result, so this bounds
+/// their work per line, while an extra line costs the agent little.
 pub const SUMMED_MAX: u64 = 2_000;

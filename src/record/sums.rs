@@ -1,41 +1,40 @@
-//! What many plain results of one row come to, once they are summarised: how many there
-//! were, from when to when, and how long they took.
+//! The statistics that a summary record stores in place of a target's individual results: their
+//! count, time range and latency distribution.
 
 use super::{SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, US_MAX};
 use crate::json::{Value, object_fields};
 use crate::model::{Name, Wall};
 
-/// Results that all answered, in microseconds; at least one.
+/// Statistics of one or more successful probes of a target. Latencies are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sums {
     pub target: Name,
     pub count: u64,
-    /// When the first and the last of them started.
+    /// The start times of the first and the last probe.
     pub from: Wall,
     pub to: Wall,
     pub min_us: u64,
     pub mean_us: u64,
     pub max_us: u64,
-    /// 95 % of them took no longer than that.
+    /// The 95th percentile of the latencies.
     pub p95_us: u64,
 }
 
-/// One in so many took as long as the 95th percentile.
+/// One in this many reconstructed results is given the 95th percentile as its latency.
 const P95_EVERY: u64 = 20;
 
 impl Sums {
-    /// The sums of one result or more: when each started, and how long it took.
+    /// Computes the statistics of `(start time, latency)` pairs. Panics if `results` is empty.
     pub fn of(target: Name, results: &[(Wall, u64)]) -> Sums {
         let mut us: Vec<u64> = results.iter().map(|result| result.1).collect();
         us.sort_unstable();
         let count = us.len();
         let sum: u128 = us.iter().map(|us| u128::from(*us)).sum();
-        let at = |place: Option<&(Wall, u64)>| place.map_or(Wall(0), |result| result.0);
         Sums {
             target,
             count: count as u64,
-            from: at(results.first()),
-            to: at(results.last()),
+            from: results[0].0,
+            to: results[count - 1].0,
             min_us: us[0],
             mean_us: u64::try_from(sum / count as u128).unwrap_or(u64::MAX),
             max_us: us[count - 1],
@@ -43,59 +42,66 @@ impl Sums {
         }
     }
 
-    /// Results that have these sums, as nearly as can be told: evenly spread over the
-    /// time, with the least, the longest, and one in twenty at the 95th percentile.
+    /// Reconstructs a series of results with approximately these statistics.
+    ///
+    /// The results are evenly spaced. The first has the minimum latency, the last has the maximum,
+    /// and one in twenty has the 95th percentile. The rest are chosen to preserve the mean.
     pub fn results(&self) -> Results {
-        let Sums { count, from, .. } = *self;
-        let (min, mean, max, p95) = (self.min_us, self.mean_us, self.max_us, self.p95_us);
-        let slow = count.saturating_sub(2) / P95_EVERY;
-        let others = count.saturating_sub(2 + slow);
-        let whole = u128::from(mean) * u128::from(count);
-        let known = u128::from(min) + u128::from(max) + u128::from(p95) * u128::from(slow);
-        let rest = whole.saturating_sub(known) / u128::from(others.max(1));
-        let other = u64::try_from(rest).unwrap_or(u64::MAX).clamp(min, max);
-        Results { next: 0, count, from, span_ms: self.to.0 - from.0, us: [min, other, p95, max] }
+        let Sums { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
+        let p95_count = count.saturating_sub(2) / P95_EVERY;
+        let typical_count = count.saturating_sub(2 + p95_count);
+
+        let total_us = u128::from(mean_us) * u128::from(count);
+        let fixed_us =
+            u128::from(min_us) + u128::from(max_us) + u128::from(p95_us) * u128::from(p95_count);
+        let share_us = total_us.saturating_sub(fixed_us) / u128::from(typical_count.max(1));
+        let typical_us = u64::try_from(share_us).unwrap_or(u64::MAX).clamp(min_us, max_us);
+
+        Results { next: 0, count, from, span_ms: to.0 - from.0, min_us, typical_us, p95_us, max_us }
     }
 
-    /// Makes sure that results can have these sums.
-    fn check(&self) -> Result<(), String> {
-        let between = |us| (self.min_us..=self.max_us).contains(us);
+    /// Checks that the statistics are consistent with each other.
+    fn validate(&self) -> Result<(), String> {
         if self.count == 0 {
             return Err("count is 0".to_string());
         }
         if self.to < self.from || self.to.since(self.from) > SUMS_WITHIN {
             return Err("to is before from, or more than half an hour after it".to_string());
         }
-        let is_possible = between(&self.mean_us) && between(&self.p95_us);
-        let why = "mean_us and p95_us do not lie between min_us and max_us";
-        is_possible.then_some(()).ok_or_else(|| why.to_string())
+        let range = self.min_us..=self.max_us;
+        if !range.contains(&self.mean_us) || !range.contains(&self.p95_us) {
+            return Err("mean_us and p95_us do not lie between min_us and max_us".to_string());
+        }
+        Ok(())
     }
 }
 
 object_fields!(Sums: target, count, from, to, min_us, mean_us, max_us <= US_MAX, p95_us);
 
-/// What a summary tells of.
+/// Parses and validates the per-target statistics of a summary record.
 pub(super) fn read(summary: &Value<'_>) -> Result<Vec<Sums>, String> {
-    let of: Vec<Sums> = summary.field("of")?;
-    of.iter().try_for_each(Sums::check)?;
-    let results = of.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
-    if of.len() > SUMS_MAX || results > SUMMED_MAX {
+    let rows: Vec<Sums> = summary.field("of")?;
+    rows.iter().try_for_each(Sums::validate)?;
+    let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
+    if rows.len() > SUMS_MAX || results > SUMMED_MAX {
         return Err(format!(
             "of has more than {SUMS_MAX} rows, or a count above {SUMMED_MAX} results"
         ));
     }
-    Ok(of)
+    Ok(rows)
 }
 
-/// Results made of sums, in order.
+/// An iterator over the `(start time, latency)` pairs reconstructed from a summary, oldest first.
 #[derive(Debug, Clone)]
 pub struct Results {
     next: u64,
     count: u64,
     from: Wall,
     span_ms: u64,
-    /// Of the first, the usual ones, one in twenty, and the last.
-    us: [u64; 4],
+    min_us: u64,
+    typical_us: u64,
+    p95_us: u64,
+    max_us: u64,
 }
 
 impl Iterator for Results {
@@ -107,22 +113,24 @@ impl Iterator for Results {
             return None;
         }
         self.next += 1;
-        let [first, usual, p95, last] = self.us;
-        let us = match i {
-            _ if i == self.count - 1 => last,
-            0 => first,
-            _ if i % P95_EVERY == 0 => p95,
-            _ => usual,
+        let us = if i == self.count - 1 {
+            self.max_us
+        } else if i == 0 {
+            self.min_us
+        } else if i % P95_EVERY == 0 {
+            self.p95_us
+        } else {
+            self.typical_us
         };
-        let part_ms = self.span_ms * i / (self.count - 1).max(1);
-        Some((Wall(self.from.0 + part_ms), us))
+        let offset_ms = self.span_ms * i / (self.count - 1).max(1);
+        Some((Wall(self.from.0 + offset_ms), us))
     }
 }
 
 impl Results {
-    /// The same by another clock, which said `from` when the first began.
+    /// Shifts the series so that it starts at `from`, for example to correct clock skew.
     pub fn starting(self, from: Wall) -> Results {
-        // Whatever that clock says, there is no later time.
+        /// Clamp the start so that adding offsets cannot overflow.
         let from = from.min(Wall::LAST);
         Results { from, ..self }
     }

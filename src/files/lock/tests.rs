@@ -1,4 +1,4 @@
-//! Locks of directories: each has one holder at a time.
+//! Tests that only one process at a time can lock a directory.
 
 use super::*;
 use std::sync::Barrier;

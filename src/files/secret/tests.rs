@@ -1,4 +1,4 @@
-//! Key files: written once, rejected if others may use them, and read again when they change.
+//! Tests for creating key files, checking their permissions and reloading them.
 
 use super::*;
 use crate::key::Rights;
