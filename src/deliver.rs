@@ -1,6 +1,6 @@
-//! Delivers one message: runs a program, or posts it to a webhook.
+//! Delivers a notification by running a program or posting to a webhook.
 //!
-//! Both a manager and an agent have something to tell. What, and when, is theirs to decide.
+//! Both managers and agents use this module. The caller decides what to send and when to retry.
 
 mod forms;
 mod run;
@@ -13,9 +13,14 @@ use crate::files;
 use crate::http::{self, Failed, Refusals, Retry};
 use crate::net::resolve::Resolver;
 
-/// Tries once to deliver `message` as `rule` says. Programs run in `dir`, and a webhook's file is
-/// there. The rule's timeout is for a program, to which the time to kill it comes, and for each request.
-/// Errors: why it may not have arrived, ready to print.
+/// Makes one attempt to deliver `message` to the receiver described by `rule`.
+///
+/// `dir` is the working directory for programs and the base for a relative webhook file. The rule's
+/// timeout applies to each HTTP request, or to the program (not counting the time to kill it).
+///
+/// # Errors
+///
+/// Fails with a printable reason if the message may not have arrived.
 pub fn deliver(
     resolver: &Resolver,
     rule: &AlertRule,
@@ -34,9 +39,10 @@ pub fn deliver(
     let mut refused = Ok(());
     for post in forms::posts(message, &url, body) {
         let headers = [("Content-Type", post.content_type)];
-        let (bytes, refusals) = (post.body.as_bytes(), refusals(body));
+        let bytes = post.body.as_bytes();
+        let refusals = refusals(body);
         match http::post(resolver, &post.url, &headers, bytes, rule.timeout, refusals) {
-            // One bad event must not keep the others away.
+            // One rejected event must not block the remaining ones.
             Err(failed) if matches!(failed.next, Retry::Less | Retry::SomethingElse) => {
                 refused = Err(failed);
             }
@@ -46,12 +52,13 @@ pub fn deliver(
     refused
 }
 
-/// What each service refuses for good. Others may answer so while they restart, behind a proxy.
+/// Returns the status codes with which a service rejects a request permanently. Other receivers may
+/// return the same codes temporarily, for example while restarting behind a proxy.
 fn refusals(form: &Form) -> Refusals {
     match form {
-        // "Rate Limits", about invalid requests: whoever goes on is restricted.
+        // Discord restricts clients that repeat invalid requests (see "Rate Limits").
         Form::Discord => Refusals { content: &[400], everything: &[404] },
-        // "Events API v2", about retries.
+        // See the retry rules in PagerDuty's "Events API v2".
         Form::PagerDuty => Refusals { content: &[400], everything: &[] },
         _ => Refusals::default(),
     }

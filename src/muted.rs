@@ -1,6 +1,4 @@
-//! Maintenance windows of the fleet file: which targets are muted, and when.
-//!
-//! Pure: time is an argument.
+//! Maintenance windows, and the name patterns that select the targets to mute.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,14 +14,16 @@ use zone::number;
 const DAY_MS: u64 = 86_400_000;
 const WEEK_MS: u64 = 7 * DAY_MS;
 const MINUTE_MS: u64 = 60_000;
-/// Monday first. 1970-01-01 was a Thursday.
+/// The names of the weekdays, starting with Monday.
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+/// The start of the first Monday after the Unix epoch, which was a Thursday.
 const MONDAY_MS: u64 = 4 * DAY_MS;
 
-/// What stands before the name of a group where patterns are taken.
+/// The prefix that makes a pattern match group names.
 pub const GROUP: &str = "group:";
 
-/// A pattern for names of targets: `*` matches any characters, or none. With [`GROUP`] it is one for their groups.
+/// A glob pattern for target names, in which `*` matches zero or more characters. With the prefix
+/// `group:`, it matches group names instead.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pattern(Box<str>);
 
@@ -40,6 +40,7 @@ impl Pattern {
         self.0.starts_with(GROUP)
     }
 
+    /// Returns whether this is a group pattern that matches the group `name`.
     pub fn means_group(&self, name: &Name) -> bool {
         self.is_group() && self.matches(&format!("{GROUP}{name}"))
     }
@@ -85,28 +86,28 @@ impl fmt::Display for Pattern {
 
 text_fields!(Pattern);
 
-/// A target's name, and its group.
+/// A target's name and optional group.
 pub type Called<'n> = (&'n Name, Option<&'n Name>);
 
-/// Whether one of the patterns means this target.
+/// Returns whether any pattern matches the target or its group.
 pub fn means(patterns: &[Pattern], (target, group): Called<'_>) -> bool {
-    let means = |pattern: &Pattern| {
+    patterns.iter().any(|pattern| {
         pattern.matches(target.as_str()) || group.is_some_and(|group| pattern.means_group(group))
-    };
-    patterns.iter().any(means)
+    })
 }
 
-/// A weekly time: `Sun 02:00-04:00`, `Mon-Fri 22:00-06:00`, `Sat,Sun 00:00-24:00`. If the
-/// end is not after the beginning, it is on the next day.
+/// A weekly schedule such as `Sun 02:00-04:00`, `Mon-Fri 22:00-06:00` or `Sat,Sun 00:00-24:00`. If
+/// the end time is not after the start time, the window ends on the next day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Weekly {
-    /// A bit for each day on which it begins, Monday lowest.
+    /// A bit mask of the days on which the window starts. Bit 0 is Monday.
     days: u8,
+    /// The start and end times, in minutes since midnight.
     from: u16,
     to: u16,
 }
 
-/// A stretch of time, without its end.
+/// The half-open time interval `from..until`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span {
     pub from: Wall,
@@ -116,9 +117,10 @@ pub struct Span {
 impl Span {
     pub const ALL: Span = Span { from: Wall(0), until: Wall(u64::MAX) };
 
-    /// What it has in common with another one, if that is anything.
+    /// Returns the intersection with `other`, or `None` if it is empty.
     pub fn overlap(self, other: Span) -> Option<Span> {
-        let (from, until) = (self.from.max(other.from), self.until.min(other.until));
+        let from = self.from.max(other.from);
+        let until = self.until.min(other.until);
         (from < until).then_some(Span { from, until })
     }
 
@@ -128,54 +130,75 @@ impl Span {
 }
 
 impl Weekly {
-    /// The first occurrence in a zone, or in UTC, that ends after `at`.
+    /// Returns the first occurrence that ends after `at`. Times are in `zone`, or UTC if it is
+    /// `None`.
     pub fn next(&self, at: Wall, zone: Option<&Zone>) -> Option<Span> {
-        let minutes = |m: u16| u64::from(m) * MINUTE_MS;
+        let from_ms = u64::from(self.from) * MINUTE_MS;
+        let to_ms = u64::from(self.to) * MINUTE_MS;
         let over_midnight = if self.to <= self.from { DAY_MS } else { 0 };
-        let long = minutes(self.to) + over_midnight - minutes(self.from);
-        // Start days earlier: one that began then may still last, and clocks differ.
+        let duration_ms = to_ms + over_midnight - from_ms;
+
+        // Start the search at least four days back, because an earlier occurrence may still be in
+        // progress and local time differs from UTC.
         let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
-        let begins = (0..21).filter(|day| self.days >> (day % 7) & 1 == 1);
-        let mut spans = begins.map(|day| {
-            let from = monday + day * DAY_MS + minutes(self.from);
-            let span = Span { from: Wall(from), until: Wall(from + long) };
-            zone.map_or(span, |zone| zone.span(span))
-        });
-        spans.find(|span| span.until > at)
+        for day in 0..21 {
+            if self.days >> (day % 7) & 1 == 0 {
+                continue;
+            }
+            let from = monday + day * DAY_MS + from_ms;
+            let local = Span { from: Wall(from), until: Wall(from + duration_ms) };
+            let span = zone.map_or(local, |zone| zone.span(local));
+            if span.until > at {
+                return Some(span);
+            }
+        }
+        None
+    }
+
+    fn parse(text: &str) -> Option<Weekly> {
+        let (days, times) = text.split_once(' ')?;
+        let (from, to) = times.split_once('-')?;
+        let from = parse_minutes(from).filter(|minutes| *minutes < 24 * 60)?;
+        let to = parse_minutes(to)?;
+        Some(Weekly { days: parse_days(days)?, from, to })
     }
 }
 
-fn day_list(text: &str) -> Option<u8> {
-    let day = |name: &str| DAYS.iter().position(|day| *day == name);
+fn day_index(name: &str) -> Option<usize> {
+    DAYS.iter().position(|day| *day == name)
+}
+
+/// Parses a list such as `Mon-Wed,Sat` into a bit mask. A range may wrap around the end of the
+/// week.
+fn parse_days(text: &str) -> Option<u8> {
     let mut days = 0u8;
     for part in text.split(',') {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
-        let (first, last) = (day(first)?, day(last)?);
-        let many = (last + 7 - first) % 7;
-        (0..=many).for_each(|i| days |= 1 << ((first + i) % 7));
+        let first = day_index(first)?;
+        let last = day_index(last)?;
+        for offset in 0..=(last + 7 - first) % 7 {
+            days |= 1 << ((first + offset) % 7);
+        }
     }
     Some(days)
 }
 
-/// Minutes of `02:00`; `24:00` is allowed where a day may end.
-fn minutes_of(text: &str) -> Option<u16> {
-    let (hours, minutes) = text.split_once(':').filter(|(h, m)| (h.len(), m.len()) == (2, 2))?;
-    let minutes = number(hours, 0..=24)? * 60 + number(minutes, 0..=59)?;
-    (minutes <= 24 * 60).then_some(minutes)
+/// Parses `HH:MM`, up to and including `24:00`, into minutes since midnight.
+fn parse_minutes(text: &str) -> Option<u16> {
+    let (hours, minutes) = text.split_once(':')?;
+    if hours.len() != 2 || minutes.len() != 2 {
+        return None;
+    }
+    let total = number(hours, 0..=24)? * 60 + number(minutes, 0..=59)?;
+    (total <= 24 * 60).then_some(total)
 }
 
 impl FromStr for Weekly {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Weekly, String> {
-        let read = || {
-            let (days, times) = text.split_once(' ')?;
-            let (from, to) = times.split_once('-')?;
-            let (from, to) = (minutes_of(from).filter(|m| *m < 24 * 60)?, minutes_of(to)?);
-            Some(Weekly { days: day_list(days)?, from, to })
-        };
         let expected = "expected days and times such as \"Sun 02:00-04:00\" or \"Mon-Fri 22:00-06:00\", in UTC or in a \"zone\"";
-        read().ok_or_else(|| expected.to_string())
+        Weekly::parse(text).ok_or_else(|| expected.to_string())
     }
 }
 
@@ -188,30 +211,31 @@ impl fmt::Display for Weekly {
     }
 }
 
+/// A maintenance window from the fleet file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Maintenance {
     pub comment: Option<String>,
     pub targets: Vec<Pattern>,
-    /// Every week; else once, in `span`.
+    /// The weekly schedule, or `None` for a one-off window during `span`.
     pub weekly: Option<Weekly>,
     pub span: Span,
-    /// Whose times these are, as written; without one, they are UTC.
+    /// The time zone as written in the fleet file. `None` means UTC.
     pub zone: Option<String>,
-    /// The same. `None` until the zone's file is read.
+    /// The rules of `zone`. `None` until the zone file has been loaded.
     pub clock: Option<Zone>,
-    /// Whether downtime in this window does not count against availability.
+    /// Whether downtime in this window is excluded from availability.
     pub exclude: bool,
 }
 
 impl Maintenance {
-    /// The first occurrence that ends after `at`, if there is one.
+    /// Returns the first occurrence that ends after `at`, if any.
     pub fn next(&self, at: Wall) -> Option<Span> {
         let zone = self.clock.as_ref();
-        match &self.weekly {
-            Some(weekly) => weekly.next(at, zone),
-            None => Some(zone.map_or(self.span, |zone| zone.span(self.span)))
-                .filter(|span| span.until > at),
+        if let Some(weekly) = &self.weekly {
+            return weekly.next(at, zone);
         }
+        let span = zone.map_or(self.span, |zone| zone.span(self.span));
+        (span.until > at).then_some(span)
     }
 }
 

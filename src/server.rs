@@ -1,5 +1,5 @@
-//! The `tcpmon-server` program: a TCP server to monitor, which can be slow, silent or down. It has no
-//! state that a kill could damage.
+//! The `tcpmon-server` program: a TCP test target that can be slow, unresponsive or down on demand.
+//! It keeps no state, so it is safe to kill at any time.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -21,15 +21,15 @@ use crate::threads::{self, Pool, STACK_BYTES, Thread};
 use crate::units::{duration_text, latency_text, parse_duration};
 use crate::words::words;
 
-/// Most connections that are served at once. Others wait in the kernel.
+/// Maximum number of concurrent connections. Further ones wait in the kernel's accept queue.
 const CONNECTIONS_MAX: usize = 1024;
-/// A connection without traffic is closed after this time.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+/// The idle timeout of a connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_LEN: usize = 4096;
-/// Stack of a thread that only accepts; a range makes a thousand of them.
+/// Stack size of a listener thread. It is small because a port range may need a thousand threads.
 const LISTENER_STACK_BYTES: usize = 64 * 1024;
 
-/// The program, for manuals and completions.
+/// The command-line definition, used to generate the man page and shell completions.
 pub const PROGRAMS: &[&Program] = &[&PROGRAM];
 
 const PROGRAM: Program = Program {
@@ -59,63 +59,73 @@ words! {
     }
 }
 
-/// How every connection is treated.
+/// The settings that apply to every connection.
 struct Behaviour {
     mode: Mode,
     banner: Vec<u8>,
-    /// Waited before each answer.
+    /// The delay before each response.
     delay: Duration,
     is_quiet: bool,
 }
 
-/// Runs the program with its arguments (without its own name).
+/// Runs the server. `args` excludes the program name.
 pub fn main(args: Vec<OsString>) -> ExitCode {
     cli::run(&PROGRAM, args, run)
 }
 
 fn run(args: Args) -> Result<ExitCode, Fail> {
-    let plan = Arc::new(Behaviour {
+    let behaviour = Arc::new(Behaviour {
         mode: args.value("--mode", str::parse)?,
         banner: args.value("--banner", script::unescape)?,
         delay: args.value("--delay", parse_duration)?,
         is_quiet: args.flag("--quiet"),
     });
-    let flap = args.parsed("--flap", flap)?;
+    let flap = args.parsed("--flap", parse_flap)?;
     let mut addresses = Vec::new();
     for text in args.all("--listen") {
-        addresses.extend(range(text).map_err(|expected| cli::wrong("--listen", &expected, text))?);
+        addresses
+            .extend(parse_range(text).map_err(|expected| cli::wrong("--listen", &expected, text))?);
     }
     if addresses.is_empty() {
-        addresses = args.value("--listen", range)?;
+        addresses = args.value("--listen", parse_range)?;
     }
     let listeners = addresses.into_iter().map(listen::bind).collect::<Result<Vec<_>>>()?;
     let bound = listeners.iter().map(listen::local_addr).collect::<Result<Vec<_>>>()?;
-    bound.iter().for_each(|addr| cli::print(&format!("listening on {addr}\n")));
-    accept(listeners, &bound, &plan, flap)?;
+    for addr in &bound {
+        cli::print(&format!("listening on {addr}\n"));
+    }
+    accept(listeners, &bound, &behaviour, flap)?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Accepts connections for as long as the process lives. With `flap`, the listeners are closed and
-/// opened in turn, and connections go on.
+/// Accepts connections forever. With `flap`, the listeners alternate between open and closed for
+/// the given durations; established connections are unaffected.
 fn accept(
     mut listeners: Vec<TcpListener>,
     bound: &[SocketAddr],
-    plan: &Arc<Behaviour>,
+    behaviour: &Arc<Behaviour>,
     flap: Option<(Duration, Duration)>,
 ) -> Result<()> {
     let pool = Pool::new("connection", STACK_BYTES, CONNECTIONS_MAX);
     loop {
-        let is_over = Arc::new(AtomicBool::new(false));
-        let start = |listener| {
-            let (is_over, pool, plan) = (is_over.clone(), pool.clone(), plan.clone());
-            let handler = move |stream, peer| serve(stream, peer, &plan);
-            let work = move || listen::serve_until(&is_over, &listener, &pool, handler);
-            threads::start("listener", LISTENER_STACK_BYTES, work)
-        };
-        let threads = listeners.into_iter().map(start).collect::<Result<Vec<_>>>()?;
+        let stopped = Arc::new(AtomicBool::new(false));
+        let mut threads = Vec::new();
+        for listener in listeners {
+            let stopped = stopped.clone();
+            let pool = pool.clone();
+            let behaviour = behaviour.clone();
+            threads.push(threads::start("listener", LISTENER_STACK_BYTES, move || {
+                listen::serve_until(&stopped, &listener, &pool, move |stream, peer| {
+                    serve(stream, peer, &behaviour)
+                })
+            })?);
+        }
+
         let (up, down) = flap.unwrap_or((Duration::MAX, Duration::ZERO));
         clock::sleep(up);
-        bound.iter().for_each(|addr| listen::stop(&is_over, *addr));
+        for addr in bound {
+            listen::stop(&stopped, *addr);
+        }
         threads.into_iter().for_each(Thread::join);
         log::line(format_args!("closed for {}", duration_text(down)));
         clock::sleep(down);
@@ -124,46 +134,49 @@ fn accept(
     }
 }
 
-/// The addresses of one `--listen`.
-fn range(text: &str) -> Result<Vec<SocketAddr>, String> {
+/// Parses a `--listen` value, which is an address or a port range.
+fn parse_range(text: &str) -> Result<Vec<SocketAddr>, String> {
     let (first, last) = match text.rsplit_once('-') {
         Some((first, last)) => (first, last.parse::<u16>().ok()),
         None => (text, Some(0)),
     };
-    let (first, last) = first.parse::<SocketAddr>().ok().zip(last).ok_or_else(|| {
-        "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"".to_string()
-    })?;
+    let (Ok(first), Some(last)) = (first.parse::<SocketAddr>(), last) else {
+        return Err(
+            "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"".to_string()
+        );
+    };
     let ports = first.port()..=last.max(first.port());
     Ok(ports.map(|port| SocketAddr::new(first.ip(), port)).collect())
 }
 
-fn flap(text: &str) -> Result<(Duration, Duration), String> {
+/// Parses a `--flap` value into the up time and the down time.
+fn parse_flap(text: &str) -> Result<(Duration, Duration), String> {
     let (up, down) = text.split_once(',').ok_or("expected two durations such as \"30s,5s\"")?;
     Ok((parse_duration(up)?, parse_duration(down)?))
 }
 
-/// Serves one connection until it ends, and logs it.
-fn serve(stream: TcpStream, peer: SocketAddr, plan: &Behaviour) {
+/// Serves one connection and logs how it ended.
+fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     let port = stream.local_addr().map_or(0, |addr| addr.port());
     let began = clock::mono();
-    let ended = match talk(&mut TimedStream::new(stream, began), plan) {
+    let ended = match respond(&mut TimedStream::new(stream, began), behaviour) {
         Ok(()) => "closed".to_string(),
         Err(error) => plain(&error.to_string()),
     };
-    if !plan.is_quiet {
+    if !behaviour.is_quiet {
         let lasted = latency_text(micros(clock::mono().since(began)));
         log::line(format_args!("{peer} on port {port}: {ended} after {lasted}"));
     }
 }
 
-fn talk(stream: &mut TimedStream, plan: &Behaviour) -> io::Result<()> {
-    stream.deadline = clock::mono().after(plan.delay + IDLE_MAX);
-    if matches!(plan.mode, Mode::Banner | Mode::Close) {
-        clock::sleep(plan.delay);
+fn respond(stream: &mut TimedStream, behaviour: &Behaviour) -> io::Result<()> {
+    stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+    if matches!(behaviour.mode, Mode::Banner | Mode::Close) {
+        clock::sleep(behaviour.delay);
     }
-    match plan.mode {
+    match behaviour.mode {
         Mode::Close => return Ok(()),
-        Mode::Banner => stream.write_all(&plan.banner)?,
+        Mode::Banner => stream.write_all(&behaviour.banner)?,
         Mode::Echo | Mode::Silent => {}
     }
     let mut buffer = [0; READ_LEN];
@@ -172,9 +185,9 @@ fn talk(stream: &mut TimedStream, plan: &Behaviour) -> io::Result<()> {
         if len == 0 {
             return Ok(());
         }
-        stream.deadline = clock::mono().after(plan.delay + IDLE_MAX);
-        if plan.mode == Mode::Echo {
-            clock::sleep(plan.delay);
+        stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+        if behaviour.mode == Mode::Echo {
+            clock::sleep(behaviour.delay);
             stream.write_all(&buffer[..len])?;
         }
     }
@@ -187,7 +200,7 @@ mod tests {
     #[test]
     fn port_ranges_include_both_ends() {
         let ports = |text| {
-            let ports = range(text).map(|range| range.iter().map(SocketAddr::port).collect());
+            let ports = parse_range(text).map(|range| range.iter().map(SocketAddr::port).collect());
             ports.unwrap_or_else(|_| Vec::new())
         };
         assert_eq!(ports("127.0.0.1:9000-9002"), [9000, 9001, 9002]);

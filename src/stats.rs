@@ -1,6 +1,7 @@
-//! Latencies as numbers: what a row's results add up to.
+//! Latency and loss statistics.
 //!
-//! Pure. What counts as up is decided elsewhere. Always: a quantile is within 1.6 % of the exact one.
+//! Quantiles come from a log-linear histogram and are within 1.6% of the exact value. This module
+//! does not decide whether a target is up.
 
 use std::iter::Sum;
 use std::num::NonZeroU32;
@@ -12,29 +13,34 @@ mod spans;
 
 pub use spans::Spans;
 
-/// Buckets per octave, as a power of two: 32 of them bound the error of a bucket's middle to 1/64.
+/// Base-2 logarithm of the number of buckets per octave. With 32 buckets, a bucket's midpoint has a
+/// relative error of at most 1/64.
 const SUB_BITS: u32 = 5;
 
-/// Counts of latencies in microseconds, in log-linear buckets: exact below 64 µs,
-/// then 32 buckets per octave, so that a bucket's middle is within 1.6 % of all it holds.
+/// A log-linear histogram of latencies in microseconds.
+///
+/// Values below 64 µs are exact. Above that, each power of two is divided into 32 buckets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// The counts of all buckets from the first to the last in use.
+    /// The counts of the buckets from the lowest to the highest one in use.
     buckets: Vec<u64>,
+    /// The bucket number of `buckets[0]`.
     first: u16,
     count: u64,
-    /// The largest latency, and the largest of all with inverted bits, which is the smallest.
-    ends: [u64; 2],
+    /// The exact minimum and maximum. Both are 0 while the histogram is empty.
+    min_us: u64,
+    max_us: u64,
 }
 
-/// The bucket that a latency lies in, as a short way to write it.
+/// Returns the number of the bucket that contains a latency. It also serves as a compact encoding.
 pub fn bucket_of(us: u64) -> u16 {
     let top = u64::BITS - 1 - (us | 1).leading_zeros();
     let shift = top.saturating_sub(SUB_BITS);
-    // At most 58 * 32 + 63.
+    // The result is at most 58 * 32 + 63, which fits in a `u16`.
     ((shift << SUB_BITS) as u64 + (us >> shift)) as u16
 }
 
+/// Returns the midpoint of a bucket in microseconds.
 pub fn middle_of(bucket: u16) -> u64 {
     let shift = (u32::from(bucket) >> SUB_BITS).saturating_sub(1);
     let low = (u64::from(bucket) - (u64::from(shift) << SUB_BITS)) << shift;
@@ -44,8 +50,9 @@ pub fn middle_of(bucket: u16) -> u64 {
 impl Histogram {
     pub fn add(&mut self, us: u64) {
         self.add_to(bucket_of(us), 1);
+        self.min_us = if self.count == 0 { us } else { self.min_us.min(us) };
+        self.max_us = self.max_us.max(us);
         self.count += 1;
-        self.ends = [self.ends[0].max(us), self.ends[1].max(!us)];
     }
 
     fn add_to(&mut self, bucket: u16, count: u64) {
@@ -57,20 +64,26 @@ impl Histogram {
             self.buckets.splice(..0, std::iter::repeat_n(0, before.into()));
             self.first = bucket;
         }
-        let place = usize::from(bucket - self.first);
-        if place >= self.buckets.len() {
-            self.buckets.resize(place + 1, 0);
+        let index = usize::from(bucket - self.first);
+        if index >= self.buckets.len() {
+            self.buckets.resize(index + 1, 0);
         }
-        self.buckets[place] += count;
+        self.buckets[index] += count;
     }
 
     pub fn merge(&mut self, other: &Histogram) {
-        (other.first..).zip(&other.buckets).for_each(|(bucket, count)| self.add_to(bucket, *count));
+        if other.count == 0 {
+            return;
+        }
+        for (bucket, count) in (other.first..).zip(&other.buckets) {
+            self.add_to(bucket, *count);
+        }
+        self.min_us = if self.count == 0 { other.min_us } else { self.min_us.min(other.min_us) };
+        self.max_us = self.max_us.max(other.max_us);
         self.count += other.count;
-        self.ends = [0, 1].map(|end| self.ends[end].max(other.ends[end]));
     }
 
-    /// How many latencies lie in each bucket in use, by the bucket's middle.
+    /// Returns the midpoint and count of each non-empty bucket, in ascending order.
     pub fn counts(&self) -> impl Iterator<Item = (u64, u64)> {
         let all = (self.first..).zip(&self.buckets).filter(|(_, count)| **count > 0);
         all.map(|(bucket, count)| (middle_of(bucket), *count))
@@ -80,29 +93,36 @@ impl Histogram {
         self.count
     }
 
-    /// The latency that a fraction `q` (0 to 1) of all do not exceed: the middle of
-    /// its bucket, exact at both ends. `None` when nothing was counted.
+    /// Returns the `q`-quantile for `q` between 0 and 1, or `None` if the histogram is empty. The
+    /// minimum and maximum are exact; other results are bucket midpoints.
     pub fn quantile(&self, q: f64) -> Option<u64> {
-        // A fraction of a count: beyond 2^53 the rank is as good as exact.
+        if self.count == 0 {
+            return None;
+        }
+        // The conversion to `f64` rounds only above 2^53, where the error is negligible.
         let rank = ((q.clamp(0.0, 1.0) * self.count as f64).ceil() as u64).max(1);
+        if rank == 1 {
+            return Some(self.min_us);
+        }
+        if rank == self.count {
+            return Some(self.max_us);
+        }
+
         let mut seen = 0;
-        let reaches = |(_, count): &(u64, u64)| {
+        for (us, count) in self.counts() {
             seen += count;
-            seen >= rank
-        };
-        let (us, _) = self.counts().find(reaches)?;
-        Some(match rank {
-            1 => !self.ends[1],
-            _ if rank == self.count => self.ends[0],
-            _ => us.clamp(!self.ends[1], self.ends[0]),
-        })
+            if seen >= rank {
+                return Some(us.clamp(self.min_us, self.max_us));
+            }
+        }
+        None
     }
 }
 
-/// How many microseconds a probe took to answer, if it did: four bytes.
+/// A probe's latency in microseconds, or `None` if it failed. Takes four bytes.
 pub type Brief = Option<NonZeroU32>;
 
-/// What the latest results of one row or several add up to, as a report of them would say.
+/// Latency quantiles and the failure ratio of recent results, computed as in reports.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Latest {
     pub p50_us: Option<u64>,
@@ -112,26 +132,33 @@ pub struct Latest {
 
 impl Latest {
     pub fn of<'r>(results: impl IntoIterator<Item = &'r Brief>) -> Latest {
-        let (mut latencies, mut failed) = (Histogram::default(), Share::default());
+        let mut latencies = Histogram::default();
+        let mut failures = 0;
+        let mut total = 0;
         for result in results {
-            result.iter().for_each(|us| latencies.add(us.get().into()));
-            failed = Share(failed.0 + u64::from(result.is_none()), failed.1 + 1);
+            match result {
+                Some(us) => latencies.add(us.get().into()),
+                None => failures += 1,
+            }
+            total += 1;
         }
+        let failed = Share(failures, total);
         Latest { p50_us: latencies.quantile(0.50), p95_us: latencies.quantile(0.95), failed }
     }
 }
 
-/// What is counted of the results of a row.
+/// An accumulator for the probe results of one row.
 pub trait Counts: Default {
-    /// A probe began at `at`, not after `now`, and was answered after so many microseconds, or not at
-    /// all. Its time may be an estimate.
+    /// Records a probe that started at `at`, which must not be after `now`. `answered_us` is its
+    /// latency, or `None` if it failed. `is_estimate` is set if the latency was reconstructed from
+    /// a summary.
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, is_estimate: bool);
 
-    /// It connected. A packet may have been repeated for that.
-    fn connected(&mut self, _is_repeated: bool) {}
+    /// Records a successful connection, and whether it probably needed a retransmission.
+    fn connected(&mut self, _is_retransmitted: bool) {}
 }
 
-/// So much of a whole. In figures it is cut, not rounded: only the whole is 100 %.
+/// A ratio, stored as `(part, total)`. Conversions round down, so only a full ratio shows as 100%.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Share(pub u64, pub u64);
 
@@ -142,25 +169,28 @@ impl Sum for Share {
 }
 
 impl Share {
-    /// How many hundredths of a percent; `None` of nothing.
+    /// Returns the ratio in hundredths of a percent, or `None` if the total is zero.
     pub fn hundredths(self) -> Option<u64> {
-        self.parts(10_000)
+        self.scaled(10_000)
     }
 
-    /// A fraction with six decimals; of nothing, not a number.
+    /// Returns the ratio truncated to six decimal places, or NaN if the total is zero.
     pub fn fraction(self) -> f64 {
-        self.parts(1_000_000).map_or(f64::NAN, |part| part as f64 / 1e6)
+        self.scaled(1_000_000).map_or(f64::NAN, |part| part as f64 / 1e6)
     }
 
-    /// How many hundredths of a percent are missing: a single one shows.
+    /// Returns the complement in hundredths of a percent, rounded up so that any loss is visible.
     pub fn missing(self) -> Option<u64> {
         self.hundredths().map(|part| 10_000 - part)
     }
 
-    /// In percent, such as `0.3%` or `12%`; `None` of nothing. Only none is `0%`, and only all is `100%`.
+    /// Formats the ratio as a short percentage such as `0.3%` or `12%`, or returns `None` if the
+    /// total is zero. The result is `0%` or `100%` only if that is exact.
     pub fn brief(self) -> Option<String> {
-        let percent = self.0 as f64 * 100.0 / self.1 as f64;
-        (self.1 > 0).then(|| match percent {
+        if self.1 == 0 {
+            return None;
+        }
+        Some(match self.0 as f64 * 100.0 / self.1 as f64 {
             p if p <= 0.0 => "0%".to_string(),
             p if p < 9.95 => format!("{:.1}%", p.max(0.1)),
             p if p < 100.0 => format!("{:.0}%", p.min(99.0)),
@@ -168,14 +198,15 @@ impl Share {
         })
     }
 
-    fn parts(self, whole: u64) -> Option<u64> {
-        let all = u128::from(self.0.min(self.1)) * u128::from(whole);
-        // No more than the whole.
-        all.checked_div(self.1.into()).map(|part| part as u64)
+    /// Returns the ratio multiplied by `scale`, rounded down.
+    fn scaled(self, scale: u64) -> Option<u64> {
+        let scaled = u128::from(self.0.min(self.1)) * u128::from(scale);
+        // The quotient is at most `scale`, so the cast is lossless.
+        scaled.checked_div(self.1.into()).map(|part| part as u64)
     }
 }
 
-/// Hundredths of a percent as `99.95`.
+/// Formats hundredths of a percent with two decimal places, such as `99.95`.
 pub fn percent(hundredths: u64) -> String {
     format!("{}.{:02}", hundredths / 100, hundredths % 100)
 }

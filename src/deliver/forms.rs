@@ -1,7 +1,7 @@
-//! Makes the body of a webhook's request, in the form that the receiving service understands.
+//! Builds webhook requests in the format that each service expects.
 //!
-//! Always: a repeated message has the same bytes. Text from outside is escaped, and stays text: it makes
-//! no link and mentions nobody.
+//! Formatting is deterministic, so a retry sends the same bytes. Untrusted text is escaped so that
+//! it cannot create links, mentions or markup. Quoted titles refer to the services' documentation.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -12,53 +12,80 @@ use crate::json::{self, Field, Object};
 use crate::text;
 use crate::units::{HttpUrl, timestamp};
 
-/// ntfy takes 4,096 bytes of text, and twice that of JSON.
+/// Maximum message size for ntfy, which accepts 4,096 bytes of text and twice as much JSON.
 const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
-/// PagerDuty's limit for a summary ("Send an Alert Event"). A key has 255, of which a subject's name and
-/// kind take 140.
+/// Maximum length of a PagerDuty summary ("Send an Alert Event").
 const SUMMARY_LEN_MAX: usize = 1_024;
+/// Maximum length of the manager's name in a PagerDuty deduplication key. The key is limited to 255
+/// characters, of which the subject's kind and name need up to 140.
 const KEY_MANAGER_LEN_MAX: usize = 100;
-/// Alertmanager ends an alert at its `endsAt`, or soon if it has none ("Alerts API"). Reminders come much
-/// more often than this.
+/// How far ahead `endsAt` is set for a firing alert; reminders renew it long before then. Without
+/// an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts API").
 const FIRING_FOR: Duration = Duration::from_secs(3_600);
-/// An agent does not send reminders of a manager that is away.
-const AWAY_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
-/// An end that is still to come by Alertmanager's clock would be ignored.
-const CLOCKS_DIFFER: Duration = Duration::from_secs(30);
-/// `alive` is an alert that fires until two reminders are missing, and so is a test.
+/// The lifetime of an agent's alert about a disconnected manager, for which it sends no reminders.
+const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
+/// How far a resolution is backdated to allow for clock skew. Alertmanager does not resolve an
+/// alert whose `endsAt` is in its future.
+const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
+/// The lifetime of `alive` and test alerts. An `alive` alert expires after two missed reminders.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
 
 const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";
 
-/// What a chat takes: the longest text, how its markup is escaped, and what is before the text, between
-/// its lines and after it. If there is nothing between them, they are one text.
-type Chat = (usize, fn(char) -> String, [&'static str; 3]);
+/// The message format of a chat service.
+struct ChatFormat {
+    /// Maximum length of the text in UTF-16 code units.
+    len_max: usize,
+    /// Neutralizes a character that the service would interpret as markup.
+    escape: fn(char) -> String,
+    /// The JSON that precedes the text.
+    prefix: &'static str,
+    /// The JSON between lines, for a service that needs each line as a separate string.
+    line_separator: Option<&'static str>,
+    /// The JSON that follows the text.
+    suffix: &'static str,
+}
 
-/// Slack may break longer texts into several messages ("Truncating really long messages").
-const SLACK: Chat = (4_000, without_markup, [r#"{"text":"#, "", r#","mrkdwn":false}"#]);
-/// "Execute Webhook": nobody is mentioned, and no link gets a preview (flag 4).
-const DISCORD: Chat = (
-    2_000,
-    without_markdown,
-    [r#"{"content":"#, "", r#","allowed_mentions":{"parse":[]},"flags":4}"#],
-);
-/// `sendMessage`. Without a `parse_mode`, it is plain text.
-const TELEGRAM: Chat =
-    (4_096, String::from, [r#"{"text":"#, "", r#","link_preview_options":{"is_disabled":true}}"#]);
-/// A message with an Adaptive Card has 28 KB. Its `RichTextBlock` knows no Markdown ("Text features"), and
-/// no line ends.
-const TEAMS: Chat = (
-    4_000,
-    String::from,
-    [
-        r#"{"type":"message","attachments":[{"contentType":"application/vnd.microsoft.card.adaptive","contentUrl":null,"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json","type":"AdaptiveCard","version":"1.2","body":[{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#,
-        r#"}]},{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#,
-        "}]}]}}]}",
-    ],
-);
+/// Slack may split longer texts into several messages ("Truncating really long messages").
+const SLACK: ChatFormat = ChatFormat {
+    len_max: 4_000,
+    escape: escape_slack,
+    prefix: r#"{"text":"#,
+    line_separator: None,
+    suffix: r#","mrkdwn":false}"#,
+};
 
+/// Discord's "Execute Webhook", with mentions and link previews (flag 4) disabled.
+const DISCORD: ChatFormat = ChatFormat {
+    len_max: 2_000,
+    escape: escape_markdown,
+    prefix: r#"{"content":"#,
+    line_separator: None,
+    suffix: r#","allowed_mentions":{"parse":[]},"flags":4}"#,
+};
+
+/// Telegram's `sendMessage`, which treats the text as plain if there is no `parse_mode`.
+const TELEGRAM: ChatFormat = ChatFormat {
+    len_max: 4_096,
+    escape: String::from,
+    prefix: r#"{"text":"#,
+    line_separator: None,
+    suffix: r#","link_preview_options":{"is_disabled":true}}"#,
+};
+
+/// A Teams Adaptive Card, which is limited to 28 KB. Its `RichTextBlock` supports neither Markdown
+/// ("Text features") nor line breaks.
+const TEAMS: ChatFormat = ChatFormat {
+    len_max: 4_000,
+    escape: String::from,
+    prefix: r#"{"type":"message","attachments":[{"contentType":"application/vnd.microsoft.card.adaptive","contentUrl":null,"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json","type":"AdaptiveCard","version":"1.2","body":[{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#,
+    line_separator: Some(r#"}]},{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#),
+    suffix: "}]}]}}]}",
+};
+
+/// An HTTP POST request to a webhook.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Post {
     pub url: HttpUrl,
@@ -66,7 +93,8 @@ pub struct Post {
     pub body: String,
 }
 
-/// The message as `form` has it, for the webhook at `url`: one request, but for PagerDuty.
+/// Builds the requests that deliver `message` to `url`. PagerDuty needs one request per event;
+/// every other format needs exactly one.
 pub fn posts(message: &Notification, url: &HttpUrl, form: &Form) -> Vec<Post> {
     let mut url = url.clone();
     let bodies = match form {
@@ -78,31 +106,39 @@ pub fn posts(message: &Notification, url: &HttpUrl, form: &Form) -> Vec<Post> {
             vec![ntfy(message, &topic)]
         }
         Form::Discord => {
-            // Without a version, it is one that tells pauses in milliseconds ("API Versioning").
+            // Unversioned URLs use an old API that reports retry delays in milliseconds ("API
+            // Versioning").
             url.target = url.target.replace("/api/webhooks/", "/api/v10/webhooks/").into();
             vec![chat(message, DISCORD)]
         }
         Form::Teams => vec![chat(message, TEAMS)],
-        Form::Telegram => vec![with_query(&mut url)(chat(message, TELEGRAM))],
+        Form::Telegram => {
+            let fields = take_query_as_fields(&mut url);
+            vec![prepend_fields(&fields, &chat(message, TELEGRAM))]
+        }
         Form::PagerDuty => {
-            let events = incidents(message).map(|event| pagerduty(message, event));
-            events.map(with_query(&mut url)).collect()
+            let fields = take_query_as_fields(&mut url);
+            incidents(message)
+                .map(|event| prepend_fields(&fields, &pagerduty(message, event)))
+                .collect()
         }
         Form::Alertmanager => vec![alertmanager(message)],
         Form::Template(template) => vec![fill(template, message)],
     };
-    let is_json = !matches!(form, Form::Template(template) if !is_json(template));
-    let content_type = if is_json { JSON } else { TEXT };
+    let content_type = match form {
+        Form::Template(template) if !is_json(template) => TEXT,
+        _ => JSON,
+    };
     bodies.into_iter().map(|body| Post { url: url.clone(), content_type, body }).collect()
 }
 
-/// An invisible space parts what would be a mention or a link.
-fn inert(text: &str) -> String {
+/// Breaks up mentions and links with zero-width spaces.
+fn defuse_links(text: &str) -> String {
     let text = text.replace('@', "@\u{200b}").replace("://", ":\u{200b}//");
     text.replace("](", "]\u{200b}(")
 }
 
-/// Which manager says what: others may write to the same place.
+/// Returns the title, which names the manager because several may post to the same channel.
 fn title(message: &Notification) -> String {
     if message.test {
         message.subject()
@@ -111,19 +147,23 @@ fn title(message: &Notification) -> String {
     }
 }
 
-/// The title, and a line an event.
-fn chat(message: &Notification, (len_max, escape, [before, between, after]): Chat) -> String {
-    let text = inert(&format!("{}\n{}", title(message), message.text()));
-    let text = fit(&text, len_max, escape);
-    let texts = if between.is_empty() { vec![&*text] } else { text.lines().collect() };
-    let texts: Vec<String> = texts.into_iter().map(json::quote).collect();
-    format!("{before}{}{after}", texts.join(between))
+/// Builds a chat message with the title followed by one line per event.
+fn chat(message: &Notification, format: ChatFormat) -> String {
+    let text = defuse_links(&format!("{}\n{}", title(message), message.text()));
+    let text = escape_and_truncate(&text, format.len_max, format.escape);
+    let quoted = match format.line_separator {
+        Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
+        None => json::quote(&text),
+    };
+    format!("{}{quoted}{}", format.prefix, format.suffix)
 }
 
-/// `text` with each character escaped, or as much of it as fits. Some services count characters, others
-/// UTF-16 units, which are never fewer: so these count.
-fn fit(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
-    let (mut out, mut left) = (String::new(), len_max - 1);
+/// Escapes `text` and truncates it to `len_max` UTF-16 code units. This also satisfies services
+/// that count characters, since every character takes at least one unit.
+fn escape_and_truncate(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
+    let mut out = String::new();
+    // Reserve one unit for the ellipsis.
+    let mut left = len_max - 1;
     for escaped in text.chars().map(escape) {
         let len = escaped.encode_utf16().count();
         if len > left {
@@ -135,9 +175,9 @@ fn fit(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
     out
 }
 
-/// Slack's markup stands between angles, and `&` begins an entity ("Formatting text for app surfaces"). Rocket.Chat
-/// shows entities as they are, so there are none.
-fn without_markup(char: char) -> String {
+/// Neutralizes Slack's control characters ("Formatting text for app surfaces"). HTML entities are
+/// avoided because Rocket.Chat, which accepts the same format, would display them literally.
+fn escape_slack(char: char) -> String {
     match char {
         '&' => "&\u{200b}".to_string(),
         '<' => "‹".to_string(),
@@ -146,38 +186,53 @@ fn without_markup(char: char) -> String {
     }
 }
 
-fn without_markdown(char: char) -> String {
+fn escape_markdown(char: char) -> String {
     if r"\*_~`|<[".contains(char) { format!("\\{char}") } else { char.to_string() }
 }
 
-/// Takes the query from a URL, and returns what puts it into a body: there these services want it.
-fn with_query(url: &mut HttpUrl) -> impl Fn(String) -> String + use<> {
+/// Removes the query from `url` and returns its parameters as JSON members, each followed by a
+/// comma. Telegram and PagerDuty expect these parameters in the body.
+fn take_query_as_fields(url: &mut HttpUrl) -> String {
     let target = std::mem::take(&mut url.target);
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
     url.target = path.into();
+
     let mut fields = String::new();
-    let pairs = query_pairs(query).unwrap_or_default().into_iter();
-    // Telegram would refuse texts that are no markup.
-    for (name, value) in pairs.filter(|(name, _)| name != "parse_mode") {
-        let number = value.parse::<i64>().map(|number| number.to_string());
-        fields += &format!("{}:{},", json::quote(&name), number.unwrap_or(json::quote(&value)));
+    for (name, value) in query_pairs(query).unwrap_or_default() {
+        // With a `parse_mode`, Telegram would reject text that is not valid markup.
+        if name == "parse_mode" {
+            continue;
+        }
+        let value = match value.parse::<i64>() {
+            Ok(number) => number.to_string(),
+            Err(_) => json::quote(&value),
+        };
+        fields += &format!("{}:{value},", json::quote(&name));
     }
-    move |body| format!("{{{fields}{}", &body[1..])
+    fields
 }
 
-/// The events that open or close an incident. Nobody is called for an outage that is over.
+/// Inserts `fields` at the start of a serialized JSON object.
+fn prepend_fields(fields: &str, body: &str) -> String {
+    format!("{{{fields}{}", &body[1..])
+}
+
+/// Returns the events that open or close an incident. Outages that are already over page nobody.
 fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }
 
-/// As "Send an Alert Event" describes it. All events of a subject have one key, so its end closes the
-/// incident, and a repeated event opens no other.
+/// Builds a PagerDuty event ("Send an Alert Event"). All events for a subject share a deduplication
+/// key, so a recovery resolves the incident and a retry does not open a second one.
 fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     let manager = text::cut(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
-    let (kind, name) = (event.subject.key(), event.subject.name().as_str());
-    // Each test calls somebody.
-    let (kind, id) = if message.test { ("test", &*message.id) } else { (kind, name) };
-    let key = format!("{manager}/{kind}/{id}");
+    let name = event.subject.name().as_str();
+    let key = if message.test {
+        // A unique key makes every test open a new incident.
+        format!("{manager}/test/{}", message.id)
+    } else {
+        format!("{manager}/{}/{name}", event.subject.key())
+    };
     let source = event.address.as_ref().map_or(name.to_string(), |address| address.to_string());
     let (action, severity) = match event.is.condition {
         _ if message.test => ("trigger", "critical"),
@@ -188,43 +243,54 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
     };
     object(|o| {
         o.str("event_action", action).str("dedup_key", &key).object("payload", |o| {
-            o.str("summary", &fit(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from))
-                .str("source", &source)
-                .str("severity", severity)
-                .str("timestamp", &timestamp(event.is.since));
+            o.str(
+                "summary",
+                &escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from),
+            )
+            .str("source", &source)
+            .str("severity", severity)
+            .str("timestamp", &timestamp(event.is.since));
         });
     })
 }
 
-/// As "Alerts API" describes it. The labels tell alerts apart, so they are those of the subject alone.
+/// Builds a list of Alertmanager alerts ("Alerts API").
 fn alertmanager(message: &Notification) -> String {
-    let alert = |event: &AlertEvent| {
-        let since = event.is.since.min(message.at);
-        let is_alive = event.is.condition == Condition::Alive;
-        let (from, until) = match event.is_well() {
-            _ if is_alive || message.test => (since, message.at.after(ALIVE_FIRING_FOR)),
-            true => (event.began(), event.is.since.before(CLOCKS_DIFFER).max(event.began())),
-            false if matches!(event.subject, Subject::Manager(_)) => {
-                (since, message.at.after(AWAY_FIRING_FOR))
-            }
-            false => (since, message.at.after(FIRING_FOR)),
-        };
-        object(|o| {
-            o.object("labels", |o| {
-                o.str("alertname", if is_alive { "Watchdog" } else { "tcpmon" })
-                    .str("manager", message.manager.as_str());
-                if !matches!(event.subject, Subject::Manager(_)) {
-                    o.str(event.subject.key(), event.subject.name().as_str());
-                }
-            })
-            .object("annotations", |o| {
-                o.str("summary", &text::escape(&event.text));
-            })
-            .str("startsAt", &timestamp(from))
-            .str("endsAt", &timestamp(until));
-        })
+    let alerts: Vec<String> =
+        incidents(message).map(|event| alertmanager_alert(message, event)).collect();
+    format!("[{}]", alerts.join(","))
+}
+
+/// Builds one alert. Alertmanager identifies alerts by their labels, so the labels describe only
+/// the subject and not its state.
+fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
+    let since = event.is.since.min(message.at);
+    let is_alive = event.is.condition == Condition::Alive;
+    let is_about_manager = matches!(event.subject, Subject::Manager(_));
+    let (from, until) = if is_alive || message.test {
+        (since, message.at.after(ALIVE_FIRING_FOR))
+    } else if event.is_well() {
+        (event.began(), event.is.since.before(CLOCK_SKEW_MARGIN).max(event.began()))
+    } else if is_about_manager {
+        (since, message.at.after(MANAGER_OFFLINE_FIRING_FOR))
+    } else {
+        (since, message.at.after(FIRING_FOR))
     };
-    format!("[{}]", incidents(message).map(alert).collect::<Vec<_>>().join(","))
+
+    object(|o| {
+        o.object("labels", |o| {
+            o.str("alertname", if is_alive { "Watchdog" } else { "tcpmon" })
+                .str("manager", message.manager.as_str());
+            if !is_about_manager {
+                o.str(event.subject.key(), event.subject.name().as_str());
+            }
+        })
+        .object("annotations", |o| {
+            o.str("summary", &text::escape(&event.text));
+        })
+        .str("startsAt", &timestamp(from))
+        .str("endsAt", &timestamp(until));
+    })
 }
 
 fn object(fill: impl FnOnce(&mut Object<'_>)) -> String {
@@ -233,7 +299,7 @@ fn object(fill: impl FnOnce(&mut Object<'_>)) -> String {
     out
 }
 
-/// The path that a topic's JSON is posted to, and the topic: `/a/topic?q` is posted to `/a/?q`.
+/// Splits an ntfy URL target into the root and the topic: `/a/topic?q` becomes `/a/?q` and `topic`.
 fn topic(target: &str) -> (String, String) {
     let path_end = target.find('?').unwrap_or(target.len());
     let (path, query) = target.split_at(path_end);
@@ -242,11 +308,11 @@ fn topic(target: &str) -> (String, String) {
     (format!("{before}/{query}"), topic.to_string())
 }
 
-/// As ntfy publishes JSON: posted to the server's root.
+/// Builds an ntfy JSON message, which must be posted to the server's root.
 fn ntfy(message: &Notification, topic: &str) -> String {
-    let well = message.events.iter().all(|event| event.is_well());
+    let all_healthy = message.events.iter().all(|event| event.is_well());
     let down = message.events.iter().any(|event| event.on == On::Down && !event.is_well());
-    let (priority, tag) = match (well, down) {
+    let (priority, tag) = match (all_healthy, down) {
         (true, _) => (2, "green_circle"),
         (_, true) => (4, "red_circle"),
         _ => (3, "warning"),
@@ -255,19 +321,20 @@ fn ntfy(message: &Notification, topic: &str) -> String {
     object(|o| {
         o.str("topic", topic)
             .str("title", text::cut(&title, NTFY_TITLE_BYTES_MAX))
-            .str("message", text::cut(&inert(&message.text()), NTFY_BYTES_MAX))
+            .str("message", text::cut(&defuse_links(&message.text()), NTFY_BYTES_MAX))
             .u64("priority", priority)
             .field("tags", &vec![tag.to_string()]);
     })
 }
 
-/// Whether a template makes JSON: it begins with `{` or `[`, but not with a placeholder.
+/// Returns whether a template produces JSON, meaning that it starts with `[`, or with a `{` that
+/// does not open a placeholder.
 fn is_json(template: &str) -> bool {
     let template = template.trim_start();
     template.starts_with('[') || template.starts_with('{') && !template.starts_with("{{")
 }
 
-/// The template with its placeholders replaced. Other text between braces stays as it is.
+/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged.
 fn fill(template: &str, message: &Notification) -> String {
     let is_json = is_json(template);
     let mut out = String::new();
@@ -288,12 +355,12 @@ fn fill(template: &str, message: &Notification) -> String {
     out + rest
 }
 
-/// The value of a placeholder, for each of [`crate::alert::PLACEHOLDERS`].
+/// Returns the value of a template placeholder, or `None` if `name` is unknown or there are no
+/// events.
 pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> {
     let event = message.events.first()?;
-    let plain = |text: &'m str| text::escape(text);
     Some(match name {
-        "id" => plain(&message.id),
+        "id" => text::escape(&message.id),
         "alert" => message.alert.as_str().into(),
         "manager" => message.manager.as_str().into(),
         "subject" => message.subject().into(),

@@ -1,9 +1,11 @@
-//! Runs a program for a message. It gets the line of JSON on its stdin, and `TCPMON_*` variables.
-//! Exit code 0 means that it has taken the message. What it says on stderr is in the manager's log.
+//! Delivers a notification by running a program.
 //!
-//! Never through a shell. A program that is still running after the timeout is killed, together with
-//! the processes that it has started. Nothing that a program does can hold up the caller for longer.
-//! What it leaves behind when it ends by itself goes on.
+//! The program is started directly, without a shell. It receives the notification as a line of JSON
+//! on stdin and as `TCPMON_*` environment variables, and exits with 0 to acknowledge it. Its stderr
+//! goes to our log.
+//!
+//! A program that exceeds the timeout is killed along with its process group, so it cannot block
+//! the caller. If it exits in time, any background processes that it started keep running.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf, absolute};
@@ -20,85 +22,101 @@ use crate::text;
 use crate::threads::{self, STACK_BYTES};
 use crate::units::duration_text;
 
-/// Longest variable: Linux refuses a program one of 128 KiB.
+/// Maximum size of an environment variable. Linux refuses to execute a program with one of 128 KiB.
 const VARIABLE_BYTES_MAX: usize = 16 * 1024;
-/// What shells and `env` end with if they don't find a program.
-const NOT_FOUND: i32 = 127;
-/// How often to check whether the program has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The exit code of shells and `env` when a command is not found.
+const EXIT_NOT_FOUND: i32 = 127;
+/// The `ENOEXEC` error number on Unix.
+const ENOEXEC: i32 = 8;
+/// How often to check whether the program has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Runs the program `argv[0]`, in `dir`, until it ends or `timeout` has passed. A relative path with a
-/// `/` counts from `dir`, a bare name is looked for in `PATH`. Errors: `run PROGRAM: ` and why it may
-/// not have taken the message.
+/// Runs the program `argv[0]` in `dir` until it exits or `timeout` expires. A relative path is
+/// resolved against `dir`, and a bare name is looked up in `PATH`.
+///
+/// # Errors
+///
+/// Fails if the program cannot be started, exits unsuccessfully or times out.
 pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Path) -> Result<()> {
     let Some((program, args)) = argv.split_first() else {
         return Err(Error::new("run: no program is named"));
     };
-    let doing = || format!("run {}", text::escape(program));
+    let operation = || format!("run {}", text::escape(program));
     let deadline = clock::mono().after(timeout);
-    let mut child = start(program, args, message, dir).context(doing)?;
-    match wait(&mut child, deadline).context(doing)? {
+    let mut child = start(program, args, message, dir).context(operation)?;
+    match wait(&mut child, deadline).context(operation)? {
         Some(status) if status.success() => Ok(()),
-        Some(status) if status.code() == Some(NOT_FOUND) => {
-            Err(Error::new(format!("{}: {status}: it calls a program that is missing", doing())))
-        }
-        Some(status) => Err(Error::new(format!("{}: {status}", doing()))),
+        Some(status) if status.code() == Some(EXIT_NOT_FOUND) => Err(Error::new(format!(
+            "{}: {status}: it calls a program that is missing",
+            operation()
+        ))),
+        Some(status) => Err(Error::new(format!("{}: {status}", operation()))),
         None => {
             kill(&mut child);
-            Err(Error::new(format!("{}: killed after {}", doing(), duration_text(timeout))))
+            Err(Error::new(format!("{}: killed after {}", operation(), duration_text(timeout))))
         }
     }
 }
 
 fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> io::Result<Child> {
     let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
-    // Systems differ in whether they look for it before or after they go to `dir`.
+    // Platforms differ in whether they resolve a relative path before or after changing directory.
     let is_path = program.contains(std::path::is_separator);
     let path = if is_path { absolute(dir.join(program))? } else { PathBuf::from(program) };
     let mut command = Command::new(&path);
     command.args(args).current_dir(dir).envs(variables(message));
-    // A process group of its own, for `kill`.
+    // Use a new process group, so that a timeout can kill the program's children too.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
-    let child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
-    let explain = |error: io::Error| match error.kind() {
-        // The system's error is the same as if it were missing itself.
-        io::ErrorKind::NotFound if path.is_file() && dir.is_dir() => io::Error::other(
-            "it needs what is missing: a library, or the interpreter in its first line, which must not end with CR LF",
-        ),
-        // Unix can't run such a file.
-        _ if cfg!(unix) && error.raw_os_error() == Some(8) => io::Error::other(
-            "it is for another system, or a script that does not begin with #! in UTF-8 without a mark",
-        ),
-        _ => error,
-    };
-    let mut child = child.map_err(explain)?;
-    let (stdin, line) = (child.stdin.take(), message.json() + "\n");
-    // On a thread of its own, as the program need not read it.
+    command.stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut child = command.spawn().map_err(|error| explain_spawn_error(error, &path, dir))?;
+
+    let stdin = child.stdin.take();
+    let line = message.json() + "\n";
+    // Write from another thread, because the write blocks if the program does not read its stdin.
     threads::start("alert-stdin", STACK_BYTES, move || {
-        let _ = stdin.map(|mut stdin| stdin.write_all(line.as_bytes()));
+        if let Some(mut stdin) = stdin {
+            let _ = stdin.write_all(line.as_bytes());
+        }
     })
     .inspect_err(|_| kill(&mut child))
     .map_err(io::Error::other)?;
     Ok(child)
 }
 
-/// Waits for the exit status; `None` when there is none at `deadline`.
+/// Replaces misleading OS errors with their likely cause.
+fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
+    // A missing interpreter or library is reported as if the program itself were missing.
+    if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
+        return io::Error::other(
+            "it needs what is missing: a library, or the interpreter in its first line, which must not end with CR LF",
+        );
+    }
+    if cfg!(unix) && error.raw_os_error() == Some(ENOEXEC) {
+        return io::Error::other(
+            "it is for another system, or a script that does not begin with #! in UTF-8 without a mark",
+        );
+    }
+    error
+}
+
+/// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
 fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
     loop {
-        let ended = child.try_wait()?;
-        if ended.is_some() || clock::mono() >= deadline {
-            return Ok(ended);
+        let status = child.try_wait()?;
+        if status.is_some() || clock::mono() >= deadline {
+            return Ok(status);
         }
-        clock::sleep(LOOK_EVERY);
+        clock::sleep(POLL_INTERVAL);
     }
 }
 
-/// Kills a program for which nobody has waited yet: until then, no other process or group gets its
-/// number.
+/// Kills the child and its process group. The child must not have been reaped yet, or its ID could
+/// already belong to another process.
 fn kill(child: &mut Child) {
-    // The standard library can't kill a group. Every shell has this built in, but not every shell
-    // accepts a `--` here. Where there is no shell, as in some containers, only the program ends.
+    // The standard library cannot signal a process group, so use the shell's `kill` builtin
+    // (without `--`, which some shells reject). In a container without a shell, only the child is
+    // killed.
     #[cfg(unix)]
     let _ = Command::new("/bin/sh")
         .args(["-c", &format!("kill -KILL -{}", child.id())])
@@ -106,20 +124,20 @@ fn kill(child: &mut Child) {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
-    // It may survive that for a while, for instance on a dead network file system.
-    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(LOOK_EVERY)));
+    // Bound the wait: a killed process can linger, for example on a hung network file system.
+    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(POLL_INTERVAL)));
 }
 
-/// The environment of a program: what a template has placeholders for. All variables are set, even to
-/// nothing, so that none is inherited.
+/// Returns one environment variable per template placeholder, except `json`. Empty values are
+/// included so that the program cannot inherit them from our environment.
 pub fn variables(message: &Notification) -> Vec<(String, String)> {
-    let names = PLACEHOLDERS.iter().filter(|name| **name != "json");
-    let variable = |name: &&str| {
+    let mut variables = Vec::new();
+    for name in PLACEHOLDERS.iter().filter(|name| **name != "json") {
         let value = value(message, name).unwrap_or_default();
         let value = text::cut(&value, VARIABLE_BYTES_MAX).to_string();
-        (format!("TCPMON_{}", name.to_uppercase()), value)
-    };
-    names.map(variable).collect()
+        variables.push((format!("TCPMON_{}", name.to_uppercase()), value));
+    }
+    variables
 }
 
 #[cfg(all(test, unix))]

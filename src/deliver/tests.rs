@@ -1,4 +1,4 @@
-//! Deliveries to a program and to a webhook.
+//! Tests for delivery to programs and webhooks.
 
 use super::*;
 use crate::alert::{Form, On};

@@ -84,7 +84,9 @@ fn replacing_a_file_leaves_no_temporary_file() {
 #[test]
 fn temporary_files_of_a_killed_program_are_removed() {
     let dir = tempfile::tempdir().unwrap();
-    for name in [beside(Path::new("fleet.json")).unwrap(), "fleet.json".into(), ".mine".into()] {
+    for name in
+        [temp_path_for(Path::new("fleet.json")).unwrap(), "fleet.json".into(), ".mine".into()]
+    {
         fs::write(dir.path().join(name), "").unwrap();
     }
     remove_leftovers(dir.path());

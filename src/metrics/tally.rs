@@ -1,35 +1,35 @@
-//! The counts of a row's results, and how they are written as metrics.
+//! Cumulative counters for the results of a row, and their Prometheus metrics.
 
 use super::{Exposition, Metric, one, seconds};
 use crate::json::object_fields;
 use crate::model::{Certificate, Sample, Tls, Trust, Why};
 use crate::record::{SkipWhy, Sums, phase_keys};
 
-/// Upper bounds of the buckets, in microseconds: from a host beside this one to the longest
-/// timeouts in use, two or three to each power of ten.
+/// Upper bounds of the histogram buckets in microseconds. They range from LAN latencies to the
+/// longest common timeouts, with two or three per decade.
 const BOUNDS_US: [u64; 14] = [
     500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
     2_500_000, 5_000_000, 10_000_000,
 ];
 
-/// Parts of a probe, as the label `phase` has them.
+/// The values of the `phase` label.
 pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match", "close"];
 
-/// Counts of one row, of which there may be a hundred thousand.
+/// The counters of one row. There may be 100,000 rows, so this must stay small.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Answers by the first bound that they do not exceed; the last has none.
+    /// Successful probes per latency bucket. The last bucket has no upper bound.
     answers: [u64; BOUNDS_US.len() + 1],
     failures: [u64; Why::ALL.len()],
     answers_us: u64,
-    /// How many probes had the phase, and how long these took in all, in microseconds.
+    /// The number of probes that went through each phase.
     phases: [u64; PHASES.len()],
     phases_us: [u64; PHASES.len()],
     late_us: u64,
     retransmits: u64,
     skipped: [u64; SkipWhy::ALL.len()],
     last_ms: u64,
-    /// What it last said about itself inside TLS.
+    /// The most recent TLS parameters and certificate.
     tls: Option<Box<Tls>>,
 }
 
@@ -39,7 +39,7 @@ impl Tally {
     pub fn add(&mut self, sample: &Sample) {
         match &sample.failure {
             Some(failure) => self.failures[failure.why as usize] += 1,
-            None => self.answer(sample.us),
+            None => self.add_success(sample.us),
         }
         if sample.tls.is_some() {
             self.tls.clone_from(&sample.tls);
@@ -56,18 +56,18 @@ impl Tally {
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 
-    /// Adds results that the agent had no room for, as a report counts them.
+    /// Counts the results of a summary record, reconstructing them in the same way as reports do.
     pub fn add_summary(&mut self, sums: &Sums) {
-        sums.results().for_each(|(_, us)| self.answer(us));
+        sums.results().for_each(|(_, us)| self.add_success(us));
         self.last_ms = self.last_ms.max(sums.to.0);
     }
 
-    fn answer(&mut self, us: u64) {
+    fn add_success(&mut self, us: u64) {
         self.answers[BOUNDS_US.partition_point(|bound| *bound < us)] += 1;
         self.answers_us = self.answers_us.saturating_add(us);
     }
 
-    /// Counts ticks that passed without a probe.
+    /// Counts skipped probes.
     pub fn skip(&mut self, count: u64, why: SkipWhy) {
         let skipped = &mut self.skipped[why as usize];
         *skipped = skipped.saturating_add(count);
@@ -82,13 +82,13 @@ impl Tally {
         let failures = Why::ALL.iter().map(|why| why.as_str()).zip(self.failures).map(sample);
         let skipped = SkipWhy::ALL.iter().map(|why| why.as_str()).zip(self.skipped).map(sample);
         let skipped = skipped.filter(|(_, count)| *count > 0.0);
-        let last = Some(self.last_ms as f64 / 1e3).filter(|last| *last > 0.0);
-        let resent = "tcpmon_probe_retransmits counter Connections that took a second or more, as when a SYN is lost.";
+        let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
+        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, as when a SYN is lost.";
         let latest = "tcpmon_probe_last_timestamp_seconds gauge When the latest probe began, by the clock of its agent.";
         vec![
             ("tcpmon_probe_failures counter Probes that failed, by reason.", failures.collect()),
             ("tcpmon_probe_skipped counter Probes skipped, by reason.", skipped.collect()),
-            (resent, one(Some(self.retransmits as f64))),
+            (retransmits, one(Some(self.retransmits as f64))),
             (latest, one(last)),
         ]
     }
@@ -98,9 +98,10 @@ impl Tally {
     }
 }
 
-/// A row: its labels, and its counts.
+/// The labels and counters of a row.
 pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
 
+/// Writes the probe metrics of all rows.
 pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
     out.family("tcpmon_probe_duration_seconds histogram How long successful probes took.");
     for (labels, tally) in rows {
@@ -120,22 +121,27 @@ pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
         out.sum(labels, tally.probes(), seconds(tally.late_us));
     }
     out.write(rows, |(labels, _)| labels.to_vec(), |(_, tally)| tally.metrics());
-    let said = rows.iter().filter_map(|(labels, tally)| Some((labels, tally.tls.as_deref()?)));
-    let said: Vec<_> = said.collect();
-    out.write(&said, |(labels, _)| labels.to_vec(), |(_, tls)| of_tls(tls));
+    let tls_rows: Vec<_> =
+        rows.iter().filter_map(|(labels, tally)| Some((labels, tally.tls.as_deref()?))).collect();
+    out.write(&tls_rows, |(labels, _)| labels.to_vec(), |(_, tls)| of_tls(tls));
 }
 
-/// What a server says about itself in TLS, by the names that blackbox_exporter has for it.
+/// Returns a certificate's expiry as Unix time in seconds.
+fn expiry_seconds(certificate: &Certificate) -> f64 {
+    (certificate.until.0 / 1000) as f64
+}
+
+/// Returns the TLS metrics of a server, under the names that blackbox_exporter uses.
 pub fn of_tls(tls: &Tls) -> Vec<Metric<'_>> {
-    let ends = |of: &Certificate| (of.until.0 / 1000) as f64;
-    let shown = tls.certificate.as_ref();
-    let trusted = shown.filter(|of| of.trust == Some(Trust::Trusted));
+    let presented = tls.certificate.as_ref();
+    let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
     let earliest = "probe_ssl_earliest_cert_expiry gauge When the server's certificate ends, or one that it needs.";
     let last = "probe_ssl_last_chain_expiry_timestamp_seconds gauge The same, if a trusted authority has signed it.";
-    let [version, cipher] = [("version", &*tls.version), ("cipher", &*tls.cipher)];
+    let version = ("version", &*tls.version);
+    let cipher = ("cipher", &*tls.cipher);
     vec![
-        (earliest, one(shown.map(ends))),
-        (last, one(trusted.map(ends))),
+        (earliest, one(presented.map(expiry_seconds))),
+        (last, one(trusted.map(expiry_seconds))),
         ("probe_tls_version_info gauge The version of TLS.", vec![(Some(version), 1.0)]),
         ("probe_tls_cipher_info gauge The cipher suite.", vec![(Some(cipher), 1.0)]),
     ]

@@ -1,4 +1,4 @@
-//! The text that Prometheus reads.
+//! Tests for the Prometheus text format.
 
 use super::*;
 

@@ -1,7 +1,7 @@
-//! Time zones, by the rule that POSIX has for them: `CET-1CEST,M3.5.0,M10.5.0/3`. The last line of a system's
-//! file for a zone is such a rule, too.
+//! Time zones described by a POSIX `TZ` rule, such as `CET-1CEST,M3.5.0,M10.5.0/3`.
 //!
-//! Pure: whoever loads a fleet file reads the zone's file.
+//! The last line of a TZif zone file is also such a rule. This module does no I/O, so the caller
+//! must read the file.
 
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -14,99 +14,118 @@ const EXPECTED: &str =
     "expected a time zone such as \"Europe/Berlin\", or \"<+02>-2\" for two hours ahead of UTC";
 const DAY_S: i64 = 86_400;
 
-/// What local time is ahead of UTC, in seconds, and when summer begins and ends.
+/// A time zone: its standard and daylight saving (DST) offsets in seconds east of UTC, and the
+/// transitions between them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Zone {
-    usual: i64,
-    summer: i64,
-    begins: Transition,
-    ends: Transition,
+    standard: i64,
+    dst: i64,
+    dst_start: Transition,
+    dst_end: Transition,
 }
 
-/// A day of each year, and the seconds from its beginning.
+/// A yearly transition to or from DST.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Transition {
     month: i64,
-    /// Of the month, where 5 is the last; 0 if `day` is no day of the week, but counts from the month's first.
+    /// The week of the month, where 5 means the last. If this is 0, `day` counts from the first of
+    /// the month; otherwise it is a weekday, with 0 for Sunday.
     week: i64,
     day: i64,
+    /// The local time of the transition, in seconds since midnight.
     time: i64,
 }
 
 impl Zone {
-    /// What a person may write: a rule, or the name of a system's file that has one. Errors: what was expected.
+    /// Validates a zone from the fleet file, which is either a POSIX rule or the name of a zone
+    /// file. The error describes the expected syntax.
     pub fn check(text: &str) -> Result<String, String> {
-        let rule = Zone::of_rule(text);
-        let allowed = |b: u8| b.is_ascii_alphanumeric() || b"/_-+".contains(&b);
-        let is_name = text.starts_with(|c: char| c.is_ascii_alphabetic())
-            && text.len() <= NAME_LEN_MAX
-            && text.bytes().all(allowed);
-        // By `UTC+2` or `CET+1`, people mean the opposite of what POSIX does. `<+02>-2` says it twice.
-        let is_clear = |rule: Zone| match text.as_bytes() {
-            [b'<', b'+', ..] => rule.usual >= 0,
-            [b'<', b'-', ..] => rule.usual <= 0,
-            _ => rule.usual == 0 || rule.usual != rule.summer,
+        let is_valid = match Zone::of_rule(text) {
+            Some(zone) => zone.is_unambiguous(text),
+            None => is_zone_name(text),
         };
-        let fits = rule.map_or(is_name, is_clear);
-        fits.then(|| text.to_string()).ok_or_else(|| EXPECTED.to_string())
+        if is_valid { Ok(text.to_string()) } else { Err(EXPECTED.to_string()) }
     }
 
-    /// What the last line of a system's file says (RFC 9636).
+    /// Returns whether `rule`, from which this zone was parsed, means what it appears to mean.
+    ///
+    /// POSIX offsets count westwards, so `UTC+2` is the opposite of what most people intend. A
+    /// fixed offset must therefore confirm its direction in its name, as in `<+02>-2`.
+    fn is_unambiguous(&self, rule: &str) -> bool {
+        match rule.as_bytes() {
+            [b'<', b'+', ..] => self.standard >= 0,
+            [b'<', b'-', ..] => self.standard <= 0,
+            _ => self.standard == 0 || self.standard != self.dst,
+        }
+    }
+
+    /// Parses the rule in the footer of a TZif file (RFC 9636).
     pub fn of_file(file: &[u8]) -> Option<Zone> {
         let text = file.strip_prefix(b"TZif")?.strip_suffix(b"\n")?;
         let last = text.rsplit(|b| *b == b'\n').next()?;
         Zone::of_rule(std::str::from_utf8(last).ok()?)
     }
 
-    /// When it is from one local time to another. What lies in an hour that clocks skip is moved behind it. Of
-    /// an hour that comes twice, the first counts.
+    /// Converts a span from local time to UTC.
+    ///
+    /// A time that is skipped by a DST transition moves to the transition, and a repeated time
+    /// means its first occurrence. A span that would become empty keeps its duration.
     pub fn span(&self, local: Span) -> Span {
-        let [from, until] = [local.from, local.until].map(|at| self.utc(at));
-        let long = local.until.since(local.from);
-        Span { from, until: if until > from { until } else { from.after(long) } }
+        let from = self.to_utc(local.from);
+        let until = self.to_utc(local.until);
+        let duration = local.until.since(local.from);
+        Span { from, until: if until > from { until } else { from.after(duration) } }
     }
 
+    /// Parses a POSIX `TZ` rule.
     pub fn of_rule(text: &str) -> Option<Zone> {
-        let (zones, changes) = text.split_once(',').unwrap_or((text, ""));
-        let rest = after_name(zones)?;
+        let (zones, transitions) = text.split_once(',').unwrap_or((text, ""));
+        let rest = skip_abbreviation(zones)?;
         let end = rest.find(|c: char| c.is_ascii_alphabetic() || c == '<').unwrap_or(rest.len());
-        let (usual, summer) = rest.split_at(end);
-        let usual = -seconds(usual, 24)?;
-        let (summer, changes) = match after_name(summer) {
-            None if zones.len() == text.len() && summer.is_empty() => (usual, "0,0"),
-            offset => match offset? {
-                "" => (usual + 3600, changes),
-                offset => (-seconds(offset, 24)?, changes),
-            },
+        let (standard, dst) = rest.split_at(end);
+        let standard = -parse_seconds(standard, 24)?;
+        let (dst, transitions) = match skip_abbreviation(dst) {
+            // A zone without DST gets dummy transitions between two equal offsets.
+            None if zones.len() == text.len() && dst.is_empty() => (standard, "0,0"),
+            None => return None,
+            Some("") => (standard + 3600, transitions),
+            Some(offset) => (-parse_seconds(offset, 24)?, transitions),
         };
-        let (begins, ends) = changes.split_once(',')?;
-        Some(Zone { usual, summer, begins: change(begins)?, ends: change(ends)? })
+        let (dst_start, dst_end) = transitions.split_once(',')?;
+        Some(Zone {
+            standard,
+            dst,
+            dst_start: parse_transition(dst_start)?,
+            dst_end: parse_transition(dst_end)?,
+        })
     }
 
-    /// The first moment at which clocks show this time, or a later one.
-    fn utc(&self, local: Wall) -> Wall {
+    /// Returns the first instant at which the local time is `local` or later.
+    fn to_utc(&self, local: Wall) -> Wall {
         let local = (local.0 / 1000) as i64;
-        let late = local - self.usual.min(self.summer);
-        let moments = [local - self.usual.max(self.summer), late];
-        let shown = moments.into_iter().find(|at| at + self.last_change(*at).1 == local);
-        Wall(shown.unwrap_or_else(|| self.last_change(late).0).max(0) as u64 * 1000)
+        let late = local - self.standard.min(self.dst);
+        let moments = [local - self.standard.max(self.dst), late];
+        let exact = moments.into_iter().find(|at| at + self.last_transition(*at).1 == local);
+        Wall(exact.unwrap_or_else(|| self.last_transition(late).0).max(0) as u64 * 1000)
     }
 
-    /// The last change of clocks until then, and the offset since.
-    fn last_change(&self, at: i64) -> (i64, i64) {
-        let Zone { usual, summer, begins, ends } = self;
+    /// Returns the Unix time of the last transition at or before `at`, and the offset that it
+    /// introduced.
+    fn last_transition(&self, at: i64) -> (i64, i64) {
+        let Zone { standard, dst, dst_start, dst_end } = self;
         let year = civil(at.max(0) as u64 / DAY_S as u64).0 as i64;
-        // Where summer ends as the next one begins, the beginning comes last.
-        let changes = (year - 1..=year + 1).flat_map(|year| {
-            [(begins.local(year) - usual, *summer), (ends.local(year) - summer, *usual)]
+        // With year-round DST, an end coincides with the next start. `max_by_key` then picks the
+        // start.
+        let transitions = (year - 1..=year + 1).flat_map(|year| {
+            [(dst_start.local(year) - standard, *dst), (dst_end.local(year) - dst, *standard)]
         });
-        let past = changes.filter(|(change, _)| *change <= at);
-        past.max_by_key(|(change, _)| *change).unwrap_or((0, *usual))
+        let past = transitions.filter(|(change, _)| *change <= at);
+        past.max_by_key(|(change, _)| *change).unwrap_or((0, *standard))
     }
 }
 
 impl Transition {
-    /// In a year: the time that clocks show before it.
+    /// Returns the local time of the transition in `year`, using the offset that applied before it.
     fn local(&self, year: i64) -> i64 {
         let first = match self.week {
             0 => days_until(year, self.month, self.day),
@@ -119,8 +138,14 @@ impl Transition {
     }
 }
 
-/// What follows a zone's name such as `CET` or `<+03>`.
-fn after_name(text: &str) -> Option<&str> {
+fn is_zone_name(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && text.len() <= NAME_LEN_MAX
+        && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"/_-+".contains(&b))
+}
+
+/// Skips a zone abbreviation such as `CET` or `<+03>`, and returns the rest of `text`.
+fn skip_abbreviation(text: &str) -> Option<&str> {
     let (name, rest) = match text.strip_prefix('<') {
         Some(quoted) => quoted.split_once('>')?,
         None => text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len())),
@@ -128,31 +153,34 @@ fn after_name(text: &str) -> Option<&str> {
     (name.len() >= 3).then_some(rest)
 }
 
-/// Hours, or `hh:mm:ss`, with a sign or without.
-fn seconds(text: &str, hours_max: i64) -> Option<i64> {
+/// Parses `[+-]hh[:mm[:ss]]` into seconds.
+fn parse_seconds(text: &str, hours_max: i64) -> Option<i64> {
     let time = text.strip_prefix(['-', '+']).unwrap_or(text);
-    let mut parts = time.splitn(3, ':').zip([hours_max, 59, 59]).zip([3600, 60, 1]);
-    let seconds =
-        parts.try_fold(0, |sum, ((part, max), unit)| Some(sum + number(part, 0..=max)? * unit))?;
-    Some(if text.starts_with('-') { -seconds } else { seconds })
+    let mut total = 0;
+    for (part, (max, unit)) in time.splitn(3, ':').zip([(hours_max, 3600), (59, 60), (59, 1)]) {
+        total += number(part, 0..=max)? * unit;
+    }
+    Some(if text.starts_with('-') { -total } else { total })
 }
 
-fn change(text: &str) -> Option<Transition> {
+/// Parses a transition in one of the forms `Mm.w.d`, `Jn` or `n`, with an optional `/time`.
+fn parse_transition(text: &str) -> Option<Transition> {
     let (day, time) = text.split_once('/').unwrap_or((text, "2"));
     let (month, week, day) = if let Some(day) = day.strip_prefix('M') {
         let (month, day) = day.split_once('.')?;
         let (week, day) = day.split_once('.')?;
         (number(month, 1..=12)?, number(week, 1..=5)?, number(day, 0..=6)?)
     } else if let Some(day) = day.strip_prefix('J') {
-        // There, 1 March is always the 60th.
+        // The `J` form ignores leap days, so day 60 is always 1 March.
         let day = number(day, 1..=365)?;
         if day < 60 { (1, 0, day) } else { (3, 0, day - 59) }
     } else {
         (1, 0, number(day, 0..=365)? + 1)
     };
-    Some(Transition { month, week, day, time: seconds(time, 167)? })
+    Some(Transition { month, week, day, time: parse_seconds(time, 167)? })
 }
 
+/// Parses an unsigned decimal number that lies within `range`.
 pub fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
     let is_number = digits.bytes().all(|b| b.is_ascii_digit());
     digits.parse().ok().filter(|number| is_number && range.contains(number))

@@ -130,7 +130,7 @@ impl Iterator for Results {
 impl Results {
     /// Shifts the series so that it starts at `from`, for example to correct clock skew.
     pub fn starting(self, from: Wall) -> Results {
-        /// Clamp the start so that adding offsets cannot overflow.
+        // Clamp the start so that adding offsets cannot overflow.
         let from = from.min(Wall::LAST);
         Results { from, ..self }
     }

@@ -1,19 +1,21 @@
-//! What came of the probes of one row: how many were lost in each hour and day (UTC), and the median
-//! latencies that the charts show.
+//! The chart data of one row: probe and loss counts per hour and per day (UTC), and median
+//! latencies at four time scales.
 //!
-//! Pure. Results come in order of time, or nearly so. There may be a hundred thousand of these: a latency
-//! takes two bytes, and is within 1.6 %.
+//! A manager may hold 100,000 rows, so the data is compressed. Latencies are stored as histogram
+//! bucket numbers (accurate to 1.6%), and every bar except the newest is delta-encoded. Updating an
+//! older bar means re-encoding the series, which is rare because results arrive almost in time
+//! order.
 
 use super::{Counts, Share, bucket_of, middle_of};
 use crate::model::Wall;
 use crate::words::words;
 
 words! {
-    /// Bars of one length, up to now.
+    /// A series of equally long bars that ends at the current time.
     pub enum Series {
         Hours = "hour",
         Days = "day",
-        // The charts, by how far they reach back.
+        // The latency charts, named after the period that they cover.
         LastHour = "1h",
         LastDay = "24h",
         LastWeek = "7d",
@@ -21,14 +23,14 @@ words! {
     }
 }
 
-/// Most answers of a bar of which the median is taken.
+/// Maximum number of latencies sampled to estimate a bar's median.
 const SAMPLE_MAX: usize = 24;
 
 impl Series {
     pub const CHARTS: [Series; 4] =
         [Series::LastHour, Series::LastDay, Series::LastWeek, Series::LastMonth];
 
-    /// How long a bar is, in milliseconds, and how many are kept.
+    /// Returns the duration of a bar in milliseconds and the number of bars.
     pub const fn size(self) -> (u64, usize) {
         match self {
             Series::Hours => (3_600_000, 90),
@@ -40,25 +42,31 @@ impl Series {
         }
     }
 
-    /// When the first of its bars begins.
+    /// Returns the start of the oldest bar.
     pub fn begins(self, now: Wall) -> Wall {
         let (bar_ms, count) = self.size();
         Wall((now.0 / bar_ms + 1).saturating_sub(count as u64) * bar_ms)
     }
 
-    /// The number of the bar that a time is in, since 1970.
+    /// Returns the number of the bar that contains `at`, counting from the Unix epoch.
     fn number(self, at: Wall) -> u32 {
         (at.0 / self.size().0) as u32
     }
 
-    /// The numbers of its bars, oldest first; the last is that of `now`.
+    /// Returns the bar numbers of the series, from the oldest to the one that contains `now`.
     fn numbers(self, now: Wall) -> impl Iterator<Item = u32> {
         let last = self.number(now);
         (0..self.size().1 as u32).rev().map(move |back| last.wrapping_sub(back))
     }
+
+    /// Returns whether `at` is recent enough to appear in the series.
+    fn covers(self, at: Wall, now: Wall) -> bool {
+        let (bar_ms, count) = self.size();
+        now.0.saturating_sub(at.0) < bar_ms * count as u64
+    }
 }
 
-/// How many probes there were within some time, and how many of them had no answer.
+/// The number of probes in a period, and how many of them failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Probes {
     pub probes: u32,
@@ -76,21 +84,23 @@ impl Probes {
     }
 }
 
+/// All chart series of one row.
 #[derive(Debug, Clone, Default)]
 pub struct Charts {
-    /// How many probes there were, and how many were lost.
+    /// The probe count and the loss count of each hour.
     hours: Bars<2>,
     days: Bars<2>,
     latencies: [Latencies; Series::CHARTS.len()],
 }
 
-/// The latest bars of a series.
+/// The most recent bars of a series, with `N` values per bar.
 #[derive(Debug, Clone)]
 struct Bars<const N: usize> {
-    /// The number of the newest.
+    /// The bar number of `newest`.
     number: u32,
     newest: [u32; N],
-    /// Those before it, backwards: how much each value differs from the last one, mostly in a byte.
+    /// The earlier bars, newest first. Each value is a delta from the previous bar, usually one
+    /// byte long.
     older: Box<[u8]>,
 }
 
@@ -101,53 +111,71 @@ impl<const N: usize> Default for Bars<N> {
 }
 
 impl<const N: usize> Bars<N> {
-    /// Changes the bar that a time is in, unless it is too old.
-    fn change(&mut self, of: Series, at: Wall, change: impl Fn(&mut [u32; N])) {
-        let (number, most) = (of.number(at), of.size().1);
+    /// Applies `update` to the bar that contains `at`, unless that bar is too old to be retained.
+    fn update(&mut self, series: Series, at: Wall, update: impl Fn(&mut [u32; N])) {
+        let number = series.number(at);
         if number == self.number {
-            return change(&mut self.newest);
+            update(&mut self.newest);
+            return;
         }
-        let mut all = self.backwards();
-        let begun = number.saturating_sub(self.number).min(most as u32);
-        all.splice(..0, (0..begun).map(|_| [0; N]));
+
+        let (_, bars_max) = series.size();
+        let mut bars = self.decode();
+        let new_bars = number.saturating_sub(self.number).min(bars_max as u32);
+        bars.splice(..0, (0..new_bars).map(|_| [0; N]));
         self.number = self.number.max(number);
-        let place = (self.number - number) as usize;
-        all.resize(all.len().max(place.saturating_add(1)).min(most), [0; N]);
-        all.get_mut(place).into_iter().for_each(change);
-        self.newest = all[0];
-        let (mut older, mut last) = (Vec::with_capacity(4 * most), [0; N]);
-        // A new row has none before its first.
-        let known = all.iter().rposition(|bar| *bar != [0; N]).unwrap_or_default();
-        for bar in all.iter().take(known + 1).skip(1) {
-            bar.iter().zip(last).for_each(|(value, last)| write_step(&mut older, last, *value));
-            last = *bar;
+
+        let index = (self.number - number) as usize;
+        bars.resize(bars.len().max(index.saturating_add(1)).min(bars_max), [0; N]);
+        if let Some(bar) = bars.get_mut(index) {
+            update(bar);
+        }
+        self.encode(&bars);
+    }
+
+    /// Stores `bars`, which are ordered newest first.
+    fn encode(&mut self, bars: &[[u32; N]]) {
+        self.newest = bars[0];
+        // Omit the empty bars before the first result, so that a new row takes no memory.
+        let oldest_used = bars.iter().rposition(|bar| *bar != [0; N]).unwrap_or_default();
+        let mut older = Vec::with_capacity(4 * bars.len());
+        let mut previous = [0; N];
+        for bar in &bars[1..=oldest_used] {
+            for (from, to) in previous.iter().zip(bar) {
+                write_delta(&mut older, *from, *to);
+            }
+            previous = *bar;
         }
         self.older = older.into();
     }
 
-    /// All bars, the newest first.
-    fn backwards(&self) -> Vec<[u32; N]> {
-        let (mut all, mut last, mut bytes) = (vec![self.newest], [0; N], self.older.iter());
+    /// Returns all stored bars, newest first.
+    fn decode(&self) -> Vec<[u32; N]> {
+        let mut bars = vec![self.newest];
+        let mut previous = [0; N];
+        let mut bytes = self.older.iter();
         while bytes.len() > 0 {
-            last = last.map(|value| read_step(&mut bytes, value));
-            all.push(last);
+            previous = previous.map(|value| read_delta(&mut bytes, value));
+            bars.push(previous);
         }
-        all
+        bars
     }
 
-    /// Those of a series up to `now`, oldest first.
-    fn until(&self, of: Series, now: Wall) -> impl Iterator<Item = [u32; N]> {
-        let all = self.backwards();
-        let bar = move |number| all.get(self.number.checked_sub(number)? as usize).copied();
-        of.numbers(now).map(move |number| bar(number).unwrap_or([0; N]))
+    /// Returns the bars of the series that ends at `now`, oldest first. Missing bars are zero.
+    fn until(&self, series: Series, now: Wall) -> impl Iterator<Item = [u32; N]> {
+        let bars = self.decode();
+        series.numbers(now).map(move |number| match self.number.checked_sub(number) {
+            Some(age) => bars.get(age as usize).copied().unwrap_or([0; N]),
+            None => [0; N],
+        })
     }
 }
 
-/// Appends the step from one value to the next: seven bits to a byte, the lowest first.
-fn write_step(out: &mut Vec<u8>, from: u32, to: u32) {
-    let step = to.wrapping_sub(from) as i32;
-    // Small ones stay small without their sign.
-    let mut rest = ((step << 1) ^ (step >> 31)) as u32;
+/// Appends the difference between two values as a zigzag-encoded LEB128 varint.
+fn write_delta(out: &mut Vec<u8>, from: u32, to: u32) {
+    let delta = to.wrapping_sub(from) as i32;
+    // Zigzag encoding maps small negative numbers to small unsigned ones.
+    let mut rest = ((delta << 1) ^ (delta >> 31)) as u32;
     while rest > 127 {
         out.push(rest as u8 | 128);
         rest >>= 7;
@@ -155,24 +183,27 @@ fn write_step(out: &mut Vec<u8>, from: u32, to: u32) {
     out.push(rest as u8);
 }
 
-fn read_step(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
-    let (mut step, mut bits) = (0, 0);
+/// Reads one delta and returns `from` with the delta applied.
+fn read_delta(bytes: &mut std::slice::Iter<'_, u8>, from: u32) -> u32 {
+    let mut delta = 0;
+    let mut bits = 0;
     for byte in bytes {
-        step |= u32::from(byte & 127) << bits;
+        delta |= u32::from(byte & 127) << bits;
         bits += 7;
         if *byte < 128 {
             break;
         }
     }
-    from.wrapping_add((step >> 1) ^ (step & 1).wrapping_neg())
+    from.wrapping_add((delta >> 1) ^ (delta & 1).wrapping_neg())
 }
 
-/// The median latency of each bar, as a bucket; 0 without any answer.
+/// The median latency of each bar as a histogram bucket number, or 0 if no probe succeeded.
 #[derive(Debug, Clone, Default)]
 struct Latencies {
-    /// That of the newest bar is still in `sample`.
+    /// The medians of completed bars. The newest bar's median is computed from `sample` on demand.
     medians: Bars<1>,
-    /// Answers of the newest bar: each, or after `halved` times every second, fourth and so on.
+    /// Every `2^halved`-th latency of the newest bar. When the array fills up, half of it is
+    /// discarded.
     sample: [u16; SAMPLE_MAX],
     len: u8,
     halved: u8,
@@ -180,21 +211,26 @@ struct Latencies {
 }
 
 impl Latencies {
-    fn add(&mut self, of: Series, at: Wall, us: u64) {
-        let number = of.number(at);
+    fn add(&mut self, series: Series, at: Wall, us: u64) {
+        let number = series.number(at);
         if number > self.medians.number {
             self.medians.newest = self.median();
-            self.medians.change(of, at, |_| {});
-            (self.len, self.halved, self.seen) = (0, 0, 0);
+            self.medians.update(series, at, |_| {});
+            self.len = 0;
+            self.halved = 0;
+            self.seen = 0;
         }
         self.seen += 1;
-        // The median of an earlier bar stays.
+        // A late result does not update the median of a completed bar.
         if number < self.medians.number || self.seen % (1 << self.halved) != 0 {
             return;
         }
         if usize::from(self.len) == SAMPLE_MAX {
-            (0..SAMPLE_MAX / 2).for_each(|at| self.sample[at] = self.sample[2 * at]);
-            (self.len, self.halved) = (self.len / 2, self.halved + 1);
+            for i in 0..SAMPLE_MAX / 2 {
+                self.sample[i] = self.sample[2 * i];
+            }
+            self.len /= 2;
+            self.halved += 1;
         }
         self.sample[usize::from(self.len)] = bucket_of(us.max(1));
         self.len += 1;
@@ -210,34 +246,39 @@ impl Latencies {
 
 impl Counts for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
-        // Most of a long history is too old for some series.
-        let shows = |series: &Series| {
-            let (bar_ms, count) = series.size();
-            now.0.saturating_sub(at.0) < bar_ms * count as u64
-        };
         let lost = u32::from(answered_us.is_none());
-        let add = |bar: &mut [u32; 2]| *bar = [bar[0] + 1, bar[1] + lost];
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
-            Some(series).filter(shows).into_iter().for_each(|series| bars.change(series, at, add));
+            // Most results in a long history are too old for the shorter series.
+            if series.covers(at, now) {
+                bars.update(series, at, |bar| *bar = [bar[0] + 1, bar[1] + lost]);
+            }
         }
-        for (of, series) in self.latencies.iter_mut().zip(Series::CHARTS) {
-            let us = answered_us.filter(|_| shows(&series));
-            us.into_iter().for_each(|us| of.add(series, at, us));
+
+        let Some(us) = answered_us else {
+            return;
+        };
+        for (latencies, series) in self.latencies.iter_mut().zip(Series::CHARTS) {
+            if series.covers(at, now) {
+                latencies.add(series, at, us);
+            }
         }
     }
 }
 
 impl Charts {
-    /// The median latencies of a chart in microseconds, 0 without any answer, oldest first.
-    pub fn latencies(&self, of: Series, now: Wall) -> Vec<u64> {
-        let chart = Series::CHARTS.iter().position(|series| *series == of).unwrap_or_default();
+    /// Returns the median latency of each bar in microseconds, oldest first. A bar without
+    /// successful probes is 0.
+    pub fn latencies(&self, series: Series, now: Wall) -> Vec<u64> {
+        let chart = Series::CHARTS.iter().position(|chart| *chart == series).unwrap_or_default();
         let latencies = &self.latencies[chart];
         let medians = Bars { newest: latencies.median(), ..latencies.medians.clone() };
-        let us = |[bucket]: [u32; 1]| if bucket > 0 { middle_of(bucket as u16) } else { 0 };
-        medians.until(of, now).map(us).collect()
+        medians
+            .until(series, now)
+            .map(|[bucket]| if bucket > 0 { middle_of(bucket as u16) } else { 0 })
+            .collect()
     }
 
-    /// The probes of each hour or day, oldest first.
+    /// Returns the probe counts of each hour or day, oldest first.
     pub fn probes(&self, by: Series, now: Wall) -> Vec<Probes> {
         let bars = if by == Series::Days { &self.days } else { &self.hours };
         bars.until(by, now).map(|[probes, lost]| Probes { probes, lost }).collect()
@@ -301,7 +342,7 @@ mod tests {
         let hour = |hour: usize| at(hour as u64);
         // The later ones come first.
         for (place, value) in values.into_iter().enumerate().rev() {
-            bars.change(Series::Hours, hour(place), |bar| bar[0] = value);
+            bars.update(Series::Hours, hour(place), |bar| bar[0] = value);
         }
         let until = |now| bars.until(Series::Hours, now).map(|[value]| value).collect::<Vec<_>>();
         assert_eq!(until(hour(9))[80..], values);

@@ -1,16 +1,15 @@
-//! A set of times, made of any number of spans.
-//!
-//! Pure. Always: in order, none empty, none touching the next, so that a moment is found
-//! by halving and nothing counts twice.
+//! Sets of time intervals.
 
 use crate::model::Wall;
 use crate::muted::Span;
 
+/// A set of instants, stored as sorted, non-empty spans that neither overlap nor touch. This allows
+/// binary search and ensures that no time is counted twice.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Spans(Vec<Span>);
 
 impl Spans {
-    /// All that lies in any of these, in any order.
+    /// Creates the union of `spans`, which may be in any order.
     pub fn new(mut spans: Vec<Span>) -> Spans {
         spans.retain(|span| span.from < span.until);
         spans.sort_unstable();
@@ -28,14 +27,14 @@ impl Spans {
         self.after(at).first().is_some_and(|span| span.from <= at)
     }
 
-    /// The milliseconds of `from..until` that lie within these; none where it is empty.
+    /// Returns how many milliseconds of `from..until` are in the set.
     pub fn overlap_ms(&self, from: Wall, until: Wall) -> u64 {
         let reaching = self.after(from).iter().take_while(|span| span.from < until);
         let within = reaching.filter_map(|span| span.overlap(Span { from, until }));
         within.map(|span| span.until.0 - span.from.0).sum()
     }
 
-    /// Those that end after `at`.
+    /// Returns the spans that end after `at`.
     fn after(&self, at: Wall) -> &[Span] {
         &self.0[self.0.partition_point(|span| span.until <= at)..]
     }

@@ -1,4 +1,4 @@
-//! The bodies of webhooks: they match the documentation, and text from outside is escaped. Golden
+//! Tests that webhook bodies match the documentation and that untrusted text is escaped. The golden
 //! files are in `tests/data/alerts`.
 
 use std::fs;
@@ -15,7 +15,7 @@ fn posted(message: &Notification, form: &Form) -> Post {
 }
 
 /// A message of one event with this text.
-fn saying(text: &str) -> Notification {
+fn message_with_text(text: &str) -> Notification {
     message(&[&format!(
         r#"{{"kind":"down","target":"web","state":"down","was":"up","since":1764037800000,"text":{},"agents":[]}}"#,
         quote(text)
@@ -125,11 +125,11 @@ fn every_request_is_as_the_service_documents_it() {
             "\u{0}\u{1b}[2J\u{7f}\u{202e}",
             "*a* _b_ ~c~ `d` ||e|| # f & <b> ```g```",
         ] {
-            let shown = checked(&form, &posted(&saying(text), &form));
+            let shown = checked(&form, &posted(&message_with_text(text), &form));
             assert!(shown.ends_with(&*text::escape(text)), "{form}: {shown}");
         }
         for letter in ["x", "🦀", "水", "&", "\"", "*", "@"] {
-            let shown = checked(&form, &posted(&saying(&letter.repeat(10_000)), &form));
+            let shown = checked(&form, &posted(&message_with_text(&letter.repeat(10_000)), &form));
             let is_whole = form == Form::Alertmanager;
             assert!(is_whole || shown.ends_with('…'), "{form}: {letter}");
         }
@@ -144,7 +144,7 @@ fn every_request_is_as_the_service_documents_it() {
 fn nothing_from_outside_mentions_anybody_or_makes_a_link() {
     let text = "@channel @everyone @here <!channel> <@U1> <@&2> [x](http://h/) ![y](https://h/) <http://h|z>";
     for form in [Form::Slack, Form::Discord, Form::Teams, Form::Telegram] {
-        let shown = checked(&form, &posted(&saying(text), &form));
+        let shown = checked(&form, &posted(&message_with_text(text), &form));
         for live in ["@channel", "@everyone", "@here", "@U1", "http://", "https://", "]("] {
             assert!(!shown.contains(live), "{form}: {live} in {shown}");
         }

@@ -1,4 +1,4 @@
-//! Programs that take a message, and programs that fail, hang or are missing.
+//! Tests for alert programs that succeed, fail, hang or are missing.
 
 use super::*;
 use crate::deliver::examples::{AWAY, DOWN, HOSTILE, example, message};
