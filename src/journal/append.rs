@@ -1,13 +1,12 @@
-//! Writing one epoch's records to segments.
+//! Appends the records of one epoch to segment files.
 //!
-//! After a failed write or sync, the segment is never written again: a later sync of it could succeed
-//! although data is lost. Whoever appends goes on after the last durable number, in a new segment. Until
-//! lines are durable, someone else has to have them.
+//! After a failed write or fsync, a segment is never written again, because a later fsync could
+//! succeed although data was lost. The caller resumes after the last durable record in a new
+//! segment, so records must remain available elsewhere until they are durable.
 //!
-//! A sync may take seconds. So it can run on another thread while more lines are written.
-//!
-//! Nothing counts as durable unless the file still has its name and its length, as somebody may
-//! have removed or replaced it.
+//! An fsync can take seconds, so it may run on another thread while appending continues. Data
+//! counts as durable only if the file still has its name and length afterwards, since another
+//! program may have removed or replaced it.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -19,7 +18,7 @@ use crate::journal::index::Segment;
 use crate::journal::segment::Base;
 use crate::record::{GapWhy, SeqSpan};
 
-/// Memory kept for lines once they are written.
+/// The capacity that the write buffer retains after a write.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
 #[derive(Debug)]
@@ -27,30 +26,30 @@ struct OpenSegment {
     file: Arc<File>,
     path: PathBuf,
     bytes: u64,
-    /// The part that is durable.
+    /// The length of the prefix that has been fsynced.
     durable_bytes: u64,
-    /// The directory was not synced since the file was created.
+    /// Whether the directory still needs an fsync to make the file's name durable.
     fresh: bool,
 }
 
-/// Makes durable what was written before [`Appender::begin_sync`]. Any thread may run it. If several do,
-/// the first one syncs, and the others wait for the result.
+/// A pending fsync of everything written before [`Appender::begin_sync`]. Any thread may run it; if
+/// several do, the first performs the fsync and the others wait for its result.
 #[derive(Debug)]
 pub struct SyncJob {
     dir: PathBuf,
-    /// The files, oldest first, and how much of each was written.
+    /// The files to fsync, oldest first, with their paths and lengths.
     files: Vec<(Arc<File>, PathBuf, u64)>,
-    /// A segment was begun since the last one.
+    /// Whether a segment was created since the previous fsync.
     pub has_fresh: bool,
-    /// The last number that it makes durable, and the totals up to it.
+    /// The last sequence number that this job makes durable, and the totals at that point.
     pub end: Base,
-    /// How much was written since the last sync.
+    /// The number of record bytes that this job makes durable.
     unsynced_bytes: usize,
     outcome: OnceLock<Result<()>>,
 }
 
 impl SyncJob {
-    /// Takes as long as the disk does.
+    /// Performs the fsync, blocking until the disk has finished.
     pub fn run(&self) -> Result<()> {
         self.outcome.get_or_init(|| self.sync()).clone()
     }
@@ -67,22 +66,22 @@ impl SyncJob {
 }
 
 impl OpenSegment {
-    /// Whether the file still has its name and its length.
+    /// Fails if another program has removed, replaced or resized the file.
     fn check(&self) -> Result<()> {
-        let doing = || format!("write {}", self.path.display());
-        let named = disk::look(&self.path).context(doing)?;
-        let own = disk::look_at_open(&self.file).context(doing)?;
+        let operation = || format!("write {}", self.path.display());
+        let named = disk::look(&self.path).context(operation)?;
+        let own = disk::look_at_open(&self.file).context(operation)?;
         let is_own = (named.device, named.inode) == (own.device, own.inode);
         if is_own && named.bytes == self.bytes {
             Ok(())
         } else {
-            Err(Error::new(format!("{}: another program changed it", doing())))
+            Err(Error::new(format!("{}: another program changed it", operation())))
         }
     }
 
-    /// Shortens the file to its durable part. If another program shortened it, everything written
-    /// since then goes, too.
-    fn cut_off(&self) -> io::Result<()> {
+    /// Truncates the file to its durable prefix. If another program has already truncated it, the
+    /// data appended since then is removed too.
+    fn truncate_to_durable(&self) -> io::Result<()> {
         let not_durable = self.bytes - self.durable_bytes;
         let left = disk::look_at_open(&self.file)?.bytes.saturating_sub(not_durable);
         self.file.set_len(left.min(self.durable_bytes))
@@ -92,25 +91,27 @@ impl OpenSegment {
 #[derive(Default)]
 pub struct Appender {
     dir: PathBuf,
-    /// A segment ends at this size.
+    /// The size at which a new segment is started.
     pub segment_bytes_max: u64,
-    /// Agent, epoch and order, with the last durable number and the totals up to it.
+    /// The position and totals after the last durable record.
     pub durable: Base,
-    /// The same for the last number that was written, and for the last one that was taken.
+    /// The position and totals after the last written record.
     written: Base,
+    /// The position and totals after the last buffered record.
     pub taken: Base,
-    /// Lines that are not written yet.
+    /// Buffered lines that have not been written yet.
     lines: String,
     /// Bytes written since the last sync.
     pub unsynced_bytes: usize,
-    /// Segments that are full, and not durable yet, oldest first.
+    /// Full segments that are not yet durable, oldest first.
     full: Vec<OpenSegment>,
     open: Option<OpenSegment>,
     syncing: Option<Arc<SyncJob>>,
 }
 
 impl Appender {
-    /// Appends after `base`, to segments of about `segment_bytes_max` in `dir`.
+    /// Creates an appender that continues after `base`, in segments of about `segment_bytes_max`
+    /// bytes.
     pub fn new(dir: &Path, base: Base, segment_bytes_max: u64) -> Appender {
         Appender {
             dir: dir.to_path_buf(),
@@ -126,7 +127,7 @@ impl Appender {
         self.open.is_none()
     }
 
-    /// Whether anything waits to be written or made durable.
+    /// Returns whether any record is not yet durable.
     pub fn is_dirty(&self) -> bool {
         self.taken.last != self.durable.last
     }
@@ -135,26 +136,26 @@ impl Appender {
         !self.full.is_empty()
     }
 
-    /// Takes a line that covers these numbers, and says why if it is a gap.
+    /// Buffers a line that covers `span`. `gap` is the reason if the line is a gap or summary.
     pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapWhy>) {
         self.lines.push_str(line);
         self.taken.last = span.seq;
         self.taken.totals.add(span, gap);
     }
 
-    /// Writes the lines. They are durable after the next sync.
+    /// Writes the buffered lines. They become durable at the next fsync.
     pub fn write(&mut self) -> Result<Written> {
         let written = self.try_write();
         let written = written.inspect_err(|_| self.give_up())?;
         if written.bytes >= self.segment_bytes_max {
-            // The next line begins a segment.
+            // Rotate, so that the next write starts a new segment.
             self.check()?;
             self.full.extend(self.open.take());
         }
         Ok(written)
     }
 
-    /// Makes what was written durable. If another sync is under way, it waits for that first.
+    /// Fsyncs everything written so far, after waiting for any fsync in progress.
     pub fn sync(&mut self) -> Result<()> {
         if let Some(job) = self.syncing.clone() {
             self.end_sync(&job)?;
@@ -162,25 +163,31 @@ impl Appender {
         self.begin_sync().map_or(Ok(()), |job| self.end_sync(&job).map(drop))
     }
 
-    /// What has to be done to make durable what was written. `None` if there is nothing to do, or if a
-    /// sync is under way. More can be written meanwhile.
+    /// Returns a job that fsyncs everything written so far, or `None` if no segment is open or a
+    /// job is already pending. Writing may continue while the job runs.
     pub fn begin_sync(&mut self) -> Option<Arc<SyncJob>> {
         if self.syncing.is_some() || (self.full.is_empty() && self.open.is_none()) {
             return None;
         }
-        let (mut files, mut has_fresh) = (Vec::new(), false);
+        let mut files = Vec::new();
+        let mut has_fresh = false;
         for open in self.full.iter_mut().chain(&mut self.open) {
             has_fresh |= std::mem::take(&mut open.fresh);
             files.push((Arc::clone(&open.file), open.path.clone(), open.bytes));
         }
-        let (dir, end, outcome) = (self.dir.clone(), self.written, OnceLock::new());
-        let unsynced_bytes = self.unsynced_bytes;
-        let job = SyncJob { dir, files, has_fresh, end, unsynced_bytes, outcome };
+        let job = SyncJob {
+            dir: self.dir.clone(),
+            files,
+            has_fresh,
+            end: self.written,
+            unsynced_bytes: self.unsynced_bytes,
+            outcome: OnceLock::new(),
+        };
         Some(Arc::clone(self.syncing.insert(Arc::new(job))))
     }
 
-    /// Takes the result of a job, and waits for it if need be. Returns false if it says nothing, as it
-    /// was taken before, or the files were given up.
+    /// Waits for `job` and applies its result. Returns `false` if the job is stale, because it was
+    /// already applied or its segments were abandoned.
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<bool> {
         if !self.syncing.as_ref().is_some_and(|current| Arc::ptr_eq(current, job)) {
             return Ok(false);
@@ -225,7 +232,7 @@ impl Appender {
         let line = base.line();
         let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
         if let Err(error) = file.write_all(line.as_bytes()) {
-            // It has no records. Left there, it would look like the beginning of its epoch.
+            // An empty segment left behind would be mistaken for the start of its epoch.
             let _ = disk::remove(&path);
             return Err(error).context(|| format!("write {}", path.display()));
         }
@@ -236,15 +243,17 @@ impl Appender {
         Ok(segment)
     }
 
-    /// Gives up the segments after a failure, and forgets what is not durable.
+    /// Abandons the open segments after a failure, and discards everything that is not durable.
     pub fn give_up(&mut self) {
         for open in self.full.iter().chain(&self.open) {
-            // If that fails, too, readers see lines that are repeated in the next segment.
-            let _ = open.cut_off();
+            // If truncation fails too, readers skip the duplicates in the next segment.
+            let _ = open.truncate_to_durable();
         }
         self.full.clear();
-        (self.open, self.syncing) = (None, None);
-        (self.written, self.taken) = (self.durable, self.durable);
+        self.open = None;
+        self.syncing = None;
+        self.written = self.durable;
+        self.taken = self.durable;
         self.lines.clear();
         self.unsynced_bytes = 0;
     }
@@ -252,7 +261,7 @@ impl Appender {
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Written {
-    /// The segment, if this write began it.
+    /// The new segment, if this write created one.
     pub fresh: Option<Segment>,
     pub bytes: u64,
 }

@@ -1,5 +1,5 @@
-//! Reads an epoch's records from some number on, across segments, while they are being written.
-//! Agents send what it reads.
+//! Tails an epoch's records across segments while they are being written. Agents use this to stream
+//! records to managers.
 
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -11,12 +11,12 @@ use crate::journal::segment::{Item, Scanner, gap_line};
 use crate::model::{Epoch, Wall};
 use crate::record::{self, GapWhy, Record, SeqSpan};
 
-/// A reader's place in one epoch.
+/// A read cursor in one epoch.
 #[derive(Debug)]
 pub struct Follower {
     pub epoch: Epoch,
     pub next: u64,
-    /// The file that is read, and the number from which on.
+    /// The open segment: its path, its scanner and the sequence number at which reading started.
     open: Option<(PathBuf, Scanner, u64)>,
 }
 
@@ -25,9 +25,9 @@ impl Follower {
         Follower { epoch, next, open: None }
     }
 
-    /// Appends whole lines up to number `until`, about `bytes` of them, to `out`. Missing or
-    /// damaged records become gap records (written `now`), so the numbers are complete. Stops early
-    /// at the end.
+    /// Appends about `bytes` bytes of complete lines to `out`, stopping after sequence number
+    /// `until` or at the end of the journal. Missing and corrupt records are replaced by gaps dated
+    /// `now`.
     pub fn read(
         &mut self,
         index: &Mutex<Index>,
@@ -64,10 +64,10 @@ impl Follower {
                 Ok(Item::End) => {
                     let mut lock = index.lock().expect("journal index");
                     if *from == self.next {
-                        // If somebody has shortened the file, the index learns it here.
+                        // A freshly opened segment yielded nothing, so it may have been truncated.
                         lock.shorten(path, self.next - 1);
                     }
-                    // The file may have been replaced by one that goes on.
+                    // The file may have been replaced by a longer one.
                     let newer = lock.locate(self.epoch, self.next);
                     if newer.is_none_or(|s| s.path == *path && s.last < self.next) {
                         return Ok(());
@@ -84,8 +84,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Continues with lines that are in no file yet, up to number `until`, about `bytes` of them.
-    /// Numbers that are missing before one were deleted.
+    /// Like [`Follower::read`], but reads from `lines` that have not been written to disk yet.
+    /// Missing records are reported as deleted.
     pub fn read_lines(
         &mut self,
         lines: &[u8],
@@ -94,14 +94,16 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) {
-        // The open file's reader stands before these lines.
+        // The open segment's scanner would fall behind the cursor.
         self.open = None;
         let end = out.len() + bytes;
         for line in lines.split(|byte| *byte == b'\n') {
-            let span = record::span(line).ok().filter(|span| span.seq <= until);
-            let Some(span) = span.filter(|_| out.len() < end) else {
+            let Ok(span) = record::span(line) else {
                 return;
             };
+            if span.seq > until || out.len() >= end {
+                return;
+            }
             if span.seq < self.next {
                 continue;
             }
@@ -113,7 +115,7 @@ impl Follower {
         }
     }
 
-    /// Skips numbers up to `through` that will never come, with a gap record.
+    /// Advances the cursor past `through`, and appends a gap record for the skipped range.
     pub fn give_up(&mut self, through: u64, why: GapWhy, now: Wall, out: &mut Vec<u8>) {
         if self.next <= through {
             let span = SeqSpan { first: self.next, seq: through };
@@ -123,8 +125,9 @@ impl Follower {
         }
     }
 
-    /// Opens the segment with the next number. Numbers before the oldest segment are a gap. A
-    /// segment whose file is gone is forgotten.
+    /// Opens the segment that holds the next record, and returns whether there is one to read.
+    /// Emits a gap for missing records before it, and removes segments whose files are gone from
+    /// the index.
     fn open_segment(
         &mut self,
         index: &Mutex<Index>,
@@ -137,8 +140,9 @@ impl Follower {
             let Some(segment) = lock.locate(self.epoch, self.next) else {
                 return Ok(false);
             };
-            let (path, before) = (segment.path.clone(), segment.base.last);
-            // Opened under the lock, so that we don't remove the file in between.
+            let path = segment.path.clone();
+            let before = segment.base.last;
+            // Open the file while holding the lock, so that no other thread deletes it first.
             match Scanner::open(&path, self.next.max(before + 1)) {
                 Ok(scanner) => break (path, before, scanner),
                 Err(error) => {
@@ -158,8 +162,8 @@ impl Follower {
     }
 }
 
-/// Appends a line. If a gap or a summary begins before `next`, only the rest follows, as a gap. A
-/// line that is no record although its checksum is right becomes a gap, too.
+/// Appends a record line to `out`. A gap or summary that starts before `next` is replaced by a gap
+/// for its remaining range. A line with a valid checksum but invalid content also becomes a gap.
 fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
     let record = Record::parse(line).ok().filter(|r| r.span() == span);
     let (at, why) = match record {

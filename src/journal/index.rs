@@ -1,7 +1,7 @@
-//! The content of a journal directory: epochs in order, each with its segments.
+//! The in-memory index of a journal directory: its epochs in order, and the segments of each.
 //!
-//! Opening changes nothing on disk. Only whole segments are deleted, and the newest of an epoch
-//! only with the epoch.
+//! Opening the index changes nothing on disk. Records are deleted only in whole segments, and an
+//! epoch's newest segment only together with the epoch.
 
 use std::path::{Path, PathBuf};
 
@@ -15,29 +15,32 @@ use crate::record::{self, GapWhy, LINE_BYTES_MAX, Record, SeqSpan};
 pub struct Segment {
     pub path: PathBuf,
     pub base: Base,
-    /// The last number in it (`base.last` if there is none).
+    /// The last sequence number in the segment, or `base.last` if it has no records.
     pub last: u64,
     pub bytes: u64,
 }
 
 impl Segment {
-    /// Its last number and the totals there, read from the file; [`Depth::Tails`] assumes them.
+    /// Scans the file for its actual last sequence number and totals, which [`Depth::Tails`] only
+    /// infers.
     pub fn end(&self) -> Result<Base> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
         Ok(read.map_or(self.base, |(found, totals)| Base { last: found.last, totals, ..self.base }))
     }
 
-    /// The checksum of record `seq`, or of the gap or summary that came instead. Mostly one of the last is
-    /// asked for, so the end is read first.
+    /// Returns the checksum of record `seq`, or of the gap or summary that was received in its
+    /// position. Callers usually ask about a recent record, so the end of the file is searched
+    /// first.
     pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
         for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
             let mut scanner = Scanner::open(&self.path, seq)?;
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
-                // Summaries that were made here tell nothing.
-                let is_own = !self.base.thinned;
-                let own = is_own.then(|| record::own_checksum(line));
-                return Ok(own.or_else(|| record::checksum_of(line, seq)));
+                if self.base.thinned {
+                    // A summary created by local compaction has a checksum that no peer knows.
+                    return Ok(record::checksum_of(line, seq));
+                }
+                return Ok(Some(record::own_checksum(line)));
             }
         }
         Ok(None)
@@ -55,17 +58,17 @@ pub struct EpochIndex {
 }
 
 impl EpochIndex {
-    /// The first number in its files.
+    /// Returns the first sequence number on disk.
     pub fn first(&self) -> u64 {
         self.segments[0].base.last + 1
     }
 
-    /// The last number in its files.
+    /// Returns the last sequence number on disk.
     pub fn last(&self) -> u64 {
         self.segments.iter().map(|s| s.last).max().unwrap_or(0)
     }
 
-    /// Where to continue writing.
+    /// Returns the header for a new segment that continues this epoch.
     pub fn tail(&self, agent: Id) -> Base {
         let base = Base::new(agent, self.epoch, self.order);
         Base { last: self.last(), totals: self.totals, ..base }
@@ -76,16 +79,16 @@ impl EpochIndex {
 #[derive(Debug)]
 pub struct Index {
     pub dir: PathBuf,
-    /// By order.
+    /// Sorted by epoch order.
     epochs: Vec<EpochIndex>,
 }
 
-/// Records that are being sent to a manager. It may have stored any part of them.
+/// A range of records in flight to a manager, which may already have stored any part of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct UnderWay {
-    /// The last number that it has acknowledged.
+    /// The last sequence number that the manager has acknowledged.
     pub acknowledged: u64,
-    /// The last number that it was sent.
+    /// The last sequence number sent to the manager.
     pub sent: u64,
 }
 
@@ -99,33 +102,33 @@ impl UnderWay {
     }
 }
 
-/// Whether to believe a successful sync.
+/// Whether a successful fsync can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SyncTrust {
     Whole,
-    /// One has failed before: after that, a later one may succeed although data is lost.
+    /// An earlier fsync failed, so a later one may report success although data was lost.
     Lost,
 }
 
-/// More than any segment holds.
+/// An upper bound on the size of a segment.
 const SEGMENT_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What disks give to files, mostly.
+/// The typical file system block size, used to estimate disk usage.
 const BLOCK_BYTES: u64 = 4096;
 
-/// How much of each epoch opening reads.
+/// How much of the journal [`Index::open`] reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Depth {
-    /// Every line of every segment: damage anywhere is noted.
+    /// Every line of every segment, which detects corruption anywhere.
     Everything,
-    /// Base lines, and the lines of each epoch's newest segment.
+    /// Only the headers, and the newest segment of each epoch.
     Tails,
 }
 
 impl Index {
-    /// Reads the directory. The strings say what was damaged or unexpected.
+    /// Scans a directory. Returns the index and a warning for each problem found.
     pub fn open(dir: &Path, depth: Depth) -> Result<(Index, Vec<String>)> {
-        let mut notes = Vec::new();
+        let mut warnings = Vec::new();
         let names = list_segments(dir)?;
         let mut index = Index { dir: dir.to_path_buf(), epochs: Vec::new() };
         for (at, found) in names.iter().enumerate() {
@@ -141,17 +144,18 @@ impl Index {
                 Depth::Everything => None,
             };
             let path = dir.join(&found.name);
-            if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut notes)? {
-                // After a failed sync an older segment may reach further than the next.
+            if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut warnings)? {
+                // After a failed fsync, an older segment may extend past the end of the next one.
                 let is_last = known.is_none_or(|known| known.last() <= segment.last);
                 let epoch = segment.base.epoch;
                 index.add(segment);
-                if let Some(known) = index.epoch_mut(epoch).filter(|_| is_last) {
-                    known.totals = totals;
+                match index.epoch_mut(epoch) {
+                    Some(known) if is_last => known.totals = totals,
+                    _ => {}
                 }
             }
         }
-        Ok((index, notes))
+        Ok((index, warnings))
     }
 
     /// The epochs, oldest first.
@@ -160,7 +164,7 @@ impl Index {
     }
 
     pub fn epoch(&self, epoch: Epoch) -> Option<&EpochIndex> {
-        // Most are looked for while they are the newest.
+        // Search from the end, because most lookups are for the newest epoch.
         self.epochs.iter().rfind(|known| known.epoch == epoch)
     }
 
@@ -168,8 +172,8 @@ impl Index {
         self.epochs.iter_mut().rfind(|known| known.epoch == epoch)
     }
 
-    /// Makes the epoch's files durable, as their writer may have been killed before. With
-    /// [`SyncTrust::Lost`], or if a sync fails, the newest is written again.
+    /// Fsyncs the epoch's newest segment, whose writer may have been killed before doing so. With
+    /// [`SyncTrust::Lost`], or if the fsync fails, the segment is rewritten instead.
     pub fn secure(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());
@@ -187,7 +191,7 @@ impl Index {
         self.epochs().next_back().map_or(1, |e| e.order + 1)
     }
 
-    /// Bytes that all segments take on disk, in whole blocks.
+    /// Returns the disk usage of all segments in bytes, rounding each up to whole blocks.
     pub fn bytes(&self) -> u64 {
         self.segments().map(|s| s.bytes.next_multiple_of(BLOCK_BYTES)).sum()
     }
@@ -196,38 +200,39 @@ impl Index {
         self.epochs().flat_map(|e| &e.segments)
     }
 
-    /// Adds a new segment. After a failure, it repeats what was not durable: files that have nothing
-    /// else are deleted.
+    /// Adds a new segment, and deletes any segments that it supersedes. After a write failure, the
+    /// new segment repeats the records that were not durable.
     pub fn add(&mut self, segment: Segment) {
         let base = segment.base;
-        let (epoch, order) = (base.epoch, base.order);
-        let place =
+        let Base { epoch, order, .. } = base;
+        let position =
             self.epochs.iter().rposition(|known| known.epoch == epoch).unwrap_or_else(|| {
-                let place = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
+                let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
                 let new = EpochIndex { epoch, order, segments: Vec::new(), totals: base.totals };
-                self.epochs.insert(place, new);
-                place
+                self.epochs.insert(position, new);
+                position
             });
-        let known = &mut self.epochs[place];
+        let known = &mut self.epochs[position];
         let repeated = known.segments.partition_point(|s| s.base.last < base.last);
         for old in known.segments.drain(repeated..).filter(|old| old.path != segment.path) {
-            // If that fails, the next start reads the same records from two files.
+            // If removal fails, the next start merely finds the same records in two files.
             let _ = remove(&old.path);
         }
         known.segments.push(segment);
     }
 
-    /// Notes that the epoch's newest segment now ends there and holds `bytes`.
+    /// Updates the end position and size of the epoch's newest segment after an append.
     pub fn grow(&mut self, end: &Base, bytes: u64) {
         if let Some(known) = self.epoch_mut(end.epoch) {
             known.totals = end.totals;
             if let Some(segment) = known.segments.last_mut() {
-                (segment.last, segment.bytes) = (end.last, bytes);
+                segment.last = end.last;
+                segment.bytes = bytes;
             }
         }
     }
 
-    /// Notes that the file at `path` holds numbers up to `last` only.
+    /// Records that the segment at `path` was truncated after sequence number `last`.
     pub fn shorten(&mut self, path: &Path, last: u64) {
         if let Some(segment) = self.segment_at(path).filter(|s| s.last > last) {
             segment.last = last.max(segment.base.last);
@@ -246,8 +251,8 @@ impl Index {
         self.epochs.retain(|e| !e.segments.is_empty());
     }
 
-    /// The segment to read for number `seq`: the newest that has it, else the first after it, else
-    /// the epoch's newest.
+    /// Returns the newest segment that contains `seq`. If there is none, returns the first segment
+    /// after `seq` or, failing that, the epoch's newest segment.
     pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
         let segments = &self.epoch(epoch)?.segments;
         segments
@@ -274,21 +279,21 @@ impl Index {
         Ok(())
     }
 
-    /// The oldest segment that can be summarised: not the newest of `live`.
+    /// Returns the oldest uncompacted segment, excluding the newest segment of the `live` epoch.
     pub fn oldest_whole(&self, live: Option<Epoch>) -> Option<&Segment> {
         let spare = |e: &EpochIndex| e.segments.len() - usize::from(live == Some(e.epoch));
         let mut spare = self.epochs().flat_map(|e| &e.segments[..spare(e)]);
         spare.find(|segment| !segment.base.thinned)
     }
 
-    /// Whether segments that can be summarised take more than the others.
+    /// Returns whether uncompacted segments account for more than half of the disk usage.
     pub fn is_mostly_whole(&self) -> bool {
         let whole = self.segments().filter(|segment| !segment.base.thinned);
         whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
     }
 
-    /// Where in a segment another one of its epoch begins or ends: after a failure, two may have the same
-    /// records. Each reader needs all of a summary from one of them.
+    /// Returns the points inside `segment` at which an overlapping segment starts or ends, as empty
+    /// ranges. A summary must not cross them, because a reader may switch segments there.
     pub fn edges_in(&self, segment: &Segment) -> Vec<UnderWay> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
@@ -296,10 +301,10 @@ impl Index {
         within.map(|edge| UnderWay { acknowledged: edge, sent: edge }).collect()
     }
 
-    /// Notes that a segment was checked, and replaced by this text if that was worth it.
+    /// Marks a segment as compacted. `text` is its new content, or `None` if it was left unchanged.
     pub fn note_thinned(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
         let Some(segment) = self.segment_at(&thinned.path) else {
-            // It was deleted meanwhile.
+            // The segment was deleted during compaction, which may have recreated its file.
             return remove(&thinned.path);
         };
         segment.base.thinned = true;
@@ -307,19 +312,20 @@ impl Index {
         Ok(())
     }
 
-    /// Notes that the file of `first` now has `bytes`, and in these all of the `next` segment. That is deleted.
-    /// Returns false if somebody has deleted the first one meanwhile.
+    /// Records that `next` was merged into the file `first`, whose size is now `bytes`, and deletes
+    /// `next`. Returns `false` if `first` was deleted in the meantime.
     pub fn note_joined(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
         let Some(joined) = self.segment_at(first) else {
             return remove(first).map(|()| false);
         };
-        (joined.last, joined.bytes) = (next.last, bytes as u64);
+        joined.last = next.last;
+        joined.bytes = bytes as u64;
         self.forget(&next.path);
         remove(&next.path).map(|()| true)
     }
 
-    /// Makes room: deletes the oldest segment, but not the newest of `live`. Whoever lacks its records learns
-    /// that they are gone.
+    /// Frees space by deleting the oldest segment, unless it is the newest one of the `live` epoch.
+    /// Readers that still need its records will receive a gap.
     pub fn drop_oldest(&mut self, live: Epoch) -> Result<Option<Segment>> {
         let oldest = self.epochs.first().filter(|e| e.epoch != live || e.segments.len() > 1);
         let Some(oldest) = oldest.map(|e| e.segments[0].clone()) else { return Ok(None) };
@@ -329,17 +335,17 @@ impl Index {
     }
 }
 
-/// A segment file and what its name says.
+/// A segment's file name and the fields parsed from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentName {
     pub name: String,
     pub order: u64,
     pub epoch: Epoch,
-    /// The first number it is to hold.
+    /// The first sequence number of the segment.
     pub first: u64,
 }
 
-/// The segments in `dir`, by epoch order, then by number. Other files are skipped.
+/// Lists the segments in `dir`, sorted by epoch order and sequence number. Other files are ignored.
 pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     let found = disk::names(dir).context(|| format!("read {}", dir.display()))?;
     let named = found.into_iter().filter_map(|name| {
@@ -351,29 +357,29 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     Ok(names)
 }
 
-/// Reads one segment; `None` if it is empty. With `until`, this is taken for its last number,
-/// without reading.
+/// Reads a segment's metadata, or returns `None` if nothing in it is readable. If `until` is given,
+/// it is assumed to be the last sequence number, and the records are not scanned.
 fn read_segment(
     path: &Path,
     from_name: Base,
     until: Option<u64>,
-    notes: &mut Vec<String>,
+    warnings: &mut Vec<String>,
 ) -> Result<Option<(Segment, Totals)>> {
     let first = from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
-    let seen = disk::look(path).context(|| format!("look at {}", path.display()))?;
+    let metadata = disk::look(path).context(|| format!("look at {}", path.display()))?;
     let fits = |b: &Base| b.epoch == from_name.epoch && b.last == from_name.last;
     let base = match scanner.base().filter(fits) {
         Some(base) => base,
         None => {
             scanner = Scanner::open(path, first)?;
             if matches!(scanner.item()?, Item::End) {
-                if seen.bytes > 0 {
-                    notes.push(format!("{}: nothing in it can be read", path.display()));
+                if metadata.bytes > 0 {
+                    warnings.push(format!("{}: nothing in it can be read", path.display()));
                 }
                 return Ok(None);
             }
-            notes.push(format!("{}: first line damaged", path.display()));
+            warnings.push(format!("{}: first line damaged", path.display()));
             scanner = Scanner::open(path, first)?;
             from_name
         }
@@ -384,19 +390,20 @@ fn read_segment(
     };
     if scanner.damaged > 0 {
         let count = scanner.damaged;
-        notes.push(format!("{}: {count} damaged lines", path.display()));
+        warnings.push(format!("{}: {count} damaged lines", path.display()));
     }
     if scanner.torn {
-        notes.push(format!(
+        warnings.push(format!(
             "{}: ends within a record; records after number {last} are missing",
             path.display()
         ));
     }
-    let segment = Segment { path: path.to_path_buf(), base, last, bytes: seen.bytes };
+    let segment = Segment { path: path.to_path_buf(), base, last, bytes: metadata.bytes };
     Ok(Some((segment, totals)))
 }
 
-/// Reads to the end: the last number and the totals up to it, damage counted as dropped.
+/// Scans the rest of a segment, and returns its last sequence number and totals. Corrupt records
+/// count as dropped.
 fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
     let mut totals = base.totals;
     loop {
@@ -409,7 +416,7 @@ fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
     Ok((scanner.next - 1, totals))
 }
 
-/// Why a line replaces others, if it does. Only lines that begin with `first` can.
+/// Returns the gap reason if `line` is a gap or summary. Other lines are ruled out without parsing.
 pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapWhy> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {

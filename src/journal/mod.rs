@@ -1,10 +1,10 @@
-//! The append-only record store: an agent's spool and a manager's history alike.
+//! The append-only record store behind both an agent's spool and a manager's history.
 //!
-//! A journal is a directory of segment files. A segment begins with a base line (agent, epoch, last
-//! number before it, totals so far), followed by the records of one epoch in order. Only the
-//! process that created a segment writes to it, until the first failed write or sync. Lines that
-//! were not durable are then repeated in the next segment, and readers skip the numbers that they
-//! have seen. An incomplete last line is ignored, and damage becomes a gap.
+//! A journal is a directory of segment files. Each segment starts with a header, the base line,
+//! followed by consecutive records of one epoch. Only the process that created a segment appends to
+//! it, and only until a write or fsync fails. Records that were not yet durable are then rewritten
+//! to a new segment, so segments can overlap and readers must skip duplicates. An incomplete last
+//! line is ignored, and corruption elsewhere is reported as a gap.
 
 mod append;
 mod follow;

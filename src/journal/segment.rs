@@ -1,4 +1,4 @@
-//! One segment file: its name, its base line, and reading its records. Damage becomes gaps.
+//! Segment files: their names, their header line and a scanner for their records.
 
 use std::io::{ErrorKind, Seek, SeekFrom};
 use std::path::Path;
@@ -10,21 +10,20 @@ use crate::model::{Epoch, Id, Wall};
 use crate::net::line::{LineEnd, LineReader};
 use crate::record::{self, Body, GapWhy, LINE_BYTES_MAX, SeqSpan};
 
-/// What became of an epoch's numbers, up to some point. Sums never exceed the largest number.
+/// Counts of an epoch's sequence numbers by what happened to their records. The counts saturate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Totals {
-    /// Numbers whose own record was written.
+    /// Records that were stored individually.
     pub stored: u64,
-    /// Numbers that are in summaries.
+    /// Records that were replaced by summaries.
     pub summarised: u64,
-    /// Numbers that are in gaps.
+    /// Records that were replaced by gaps.
     pub dropped: u64,
 }
 
 object_fields!(Totals: stored, summarised, dropped);
 
 impl Totals {
-    /// The sum of all.
     #[cfg(test)]
     pub fn all(&self) -> u64 {
         let sum = self.stored.saturating_add(self.summarised);
@@ -50,33 +49,33 @@ impl std::ops::AddAssign for Totals {
     }
 }
 
-/// A segment's first line: its epoch, and what lies before it.
+/// The header line of a segment, which identifies the epoch and describes the preceding records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Base {
     pub agent: Id,
     pub epoch: Epoch,
-    /// The epoch's place among its agent's epochs, oldest first.
+    /// The position of this epoch among the agent's epochs, oldest first.
     pub order: u64,
-    /// The last number before this segment.
+    /// The last sequence number before this segment.
     pub last: u64,
     /// The epoch's totals before this segment.
     pub totals: Totals,
-    /// Its plain results were summarised, or that is not worth it.
+    /// Whether the segment has been compacted, or was found not to be worth compacting.
     pub thinned: bool,
 }
 
 impl Base {
-    /// Where an epoch begins.
+    /// Returns the header of an epoch's first segment.
     pub fn new(agent: Id, epoch: Epoch, order: u64) -> Base {
         Base { agent, epoch, order, ..Base::default() }
     }
 
-    /// The file name: sorts by epoch order, then by number.
+    /// Returns the segment's file name. Names sort by epoch order, then by sequence number.
     pub fn file_name(&self) -> String {
         format!("{:08}-{}-{:020}.jsonl", self.order, self.epoch, self.last + 1)
     }
 
-    /// Reads order, epoch and first number from a file name; `None` for other files.
+    /// Parses a segment's file name into its order, epoch and first sequence number.
     pub fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
         let mut parts = name.strip_suffix(".jsonl")?.split('-');
         let order = parts.next()?.parse().ok()?;
@@ -85,7 +84,7 @@ impl Base {
         parts.next().is_none().then_some((order, epoch, first))
     }
 
-    /// The base line, newline included.
+    /// Serializes the header, including the trailing newline.
     pub fn line(&self) -> String {
         let mut line = String::new();
         json::object(&mut line, |o| {
@@ -116,13 +115,13 @@ impl Base {
     }
 }
 
-/// The base line of the segment at `path`. Without a complete one, that is an error.
+/// Reads the header of the segment at `path`. Fails if it is incomplete or corrupt.
 pub fn base_of(path: &Path) -> Result<Base> {
     let mut scanner = Scanner::open(path, 0)?;
     scanner.base().ok_or_else(|| Error::new(format!("read {}: first line damaged", path.display())))
 }
 
-/// The last line of the segment at `path`.
+/// Returns the last intact record line of the segment at `path`.
 pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
     let mut scanner = Scanner::open(path, 0)?;
     scanner.skip_to_last(LINE_BYTES_MAX as u64).context(|| format!("read {}", path.display()))?;
@@ -136,42 +135,42 @@ pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// The line of a gap record for these numbers, newline included.
+/// Serializes a gap record that covers `span`, including the trailing newline.
 pub fn gap_line(span: SeqSpan, at: Wall, why: GapWhy) -> String {
     let mut line = String::new();
     record::write_line(&mut line, span, at, &Body::Gap { first: span.first, why });
     line
 }
 
-/// The next thing in a segment.
+/// An item read from a segment.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Item<'a> {
-    /// A record line, without its newline, that covers `Span`.
+    /// A record line without its newline, and the sequence numbers that it covers.
     Line(SeqSpan, &'a [u8]),
-    /// Numbers whose lines are damaged or missing.
+    /// A range of records that are corrupt or missing.
     Hole(SeqSpan),
-    /// Nothing more, for now.
+    /// The current end of the file, which may still grow.
     End,
 }
 
-/// Reads a segment's lines in order, skipping numbers that were seen before.
+/// Reads a segment's records in order, skipping duplicates.
 #[derive(Debug)]
 pub struct Scanner {
     pub(super) reader: LineReader<File>,
-    /// The number expected next: one past the last that was handed out.
+    /// The next expected sequence number.
     pub next: u64,
-    /// The current line, if a gap before it was returned first.
+    /// The range of the buffered line, if that line has yet to be returned.
     held: Option<SeqSpan>,
-    /// How many lines failed their check, the base line's included.
+    /// The number of corrupt lines so far, including a corrupt header.
     pub damaged: u64,
-    /// How many numbers it has skipped.
+    /// The number of duplicate sequence numbers skipped so far.
     pub repeated: u64,
-    /// It ended within a line.
+    /// Whether the file ended in the middle of a line.
     pub torn: bool,
 }
 
 impl Scanner {
-    /// Reads `path` from its start. Numbers below `next` are skipped.
+    /// Opens a segment at its start. Records numbered below `next` will be skipped.
     pub fn open(path: &Path, next: u64) -> Result<Scanner> {
         let file = disk::open(path).context(|| format!("open {}", path.display()))?;
         Ok(Scanner {
@@ -184,14 +183,14 @@ impl Scanner {
         })
     }
 
-    /// Skips all but the last `bytes`. The first line after that may be incomplete.
+    /// Seeks to `bytes` before the end of the file, which may be in the middle of a line.
     pub(super) fn skip_to_last(&mut self, bytes: u64) -> std::io::Result<u64> {
         let file = self.reader.source();
         let end = file.seek(SeekFrom::End(0))?;
         file.seek(SeekFrom::Start(end.saturating_sub(bytes)))
     }
 
-    /// Reads the base line; only before the first [`Scanner::item`].
+    /// Reads the header. Must be called before the first [`Scanner::item`].
     pub fn base(&mut self) -> Option<Base> {
         match self.reader.step() {
             Ok(LineEnd::Whole) => Base::parse(self.reader.line()),
@@ -199,8 +198,8 @@ impl Scanner {
         }
     }
 
-    /// The next item. An incomplete line at the end counts as not there yet, and a line that is too
-    /// long as damage.
+    /// Returns the next item. An incomplete last line is treated as not yet written, and an
+    /// overlong line as corrupt.
     pub fn item(&mut self) -> Result<Item<'_>> {
         let span = match self.held.take() {
             Some(span) => span,
@@ -219,13 +218,13 @@ impl Scanner {
         Ok(Item::Line(span, self.reader.line()))
     }
 
-    /// Gives back the line just handed out: it comes again.
+    /// Pushes back the line that was just returned, so that the next call returns it again.
     pub fn unread(&mut self, span: SeqSpan) {
         self.next = span.first;
         self.held = Some(span);
     }
 
-    /// Goes to the next good line with new numbers in it.
+    /// Advances to the next intact line that covers unseen sequence numbers.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
             match self.reader.step() {

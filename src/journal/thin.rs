@@ -1,11 +1,13 @@
-//! Makes a segment smaller: plain results become summaries, everything else stays.
+//! Segment compaction: replaces plain results with summaries, and preserves all other records.
 //!
-//! A result is plain if the target answered at the first try and on time. One that says something about
-//! TLS is not plain. Plain results with consecutive numbers become one summary line. The figures for up
-//! to half an hour are together in the first of these lines. So failures in between cost little more than
-//! their own lines, and all other records keep their numbers. After two failures in a row, or a pause, a
-//! target's figures begin anew: results within a summary are evenly spaced, and the first has its own time,
-//! at which an outage ends.
+//! A result is plain if the probe started on time, succeeded at the first attempt and has no TLS
+//! details. Each run of consecutive plain results becomes one summary line, so other records keep
+//! their sequence numbers. The statistics for a window of up to half an hour go into the window's
+//! first summary lines, so a failure in between costs little more than its own line.
+//!
+//! Readers assume that summarised results were evenly spaced, and only the first and last keep
+//! their exact times. A target therefore starts a new series after a pause or after two consecutive
+//! failures, which preserves the time at which an outage ended.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -18,25 +20,30 @@ use crate::log;
 use crate::model::{Name, Sample, Wall};
 use crate::record::{self, Body, GapWhy, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums};
 
-/// A pause between two results that is this many times the usual one is a gap.
+/// An interval that is more than this many times the average one counts as a pause.
 const PAUSE_FACTOR: u64 = 3;
-/// It is only worth it if the result is below this part of the segment.
-const WORTH: (u64, u64) = (3, 4);
+/// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
+const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 
-/// The segment's new text; `None` if it is not worth it, or if the segment can't be read. Records that are
-/// being sent stay as they are, and no summary covers numbers on both sides of them. So each manager has all
-/// of a summary or nothing. After so many `singles` of a target within half an hour, failures that are alone,
-/// its figures begin anew, too: so their ends stay, but that takes room. Readers keep 16 figures in order.
+/// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
+/// little.
+///
+/// Records in flight are preserved, and no summary crosses the edge of an in-flight range, so each
+/// manager has either all or none of a summary.
+///
+/// Up to `singles` isolated failures per target and window also start a new series. This preserves
+/// their end times at the cost of space. Readers can keep only 16 series in order.
 pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
         log::line(format_args!("summarise {}: {error}", segment.path.display()));
     });
-    let bytes_max = segment.bytes.saturating_mul(WORTH.0) / WORTH.1;
+    let bytes_max = segment.bytes.saturating_mul(SIZE_RATIO_MAX.0) / SIZE_RATIO_MAX.1;
     text.ok().filter(|text| (text.len() as u64) < bytes_max)
 }
 
-/// Replaces a segment by its summary. On a full disk, it is written over the segment: until it is complete, the
-/// rest of the old text follows it, and all numbers are there.
+/// Replaces a segment with its compacted content. On a full disk, the file is overwritten in index
+/// and then truncated; until then, the rest of the old content follows, so no sequence number is
+/// missing.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
         Err(error) if error.is_of_full_disk() => {
@@ -50,35 +57,37 @@ pub fn shrink(path: &Path, text: &str) -> Result<()> {
 
 fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result<String> {
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
-    let mut thinner = Thinner::new(&Base { thinned: true, ..segment.base }, under_way, singles);
+    let mut compactor = Compactor::new(&Base { thinned: true, ..segment.base }, under_way, singles);
     loop {
         match scanner.item()? {
-            Item::Line(span, line) => thinner.take(span, line),
+            Item::Line(span, line) => compactor.take(span, line),
             Item::Hole(span) => {
                 let gap = gap_line(span, Wall(0), GapWhy::Damaged);
-                thinner.take(span, gap.trim_end().as_bytes());
+                compactor.take(span, gap.trim_end().as_bytes());
             }
             Item::End => break,
         }
     }
-    thinner.flush();
-    Ok(thinner.out)
+    compactor.flush();
+    Ok(compactor.out)
 }
 
-/// The same for lines in memory: the text of a segment that begins after `base`.
+/// Compacts `lines` in memory, and returns the content of a segment with the header `base`.
 pub fn summary(base: &Base, lines: &[u8], under_way: &[UnderWay]) -> String {
-    let mut thinner = Thinner::new(base, under_way, 0);
+    let mut compactor = Compactor::new(base, under_way, 0);
     for line in lines.split(|byte| *byte == b'\n') {
-        record::span(line).into_iter().for_each(|span| thinner.take(span, line));
+        if let Ok(span) = record::span(line) {
+            compactor.take(span, line);
+        }
     }
-    thinner.flush();
-    thinner.out
+    compactor.flush();
+    compactor.out
 }
 
-struct Thinner<'u> {
+struct Compactor<'u> {
     out: String,
     under_way: &'u [UnderWay],
-    /// The last number that was taken.
+    /// The last sequence number processed.
     before: u64,
     singles: u32,
     /// Targets whose last result is a failure.
@@ -92,23 +101,28 @@ struct Window {
     from: Wall,
     kept: Vec<Piece>,
     rows: Vec<(Name, Vec<(Wall, u64)>)>,
-    /// Where in `rows` the results go that are still to come.
-    places: HashMap<Name, usize>,
-    /// How often figures began anew after a failure.
-    anew: HashMap<Name, u32>,
+    /// The index in `rows` of each target's current series.
+    series_index: HashMap<Name, usize>,
+    /// How often each target has started a new series because of a failure.
+    restarts: HashMap<Name, u32>,
 }
 
 enum Piece {
-    /// A line as it is.
+    /// A line that is preserved verbatim.
     Line(String),
     Plain(SeqSpan),
 }
 
-impl<'u> Thinner<'u> {
-    fn new(base: &Base, under_way: &'u [UnderWay], singles: u32) -> Thinner<'u> {
-        let (out, before) = (base.line(), base.last);
-        let (failing, window) = (HashSet::new(), Window::default());
-        Thinner { out, under_way, before, singles, failing, window }
+impl<'u> Compactor<'u> {
+    fn new(base: &Base, under_way: &'u [UnderWay], singles: u32) -> Compactor<'u> {
+        Compactor {
+            out: base.line(),
+            under_way,
+            before: base.last,
+            singles,
+            failing: HashSet::new(),
+            window: Window::default(),
+        }
     }
 
     fn take(&mut self, span: SeqSpan, line: &[u8]) {
@@ -120,7 +134,7 @@ impl<'u> Thinner<'u> {
         let kept = |line| Piece::Line(String::from_utf8_lossy(line).into_owned());
         match Record::parse(line) {
             Ok(Record { body: Body::Result(sample), .. }) => {
-                self.note_failure(&sample);
+                self.track_failure(&sample);
                 if is_plain(&sample) && !stays {
                     self.plain(span.seq, &sample);
                 } else {
@@ -130,10 +144,10 @@ impl<'u> Thinner<'u> {
             Ok(record) => {
                 match record.body {
                     Body::Began { target, .. } | Body::Ended { target, .. } => {
-                        self.window.places.remove(&target);
+                        self.window.series_index.remove(&target);
                     }
-                    Body::Start { .. } => self.window.places.clear(),
-                    // What follows is timed by another clock.
+                    Body::Start { .. } => self.window.series_index.clear(),
+                    // Timestamps before and after a clock change are not comparable.
                     Body::Clock { .. } => self.flush(),
                     _ => {}
                 }
@@ -143,24 +157,24 @@ impl<'u> Thinner<'u> {
         }
     }
 
-    /// After a failure, the target's figures may begin anew.
-    fn note_failure(&mut self, sample: &Sample) {
+    /// Tracks consecutive failures, and ends the target's series if necessary.
+    fn track_failure(&mut self, sample: &Sample) {
         if sample.ok() {
             self.failing.remove(&sample.target);
             return;
         }
         let is_second = !self.failing.insert(sample.target.clone());
-        let anew = self.window.anew.entry(sample.target.clone()).or_default();
-        let begins_anew = is_second || *anew < self.singles;
-        if begins_anew && self.window.places.remove(&sample.target).is_some() {
-            *anew += 1;
+        let restarts = self.window.restarts.entry(sample.target.clone()).or_default();
+        let starts_series = is_second || *restarts < self.singles;
+        if starts_series && self.window.series_index.remove(&sample.target).is_some() {
+            *restarts += 1;
         }
     }
 
     fn plain(&mut self, seq: u64, sample: &Sample) {
-        let goes_on =
+        let is_in_window =
             sample.at >= self.window.from && sample.at < self.window.from.after(SUMS_WITHIN);
-        if !goes_on && !self.window.rows.is_empty() {
+        if !is_in_window && !self.window.rows.is_empty() {
             self.flush();
         }
         let window = &mut self.window;
@@ -172,21 +186,21 @@ impl<'u> Thinner<'u> {
             _ => window.kept.push(Piece::Plain(SeqSpan { first: seq, seq })),
         }
         let target = &sample.target;
-        let place = window.places.get(target).copied();
-        let begins_anew = |results: &[(Wall, u64)]| {
+        let index = window.series_index.get(target).copied();
+        let starts_series = |results: &[(Wall, u64)]| {
             results.len() as u64 == SUMMED_MAX || is_after_pause(results, sample.at)
         };
-        if place.is_some_and(|place| begins_anew(&window.rows[place].1)) {
-            window.places.remove(target);
+        if index.is_some_and(|index| starts_series(&window.rows[index].1)) {
+            window.series_index.remove(target);
         }
-        let place = *window.places.entry(target.clone()).or_insert_with(|| {
+        let index = *window.series_index.entry(target.clone()).or_insert_with(|| {
             window.rows.push((target.clone(), Vec::new()));
             window.rows.len() - 1
         });
-        window.rows[place].1.push((sample.at, sample.us));
+        window.rows[index].1.push((sample.at, sample.us));
     }
 
-    /// Writes the window, and begins another.
+    /// Writes the current window and starts a new one.
     fn flush(&mut self) {
         let window = std::mem::take(&mut self.window);
         let sums = window.rows.into_iter().map(|(target, mut results)| {
@@ -195,7 +209,7 @@ impl<'u> Thinner<'u> {
             Sums::of(target, &results)
         });
         let sums: Vec<Sums> = sums.collect();
-        let mut lots = lots(&sums).into_iter();
+        let mut batches = batches(&sums).into_iter();
         for piece in &window.kept {
             match piece {
                 Piece::Line(line) => {
@@ -204,21 +218,22 @@ impl<'u> Thinner<'u> {
                 }
                 Piece::Plain(span) => {
                     let mut span = *span;
-                    // There are at least as many numbers as targets, so all figures find a line.
-                    while lots.len() > 1 && span.first < span.seq {
+                    // There are at least as many sequence numbers as series, so every batch gets a
+                    // line.
+                    while batches.len() > 1 && span.first < span.seq {
                         let one = SeqSpan { first: span.first, seq: span.first };
                         span.first += 1;
-                        self.summary(one, window.from, lots.next());
+                        self.summary(one, window.from, batches.next());
                     }
-                    self.summary(span, window.from, lots.next());
+                    self.summary(span, window.from, batches.next());
                 }
             }
         }
     }
 
-    fn summary(&mut self, span: SeqSpan, at: Wall, of: Option<&[Sums]>) {
-        let of = of.unwrap_or_default().to_vec();
-        record::write_line(&mut self.out, span, at, &Body::Summary { first: span.first, of });
+    fn summary(&mut self, span: SeqSpan, at: Wall, batch: Option<&[Sums]>) {
+        let body = Body::Summary { first: span.first, of: batch.unwrap_or_default().to_vec() };
+        record::write_line(&mut self.out, span, at, &body);
     }
 }
 
@@ -227,31 +242,31 @@ fn is_plain(sample: &Sample) -> bool {
     sample.ok() && is_usual && !sample.is_resent() && sample.tls.is_none()
 }
 
-/// Figures in groups that fit in a line.
-fn lots(mut rest: &[Sums]) -> Vec<&[Sums]> {
-    let mut lots = Vec::new();
+/// Splits statistics into batches that each fit in one summary line.
+fn batches(mut rest: &[Sums]) -> Vec<&[Sums]> {
+    let mut batches = Vec::new();
     while !rest.is_empty() {
         let mut results = 0;
         let fits = rest.iter().take(SUMS_MAX).take_while(|sums| {
             results += sums.count;
             results <= SUMMED_MAX
         });
-        let (lot, more) = rest.split_at(fits.count());
-        lots.push(lot);
+        let (batch, more) = rest.split_at(fits.count());
+        batches.push(batch);
         rest = more;
     }
-    lots
+    batches
 }
 
-/// Whether the next result comes after a pause.
+/// Returns whether a result at `next` follows `results` after a pause.
 fn is_after_pause(results: &[(Wall, u64)], next: Wall) -> bool {
     let (Some(first), Some(last)) = (results.first(), results.last()) else {
         return false;
     };
-    let rests = results.len() as u64 - 1;
+    let intervals = results.len() as u64 - 1;
     let all_ms = last.0.0.saturating_sub(first.0.0);
-    let rest_ms = next.0.saturating_sub(last.0.0);
-    rests > 0 && rest_ms.saturating_mul(rests) > PAUSE_FACTOR.saturating_mul(all_ms)
+    let pause_ms = next.0.saturating_sub(last.0.0);
+    intervals > 0 && pause_ms.saturating_mul(intervals) > PAUSE_FACTOR.saturating_mul(all_ms)
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
-//! Reads one epoch from its first segment to its last, even while it is being written, for commands
-//! such as `report`.
+//! Reads a whole epoch for commands such as `report`, even while it is being written.
 //!
-//! Every number comes once: in a line, or in a gap. A failed sync can leave numbers in two
-//! segments: those of the older one count. Segments that are gone are skipped.
+//! Each sequence number is reported once, in a line or in a hole. If a failed fsync left a record
+//! in two segments, the older segment wins. Segments that disappear during the walk are skipped.
 
 use std::path::{Path, PathBuf};
 
@@ -12,27 +11,27 @@ use crate::error::Result;
 use crate::files;
 use crate::record::SeqSpan;
 
-/// Lines of a segment that fail their check.
+/// The number of corrupt lines in a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamagedLines {
     pub path: PathBuf,
     pub lines: u64,
 }
 
-/// What else was found.
+/// The end position of a walk and the problems that it found.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Walked {
-    /// One past the last number.
+    /// One past the last sequence number.
     pub next: u64,
     pub damage: Vec<DamagedLines>,
-    /// How many numbers came a second time.
+    /// The number of unexpected duplicate sequence numbers.
     pub repeated: u64,
-    /// A segment disappeared before it was read.
+    /// Whether a segment disappeared before it could be read.
     pub vanished: bool,
 }
 
-/// Walks over `segments`, all of one epoch in `dir`, in order. Passes on lines, of whose numbers the
-/// span holds the new ones, and holes.
+/// Calls `each` for every line and hole in `segments`, which must be in order and of one epoch. The
+/// span passed with a line excludes numbers that were already reported.
 pub fn walk(
     dir: &Path,
     segments: &[SegmentName],
@@ -45,7 +44,8 @@ pub fn walk(
             each(Item::Hole(SeqSpan { first: walked.next, seq: segment.first - 1 }));
             walked.next = segment.first;
         }
-        // Left by a failed sync.
+        // Overlap between segments is expected after a failed fsync, so it is not counted as
+        // duplication.
         let overlap = walked.next.saturating_sub(segment.first);
         let path = dir.join(&segment.name);
         let mut scanner = match Scanner::open(&path, walked.next) {
