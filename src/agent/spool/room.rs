@@ -40,6 +40,8 @@ pub(super) struct Room {
     limit: u64,
     /// A segment ends at this size.
     pub segment_bytes: u64,
+    /// The reserve that this run writes to, once it has needed one.
+    own_reserve: Option<PathBuf>,
     reserve_at: Mono,
     make_way_at: Mono,
 }
@@ -48,22 +50,46 @@ fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
     (1..=RESERVES).map(|no| data.join(format!("reserve.{no}")))
 }
 
-/// What earlier runs have left in a reserve, and nowhere else, becomes a segment. Returns whether there was
-/// anything.
+/// Turns the records that earlier runs left only in a reserve into segments, and erases the other
+/// used reserves. Returns whether it added a segment, in which case `index` is out of date.
 pub(super) fn recover(data: &Path, index: &Index) -> bool {
-    let mut has_found = false;
+    let mut recovered = false;
     for path in reserves(data) {
-        let Ok(base) = base_of(&path) else { continue };
-        let left = Segment { path: path.clone(), base, last: 0, bytes: 0 }.end();
-        let held = index.epoch(base.epoch).map_or(0, EpochIndex::last);
-        has_found |= if left.is_ok_and(|left| left.last > held) {
+        if let Some(base) = base_of_unique_records(&path, index) {
             let target = index.dir.join(base.file_name());
-            disk::rename(&path, &target).is_ok()
-        } else {
-            disk::overwrite(&path, END.as_bytes()).is_ok()
-        };
+            recovered |= disk::rename(&path, &target).is_ok();
+        } else if !is_blank(&path) {
+            erase(&path);
+        }
     }
-    has_found
+    recovered
+}
+
+/// Returns the base line of a reserve if the reserve reaches beyond the segments of its run.
+fn base_of_unique_records(path: &Path, index: &Index) -> Option<Base> {
+    let base = base_of(path).ok()?;
+    let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
+    let last_stored = index.epoch(base.epoch).map_or(0, EpochIndex::last);
+    (end.last > last_stored).then_some(base)
+}
+
+/// Returns whether a reserve exists and contains no records.
+fn is_blank(path: &Path) -> bool {
+    files::read_bounded(path, 2 * RESERVE_BYTES_MAX)
+        .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
+}
+
+/// Overwrites a whole reserve with filler. If that fails, the reserve stays out of use until the
+/// next start.
+///
+/// Record lines don't name their run. Any line left behind the end of a later, shorter summary
+/// would therefore pass for a record of the later run.
+fn erase(path: &Path) {
+    let Some(stamp) = files::stamp(path) else {
+        return;
+    };
+    let len = stamp.bytes.min(2 * RESERVE_BYTES_MAX as u64) as usize;
+    let _ = disk::overwrite(path, &files::placeholder(len).as_bytes()[..len]);
 }
 
 impl Room {
@@ -73,7 +99,7 @@ impl Room {
         let segment_bytes =
             (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
         let (reserve_at, make_way_at) = (Mono(0), Mono(0));
-        Room { data: data.into(), limit, segment_bytes, reserve_at, make_way_at }
+        Room { data: data.into(), limit, segment_bytes, own_reserve: None, reserve_at, make_way_at }
     }
 
     /// Makes the reserves that are missing, as long as there is room.
@@ -89,11 +115,16 @@ impl Room {
         }
     }
 
-    /// Writes over the reserve. Returns whether there is one that is large enough.
-    fn write(&self, text: &str) -> bool {
-        let reserve = reserves(&self.data).find(|path| files::exists(path));
-        reserve
-            .is_some_and(|path| disk::overwrite(&path, (text.to_string() + END).as_bytes()).is_ok())
+    /// Overwrites this run's reserve with `text`. Returns false if there is no usable reserve, or
+    /// if it is too small.
+    fn write(&mut self, text: &str) -> bool {
+        if !self.own_reserve.as_deref().is_some_and(files::exists) {
+            self.own_reserve = reserves(&self.data).find(|path| is_blank(path));
+        }
+        let Some(path) = &self.own_reserve else {
+            return false;
+        };
+        disk::overwrite(path, format!("{text}{END}").as_bytes()).is_ok()
     }
 }
 

@@ -650,3 +650,21 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
         assert_eq!(why.collect::<Vec<_>>(), expected);
     }
 }
+
+#[test]
+fn a_reused_reserve_contains_no_records_of_an_earlier_run() {
+    let mut rig = Rig::new(64 << 20);
+    // The first run leaves many lines in the reserve, and the second one only a few.
+    for count in [100, 2] {
+        rig.fill_disk(true);
+        rig.push(count);
+        rig.pass(Duration::from_secs(2));
+        rig.fill_disk(false);
+        rig.pass(Duration::from_secs(20));
+        let epoch = rig.spool.epoch;
+
+        restart(&mut rig, 64 << 20);
+        let range = rig.spool.ranges().into_iter().find(|range| range.epoch == epoch).unwrap();
+        assert_eq!(range.last, count);
+    }
+}
