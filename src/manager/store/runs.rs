@@ -8,9 +8,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
-use crate::error::Result;
-use crate::files;
-use crate::journal::{Base, Index, SyncTrust, Totals, shrink};
+use crate::error::{Context, Result};
+use crate::files::{self, disk};
+use crate::journal::{Base, Index, SyncTrust, Totals};
 use crate::json::{self, Field, object_fields};
 use crate::model::{Epoch, Id};
 use crate::record;
@@ -20,6 +20,10 @@ use crate::record;
 const DELETED_MAX: usize = 1000;
 /// More than a hundred thousand runs take.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Padding at the end of the file, for runs that have no line yet.
+const PADDING_BYTES: usize = 1024;
+/// Additional padding per run, for the digits that a deletion adds to its line.
+const PADDING_BYTES_PER_RUN: usize = 32;
 
 /// A place in a run, and what became of the numbers up to there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -101,10 +105,26 @@ impl Runs {
         let mut text = String::new();
         self.oldest_first().iter().for_each(|run| push_line(&mut text, run));
         push_line(&mut text, &Sum { runs: self.runs.len() as u64 });
-        // It has to tell what was deleted, also on a full disk.
-        shrink(&self.path, &text)?;
+        self.write_padded(&text)?;
         self.unsaved = false;
         Ok(())
+    }
+
+    /// Replaces the file with `text` followed by padding, or overwrites it in place on a full disk.
+    ///
+    /// Deletions must be recorded even on a full disk, where the file cannot grow. Recording one
+    /// makes the text longer, which the padding allows for.
+    fn write_padded(&self, text: &str) -> Result<()> {
+        let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
+        match files::replace(&self.path, &pad(text, padded_len)) {
+            Err(error) if error.is_of_full_disk() => {
+                let len = files::stamp(&self.path).map_or(0, |stamp| stamp.bytes as usize);
+                disk::overwrite(&self.path, &pad(text, len))
+                    .map(drop)
+                    .context(|| format!("write {}", self.path.display()))
+            }
+            result => result,
+        }
     }
 
     /// Forgets the oldest runs that retention has deleted.
@@ -179,6 +199,13 @@ impl Runs {
     }
 }
 
+/// Extends `text` with spaces to at least `len` bytes.
+fn pad(text: &str, len: usize) -> Vec<u8> {
+    let mut bytes = text.as_bytes().to_vec();
+    bytes.resize(len.max(text.len()), b' ');
+    bytes
+}
+
 fn mark(base: &Base) -> Mark {
     Mark { last: base.last, totals: base.totals }
 }
@@ -215,17 +242,37 @@ mod tests {
         runs.note_deleted(&base(1, 4));
         runs.save().unwrap();
         assert_eq!(Runs::read(&path).unwrap(), (runs, true));
-        let whole = std::fs::read(&path).unwrap();
-        for len in 0..whole.len() - 1 {
+        let whole = std::fs::read(&path).unwrap().trim_ascii_end().to_vec();
+        for len in 0..whole.len() {
             std::fs::write(&path, &whole[..len]).unwrap();
             assert!(!Runs::read(&path).unwrap().1, "{len}");
         }
-        for at in 0..whole.len() - 1 {
+        for at in 0..whole.len() {
             let mut bad = whole.clone();
             bad[at] ^= 1;
             std::fs::write(&path, &bad).unwrap();
             assert!(!Runs::read(&path).unwrap().1, "{at}");
         }
+    }
+
+    #[test]
+    fn deletions_are_saved_while_the_disk_is_full() {
+        let _disk = files::simulated::start();
+        let dir = Path::new("/runs");
+        files::ensure_dir(dir).unwrap();
+        let path = dir.join("x.jsonl");
+        let (mut runs, _) = Runs::read(&path).unwrap();
+        for epoch in 1..=300 {
+            runs.note(&base(epoch, 1_000_000));
+        }
+        runs.save().unwrap();
+
+        files::simulated::with(|disk| disk.fail(dir, Some((0, files::simulated::Failing::Full))));
+        for epoch in 1..=300 {
+            runs.note_deleted(&base(epoch, 1_000_000));
+            runs.save().unwrap();
+        }
+        assert_eq!(Runs::read(&path).unwrap(), (runs, true));
     }
 
     #[test]
