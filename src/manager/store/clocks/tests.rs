@@ -116,6 +116,34 @@ impl Play {
         self.boots(0);
     }
 
+    /// Takes a snapshot of the machine and its memory, runs `undone`, and restores the snapshot.
+    /// The clock and the uptime continue from the snapshot. Returns the last common record.
+    fn restores_after(&mut self, undone: fn(&mut Play)) -> u64 {
+        let seq = self.seq;
+        let ahead = self.ahead;
+        let taken = self.now;
+        undone(self);
+        self.seq = seq;
+        self.ahead = ahead - (self.now - taken);
+        self.booted += self.now - taken;
+        self.recorded = Some(self.ahead);
+        self.connected = false;
+        seq
+    }
+
+    /// Connects after a restore. The records after `after` are sent under a new epoch.
+    fn forks(&mut self, after: u64) {
+        let waiting = std::mem::take(&mut self.waiting);
+        self.connects();
+        let fork = Fork { epoch: Epoch(self.epoch + 1), of: Epoch(self.epoch), after };
+        self.epoch += 1;
+        self.beat(false);
+        self.state.note_fork(&fork);
+        self.waiting = waiting.into_iter().map(|(_, record, at)| (fork.epoch, record, at)).collect();
+        self.recorded = None;
+        self.clock();
+    }
+
     /// The agent starts again.
     fn restarts(&mut self) {
         (self.epoch, self.seq, self.recorded, self.connected) = (self.epoch + 1, 0, None, false);
@@ -565,6 +593,49 @@ fn records_get_their_true_times() {
                 wrong.push(format!(
                     "{what} ({says_up}): {worst} ms, {estimated} estimates, {kept} entries"
                 ));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn records_get_their_true_times_after_a_snapshot_is_restored() {
+    fn runs(play: &mut Play) {
+        play.runs(HOUR);
+    }
+    fn sets_clock(play: &mut Play) {
+        play.runs(60 * S);
+        play.ahead += 2 * HOUR;
+        play.runs(HOUR);
+    }
+
+    let mut wrong = Vec::new();
+    for (name, undone) in [("runs", runs as fn(&mut Play)), ("sets clock", sets_clock)] {
+        for is_corrected in [false, true] {
+            for has_disk_failed in [false, true] {
+                let mut play = Play::new(0);
+                play.connects();
+                play.runs(HOUR);
+                let after = play.restores_after(undone);
+                play.runs(300 * S);
+                if is_corrected {
+                    play.ahead = 0;
+                }
+                play.runs(300 * S);
+                if has_disk_failed {
+                    // The manager sees the records under the old epoch, but doesn't store them.
+                    for (epoch, record, _) in &play.waiting {
+                        play.state.note(*epoch, record);
+                    }
+                }
+                play.forks(after);
+                play.runs(HOUR);
+
+                let (error_ms, _) = play.worst();
+                if error_ms.abs() > 2 * S {
+                    wrong.push(format!("{name}, {is_corrected}, {has_disk_failed}: {error_ms} ms"));
+                }
             }
         }
     }
