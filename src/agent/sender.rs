@@ -79,6 +79,7 @@ impl Sender {
         let network = agent.prober.network();
         let asked = lock(&self.session.shared).asks.pop_front();
         let compare = asked.or_else(|| self.question(network.is_open));
+        let compare = compare.or_else(|| self.window_probe(now));
         let has_news = (in_trouble, network) != (self.told_trouble, self.told_network);
         if now >= self.beat_at || has_news || compare.is_some() {
             (self.told_trouble, self.told_network) = (in_trouble, network);
@@ -107,6 +108,16 @@ impl Sender {
         let epoch = self.session.epoch();
         let sent = lock(&self.session.shared).sent.get(&epoch).copied().filter(|sent| *sent > 0)?;
         (is_open && !self.told_network.is_open).then(|| (epoch, sent).into())
+    }
+
+    /// Returns a `compare` request if the send window has been full for too long. Managers answer
+    /// it even while their disk fails.
+    fn window_probe(&self, now: Mono) -> Option<Cursor> {
+        if !lock(&self.session.shared).flow.start_probe(now) {
+            return None;
+        }
+        // Record 0 doesn't exist, so the manager has no checksum to look up.
+        Some((self.session.epoch(), 0).into())
     }
 
     /// When to look again although the bell has not rung.

@@ -46,11 +46,13 @@ pub struct Flow {
     /// The number of sent bytes that are known to have arrived.
     arrived: u64,
     batches: VecDeque<Batch>,
+    /// The unanswered window probe, if any: when it was sent, and the last batch before it.
+    probe: Option<(Mono, Batch)>,
 }
 
 impl Default for Flow {
     fn default() -> Flow {
-        Flow { window: WINDOW_START, sent: 0, arrived: 0, batches: VecDeque::new() }
+        Flow { window: WINDOW_START, sent: 0, arrived: 0, batches: VecDeque::new(), probe: None }
     }
 }
 
@@ -113,6 +115,35 @@ impl Flow {
             self.window = u64::try_from(carried).unwrap_or(u64::MAX).max(WINDOW_MIN);
         }
         was_full && self.room() > 0
+    }
+
+    /// Starts a window probe if one is due, and returns whether it did. The caller must then send
+    /// a request that the peer answers, and report the answer with [`Flow::end_probe`].
+    ///
+    /// A manager whose disk has failed still shows the records it receives, but acknowledges none.
+    /// Without probes, the window would stay full and its targets would go stale.
+    pub(crate) fn start_probe(&mut self, now: Mono) -> bool {
+        let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
+            return false;
+        };
+        if self.probe.is_some() || self.room() > 0 || now.since(oldest.at) <= LATE {
+            return false;
+        }
+        self.probe = Some((now, *newest));
+        true
+    }
+
+    /// Handles the answer to a window probe, which proves that all earlier data has arrived.
+    pub(crate) fn end_probe(&mut self, now: Mono) {
+        let Some((sent_at, batch)) = self.probe.take() else {
+            return;
+        };
+        // After a prompt answer, the window keeps its size: the link was not the cause of the delay.
+        let window = self.window;
+        self.acknowledged(batch.epoch, batch.seq, now);
+        if now.since(sent_at) <= SOON {
+            self.window = window;
+        }
     }
 }
 

@@ -346,3 +346,30 @@ fn a_configuration_that_is_too_long_is_rejected() {
     let said = String::from_utf8(session.say()).unwrap();
     assert!(said.contains("it is longer than 16 MiB"), "{said}");
 }
+
+/// A manager whose disk has failed answers `compare`, but acknowledges nothing.
+#[test]
+fn results_keep_arriving_at_a_manager_that_cannot_store_them() {
+    let _time = time::start(1);
+    let _disk = disk::start();
+    let (mut agent, mut session) = greeted();
+    configure(&mut session, 50);
+    let resume = Message::Resume(vec![(agent.epoch(), 0).into()]).line();
+    session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+
+    let mut known = Known::default();
+    for ms in (0..300_000).step_by(100) {
+        time::set_mono(Mono(ms * MS));
+        agent.turn(|_| (Duration::from_millis(1), None));
+        let out = session.say();
+        for line in out.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
+            known.take(line);
+            if let Ok(Message::Beat { status: Some(Status { compare: Some(_), .. }), .. }) =
+                Message::parse(line)
+            {
+                session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+            }
+        }
+        assert!(agent.last() - known.last <= 100, "more than 10 s behind after {ms} ms");
+    }
+}

@@ -139,7 +139,8 @@ impl Play {
         self.epoch += 1;
         self.beat(false);
         self.state.note_fork(&fork);
-        self.waiting = waiting.into_iter().map(|(_, record, at)| (fork.epoch, record, at)).collect();
+        self.waiting =
+            waiting.into_iter().map(|(_, record, at)| (fork.epoch, record, at)).collect();
         self.recorded = None;
         self.clock();
     }
