@@ -17,7 +17,7 @@ use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, Command, Stdio, exit};
 
-use crate::error::{Context, Error, Result, plain};
+use crate::error::{Context, Error, ErrorKind, Result, plain};
 use crate::text;
 use crate::threads::{self, STACK_BYTES, Thread};
 
@@ -31,6 +31,8 @@ use unix as system;
 const CHILD_MARKER: &str = "@attend";
 /// The exit code with which a child reports `Ok(None)`.
 const EXIT_NOT_FOUND: i32 = 3;
+/// The exit code with which a child reports that it was denied access.
+const EXIT_PERMISSION_DENIED: i32 = 4;
 /// Maximum number of bytes of a line that are buffered when relaying a child's output.
 const PART_BYTES_MAX: u64 = 1 << 20;
 
@@ -58,7 +60,7 @@ impl Deed {
         match (outcome.status.code(), message.trim_end()) {
             (Some(0), _) => Ok(Some(outcome.stdout)),
             (Some(EXIT_NOT_FOUND), _) => Ok(None),
-            (_, message) if message.ends_with("permission denied") => Err(Error::new(format!(
+            (Some(EXIT_PERMISSION_DENIED), message) => Err(Error::new(format!(
                 "{message} to user {}, who owns {}: give it to that user, or move it",
                 owner.uid,
                 owner.dir.display()
@@ -85,7 +87,7 @@ impl Deed {
             Ok(None) => EXIT_NOT_FOUND,
             Err(error) => {
                 let _ = writeln!(io::stderr(), "{error}");
-                1
+                if error.kind() == ErrorKind::PermissionDenied { EXIT_PERMISSION_DENIED } else { 1 }
             }
         }
     }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::alert::{AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject};
+use crate::alert::{Way, AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject};
 use crate::cli::{Args, Fail, Program};
 use crate::clock;
 use crate::config::{Fleet, unknown};
@@ -51,13 +51,12 @@ pub fn command(args: &Args) -> Result<String, Fail> {
 /// Handles `alert test` in the running manager, after reloading the fleet file if it has changed.
 pub fn answer(core: &Arc<Core>, name: &str) -> Result<String> {
     core.load_changes()?;
-    send_test(&core.fleet(), name, core.options.name.clone(), &core.resolver).map_err(|error| {
-        let mut message = error.to_string();
-        if message.starts_with("run ") {
-            message += "; see the manager's log for the program's output";
-        }
-        Error::new(message)
-    })
+    let fleet = core.fleet();
+    let runs_program = fleet.alerts.iter().any(|rule| rule.name.as_str() == name && matches!(rule.way, Way::Run(_)));
+    match send_test(&fleet, name, core.options.name.clone(), &core.resolver) {
+        Err(error) if runs_program => Err(Error::new(format!("{error}; see the manager's log for the program's output"))),
+        outcome => outcome,
+    }
 }
 
 fn send_test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result<String> {
