@@ -1,18 +1,19 @@
-//! AES (FIPS 197) with keys of 128 or 256 bits, without tables, as those would be indexed by secrets.
-//! It is computed in bit slices: a word has the same bit of many bytes, so a logical operation
-//! serves 16 blocks at once.
+//! Bitsliced AES encryption (FIPS 197) with 128- or 256-bit keys.
+//!
+//! Lookup tables would be indexed by secrets and leak them through cache timing. Instead, each word
+//! holds the same bit of many bytes, so that one logical operation processes 16 blocks at once.
 
 pub type Block = [u8; 16];
 
-/// So many blocks are encrypted at once.
+/// The number of blocks that are encrypted at once.
 pub const BLOCKS: usize = 16;
 
-/// The eight bits of 64 bytes: bit `16 * column + block` of the first word is the lowest bit of that
-/// column's byte in that block.
+/// One row of all blocks as eight bit planes. Bit `16 * column + block` of word `i` is bit `i` of
+/// that column's byte in that block.
 type Slices = [u64; 8];
-/// The rows of the blocks, whose bytes are columns of four.
+/// The bitsliced state: the four rows of all blocks.
 type Sliced = [Slices; 4];
-/// A bit of each number in GF(16), for z^4 = z + 1.
+/// Bitsliced elements of GF(16), with z^4 = z + 1.
 type Half = [u64; 4];
 
 pub struct Aes {
@@ -20,7 +21,7 @@ pub struct Aes {
 }
 
 impl Aes {
-    /// `key` has 16 or 32 bytes.
+    /// Expands a key of 16 or 32 bytes.
     pub fn new(key: &[u8]) -> Aes {
         let words = schedule(key);
         let round = |words: &[u32]| {
@@ -40,16 +41,17 @@ impl Aes {
     }
 }
 
-/// The words of all rounds' keys, their first byte lowest.
+/// Expands the key into the little-endian words of all round keys.
 fn schedule(key: &[u8]) -> Vec<u32> {
     let word = |bytes: &[u8]| u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
     let mut words: Vec<u32> = key.chunks_exact(4).map(word).collect();
-    let (len, mut constant) = (words.len(), 1);
+    let len = words.len();
+    let mut constant = 1;
     for at in len..4 * (len + 7) {
         let mut word = words[at - 1];
         if at % len == 0 {
             word = substitute_word(word.rotate_right(8)) ^ constant;
-            // The last ones of short keys are beyond x^7.
+            // With a 128-bit key, the last round constants overflow x^7 and must be reduced.
             constant = if constant == 0x80 { 0x1b } else { constant << 1 };
         } else if at % len == 4 {
             word = substitute_word(word);
@@ -72,7 +74,7 @@ fn sliced(blocks: &[Block; BLOCKS]) -> Sliced {
     })
 }
 
-/// The opposite.
+/// Converts the bitsliced state back to blocks.
 fn blocks_of(state: &Sliced) -> [Block; BLOCKS] {
     let rows: [[[u8; 8]; 8]; 4] =
         std::array::from_fn(|row| transposed(&state[row]).map(u64::to_le_bytes));
@@ -81,7 +83,8 @@ fn blocks_of(state: &Sliced) -> [Block; BLOCKS] {
     })
 }
 
-/// Exchanges bit `a` of each byte in word `b` for bit `b` in word `a`.
+/// Transposes 8x8 bit matrices: in each byte position, bit `a` of word `b` is swapped with bit `b`
+/// of word `a`.
 fn transposed(words: &Slices) -> Slices {
     let exchanged = |words: &Slices, by: usize, low: u64| -> Slices {
         std::array::from_fn(|at| match at & by {
@@ -106,30 +109,33 @@ fn substitute_and_shift(state: &Sliced) -> Sliced {
 }
 
 fn mix_columns(state: &Sliced) -> Sliced {
-    // The sum of a row and the next one.
+    // XOR each row with the next one.
     let sums: Sliced = std::array::from_fn(|row| {
         std::array::from_fn(|bit| state[row][bit] ^ state[(row + 1) % 4][bit])
     });
     std::array::from_fn(|row| {
         let [a, b, c, d, e, f, g, h] = sums[row];
-        // Twice that, for x^8 = x^4 + x^3 + x + 1.
+        // Multiply by x, with x^8 = x^4 + x^3 + x + 1.
         let double = [h, a ^ h, b, c ^ h, d ^ h, e, f, g];
         let (next, rest) = (&state[(row + 1) % 4], &sums[(row + 2) % 4]);
         std::array::from_fn(|bit| double[bit] ^ next[bit] ^ rest[bit])
     })
 }
 
-/// The S-box: the inverse in GF(256), then a linear map. As a pair of numbers in GF(16), `x * w + y` for
-/// w^2 = w + z^3 + z^2 + z, a byte has an inverse that takes few steps.
+/// Applies the S-box: inversion in GF(256) followed by an affine map.
+///
+/// Inversion is cheap in the tower field, where a byte is `x * w + y` with `x` and `y` in GF(16)
+/// and w^2 = w + z^3 + z^2 + z.
 fn substitute(&[a, b, c, d, e, f, g, h]: &Slices) -> Slices {
     let x = [b ^ c ^ d ^ f ^ h, b ^ e ^ f ^ g, c ^ d, f ^ h];
     let y = [a ^ b ^ g, c ^ d ^ g ^ h, c ^ e ^ h, b ^ c ^ g ^ h];
     let sum = |a: Half, b: Half| [a[0] ^ b[0], a[1] ^ b[1], a[2] ^ b[2], a[3] ^ b[3]];
     let both = sum(x, y);
-    // What the product with the conjugate has of x alone.
+    // The term of the norm that depends only on `x`.
     let square = [x[1] ^ x[2], x[0], x[0] ^ x[1] ^ x[3], x[0] ^ x[1]];
     let inverse = inverse(sum(product(y, both), square));
-    let ([e, f, g, h], [a, b, c, d]) = (product(x, inverse), product(both, inverse));
+    let [e, f, g, h] = product(x, inverse);
+    let [a, b, c, d] = product(both, inverse);
     [
         !(a ^ b ^ f ^ g),
         !(a ^ h),
@@ -154,7 +160,7 @@ fn product(a: Half, b: Half) -> Half {
     ]
 }
 
-/// The inverse in GF(16), and zero for zero.
+/// Inverts in GF(16). Zero maps to zero.
 fn inverse([a, b, c, d]: Half) -> Half {
     [
         a ^ b ^ c ^ d ^ a & c ^ b & c ^ a & b & c ^ b & c & d,

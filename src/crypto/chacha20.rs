@@ -1,33 +1,33 @@
-//! ChaCha20 (RFC 8439, sections 2.1 to 2.4): 64-byte blocks of key stream from a
-//! key, a nonce and a counter, and texts joined with them by exclusive or. Adds,
-//! rotations and exclusive ors alone, in an order that never changes.
+//! The ChaCha20 stream cipher (RFC 8439, sections 2.1 to 2.4).
+//!
+//! It uses only additions, rotations and XORs in a fixed order, so it runs in constant time.
 
 pub const BLOCK_LEN: usize = 64;
 
 /// "expand 32-byte k": the first row of every state.
 const CONSTANTS: [u32; 4] = [0x61707865, 0x3320646e, 0x79622d32, 0x6b206574];
-/// Each a round of columns and one of diagonals.
+/// The number of double rounds, each of which is a column round and a diagonal round.
 const DOUBLE_ROUNDS: usize = 10;
-/// The word of the state that counts blocks.
+/// The index of the block counter in the state.
 const COUNTER: usize = 12;
 
-/// The sixteen words that a block is made of, row by row.
+/// The cipher's state: a 4x4 matrix of words in row-major order.
 type Words = [u32; 16];
 
-/// The key stream of one key and nonce, block by block.
+/// A keystream generator for one key and nonce.
 pub struct ChaCha20 {
     next: Words,
 }
 
 impl ChaCha20 {
-    /// The key stream from block number `counter` on. It holds 2^32 blocks; the
-    /// caller never asks for more, for then they would repeat.
+    /// Starts the keystream at block `counter`. The caller must use at most 2^32 blocks, after
+    /// which the keystream repeats.
     pub fn new(key: &[u8; 32], nonce: &[u8; 12], counter: u32) -> ChaCha20 {
         let mut next = [0; 16];
         next[..4].copy_from_slice(&CONSTANTS);
-        fill(&mut next[4..COUNTER], key);
+        load_words(&mut next[4..COUNTER], key);
         next[COUNTER] = counter;
-        fill(&mut next[COUNTER + 1..], nonce);
+        load_words(&mut next[COUNTER + 1..], nonce);
         ChaCha20 { next }
     }
 
@@ -42,8 +42,8 @@ impl ChaCha20 {
         block
     }
 
-    /// Encrypts `text`, or decrypts it, which is the same. Takes whole blocks: what
-    /// the last one has more than the text is gone.
+    /// Encrypts or decrypts `text` by XORing it with the keystream. The unused part of the last
+    /// block is discarded.
     pub fn apply(&mut self, text: &mut [u8]) {
         for chunk in text.chunks_mut(BLOCK_LEN) {
             let block = self.block();
@@ -54,14 +54,14 @@ impl ChaCha20 {
     }
 }
 
-fn fill(words: &mut [u32], bytes: &[u8]) {
+fn load_words(words: &mut [u32], bytes: &[u8]) {
     for (word, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
         *word = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
     }
 }
 
-/// The twenty rounds. Written plainly: the compiler makes rows of vectors of it,
-/// which measured better than rows or several blocks at once written by hand.
+/// Applies the 20 rounds. The compiler vectorizes this simple form, which benchmarks faster than
+/// processing rows or several blocks by hand.
 fn permute(mut state: Words) -> Words {
     for _ in 0..DOUBLE_ROUNDS {
         quarter_round(&mut state, 0, 4, 8, 12);
@@ -83,10 +83,10 @@ fn quarter_round(state: &mut Words, a: usize, b: usize, c: usize, d: usize) {
     step(state, c, d, b, 7);
 }
 
-/// `a += b; d ^= a; d <<<= turn`
-fn step(state: &mut Words, a: usize, b: usize, d: usize, turn: u32) {
+/// `a += b; d ^= a; d <<<= rotation`
+fn step(state: &mut Words, a: usize, b: usize, d: usize, rotation: u32) {
     state[a] = state[a].wrapping_add(state[b]);
-    state[d] = (state[d] ^ state[a]).rotate_left(turn);
+    state[d] = (state[d] ^ state[a]).rotate_left(rotation);
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
-//! Key agreement and signatures on the curves P-256 and P-384 (NIST SP 800-186, section 3.2.1), for TLS. No
-//! branch and no index depends on a secret; signatures are public.
+//! ECDH and ECDSA verification on P-256 and P-384 (NIST SP 800-186, section 3.2.1), for TLS.
+//!
+//! Key agreement is constant-time. Verification handles only public data.
 
 use super::field::{Number, PrimeField, bytes, hex, number, reversed, small};
 use super::multiple::{Point, digits, multiples};
@@ -7,11 +8,11 @@ use super::multiple::{Point, digits, multiples};
 /// The curve y² = x³ - 3x + b. Secret keys and coordinates have `8 * N` bytes.
 pub struct Curve<const N: usize> {
     field: PrimeField<N>,
-    /// In Montgomery's form.
+    /// The coefficient b, in Montgomery form.
     b: Number<N>,
-    /// The point that public keys are multiples of.
+    /// The base point.
     base: Point<N>,
-    /// So many points are multiples of the base.
+    /// Arithmetic modulo the order of the base point.
     order: PrimeField<N>,
 }
 
@@ -32,60 +33,63 @@ pub static P384: Curve<6> = Curve::new([
 ]);
 
 impl<const N: usize> Curve<N> {
-    /// Hex digits, as the standard has them: the prime, the order, b and the base point.
+    /// Creates a curve from its prime, order, coefficient b and base point, in hexadecimal.
     const fn new([prime, order, b, x, y]: [&str; 5]) -> Curve<N> {
         let field = PrimeField::new(hex(prime));
         let base = [field.inward(hex(x)), field.inward(hex(y)), field.one];
         Curve { b: field.inward(hex(b)), base, order: PrimeField::new(hex(order)), field }
     }
 
-    /// The public key to a secret one, which may be any random bytes: an uncompressed point (SEC 1, section
-    /// 2.3.3).
+    /// Computes the public key for a secret key, which may be any random bytes. The result is an
+    /// uncompressed point (SEC 1, section 2.3.3).
     pub fn public(&self, secret: &[u8]) -> Vec<u8> {
         let [x, y] = self.affine(self.multiple(secret, self.base));
         [&[4], &reversed(&bytes(&x))[..], &reversed(&bytes(&y))].concat()
     }
 
-    /// What both sides share; `None` if the other side's key is no point of the curve.
+    /// Computes the shared secret. Returns `None` if the peer's key is not a point on the curve.
     pub fn shared(&self, secret: &[u8], theirs: &[u8]) -> Option<Vec<u8>> {
-        let [x, _] = self.affine(self.multiple(secret, self.key(theirs)?));
+        let [x, _] = self.affine(self.multiple(secret, self.decode_point(theirs)?));
         Some(reversed(&bytes(&x)))
     }
 
-    /// Whether a public key has signed the message with this digest (FIPS 186-5, section 6.4.2). The signature is
-    /// r, then s.
+    /// Verifies an ECDSA signature of `digest` (FIPS 186-5, section 6.4.2). The signature is `r`
+    /// followed by `s`.
     pub fn has_signed(&self, key: &[u8], digest: &[u8], signature: &[u8]) -> bool {
-        let (Some(key), Some([r, s])) = (self.key(key), pair(signature)) else { return false };
+        let (Some(key), Some([r, s])) = (self.decode_point(key), pair(signature)) else {
+            return false;
+        };
         let digest = number(&reversed(&digest[..digest.len().min(8 * N)]));
         let inverse = self.order.inverse(self.order.inward(s));
-        let times = [digest, r].map(|a| self.order.product(a, inverse));
-        let [x, _] = self.affine(self.multiples([self.base, key], &digits(times), 2));
-        // If s is zero, so is x.
+        let scalars = [digest, r].map(|a| self.order.product(a, inverse));
+        let [x, _] = self.affine(self.multiples([self.base, key], &digits(scalars), 2));
+        // A zero `s` needs no separate check: it makes `x` zero, which cannot equal `r`.
         r != small(0) && self.order.has(s) && self.order.sum(x, small(0)) == r
     }
 
     #[cfg(test)]
-    /// Signs a digest: the nonce is no secret, and the same each time. Both are below the order.
+    /// Signs a digest with a fixed nonce, which is insecure and only for tests. The secret and the
+    /// digest must be less than the order.
     pub fn sign(&self, secret: &[u8], digest: &[u8]) -> Vec<u8> {
         let nonce = vec![3; 8 * N];
         let order = &self.order;
         let [r, _] = self.affine(self.multiple(&nonce, self.base));
         let [secret, nonce, digest] =
-            [secret, &nonce, digest].map(|of| order.inward(number(&reversed(of))));
+            [secret, &nonce, digest].map(|value| order.inward(number(&reversed(value))));
         let sum = order.sum(digest, order.product(order.inward(r), secret));
         let s = order.outward(order.product(order.inverse(nonce), sum));
         [reversed(&bytes(&r)), reversed(&bytes(&s))].concat()
     }
 
-    /// The point of a public key.
-    fn key(&self, key: &[u8]) -> Option<Point<N>> {
-        let place = pair(key.strip_prefix(&[4])?)?;
+    /// Decodes a public key. Returns `None` unless it is an uncompressed point on the curve.
+    fn decode_point(&self, key: &[u8]) -> Option<Point<N>> {
+        let coordinates = pair(key.strip_prefix(&[4])?)?;
         let field = &self.field;
-        let [x, y] = place.map(|a| field.inward(a));
+        let [x, y] = coordinates.map(|a| field.inward(a));
         let cube = field.product(field.product(x, x), x);
         let right = field.sum(field.difference(cube, self.triple(x)), self.b);
-        let is_there = place.iter().all(|a| field.has(*a)) && field.product(y, y) == right;
-        is_there.then_some([x, y, field.one])
+        let is_on_curve = coordinates.iter().all(|a| field.has(*a)) && field.product(y, y) == right;
+        is_on_curve.then_some([x, y, field.one])
     }
 
     fn multiple(&self, secret: &[u8], point: Point<N>) -> Point<N> {
@@ -99,13 +103,15 @@ impl<const N: usize> Curve<N> {
         multiples(points, digits, doublings, zero, |p, q| self.add(p, q))
     }
 
-    /// The sum of any two points (Renes, Costello, Batina: "Complete addition formulas for prime order
-    /// elliptic curves", algorithm 4).
+    /// Adds any two points, using algorithm 4 from Renes, Costello and Batina, "Complete addition
+    /// formulas for prime order elliptic curves".
     fn add(&self, [x1, y1, z1]: Point<N>, [x2, y2, z2]: Point<N>) -> Point<N> {
         let product = |a, b| self.field.product(a, b);
         let sum = |a, b| self.field.sum(a, b);
         let difference = |a, b| self.field.difference(a, b);
-        let (xx, yy, zz) = (product(x1, x2), product(y1, y2), product(z1, z2));
+        let xx = product(x1, x2);
+        let yy = product(y1, y2);
+        let zz = product(z1, z2);
         let mixed = |a1, b1, a2, b2, both| difference(product(sum(a1, b1), sum(a2, b2)), both);
         let xy = mixed(x1, y1, x2, y2, sum(xx, yy));
         let yz = mixed(y1, z1, y2, z2, sum(yy, zz));
@@ -113,8 +119,9 @@ impl<const N: usize> Curve<N> {
         let zz3 = self.triple(zz);
         let bzz = self.triple(difference(xz, product(self.b, zz)));
         let bxz = self.triple(difference(product(self.b, xz), sum(zz3, xx)));
-        let (low, high, rest) =
-            (difference(yy, bzz), sum(yy, bzz), difference(self.triple(xx), zz3));
+        let low = difference(yy, bzz);
+        let high = sum(yy, bzz);
+        let rest = difference(self.triple(xx), zz3);
         [
             difference(product(high, xy), product(yz, bxz)),
             sum(product(high, low), product(rest, bxz)),
@@ -126,17 +133,20 @@ impl<const N: usize> Curve<N> {
         self.field.sum(self.field.sum(a, a), a)
     }
 
-    /// Where a point is, out of Montgomery's form.
+    /// Converts a point to affine coordinates, and out of Montgomery form.
     fn affine(&self, [x, y, z]: Point<N>) -> [Number<N>; 2] {
         let inverse = self.field.inverse(z);
         [x, y].map(|a| self.field.outward(self.field.product(a, inverse)))
     }
 }
 
-/// Two numbers, highest bytes first.
+/// Parses two big-endian numbers of `8 * N` bytes each. Returns `None` for any other length.
 fn pair<const N: usize>(bytes: &[u8]) -> Option<[Number<N>; 2]> {
-    let half = |at| number(&reversed(&bytes[8 * N * at..8 * N * (at + 1)]));
-    (bytes.len() == 16 * N).then(|| [0, 1].map(half))
+    if bytes.len() != 16 * N {
+        return None;
+    }
+    let (first, second) = bytes.split_at(8 * N);
+    Some([number(&reversed(first)), number(&reversed(second))])
 }
 
 #[cfg(test)]

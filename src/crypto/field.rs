@@ -1,36 +1,41 @@
-//! Numbers modulo a prime, for the curves and for Poly1305. RSA has products of two primes, which only
-//! [`PrimeField::inverse`] does not work for.
+//! Constant-time modular arithmetic for the elliptic curves, Poly1305 and RSA.
 //!
-//! A number is `N` limbs of 64 bits, and `R` is 2^(64 * N). For products, one side stands in Montgomery's
-//! form: `x` as `x * R`. No branch and no index depends on a number's value.
+//! A number consists of `N` 64-bit limbs. Multiplication uses Montgomery form, which represents `x`
+//! as `x * R` with `R = 2^(64 * N)`. Only [`PrimeField::inverse`] needs a prime modulus, so RSA can
+//! use the other operations with its composite one.
 //!
-//! What works on limbs is always inlined: else the small programs would take twice as long for a product.
+//! The limb helpers are always inlined, because multiplication is otherwise twice as slow in
+//! size-optimised builds.
 
-/// A number below the prime, lowest limb first.
+/// A number as 64-bit limbs, least significant first.
 pub type Number<const N: usize> = [u64; N];
 
 pub struct PrimeField<const N: usize> {
     prime: Number<N>,
     /// `-1 / prime` modulo 2^64.
     inverse: u64,
-    /// `R` and `R * R` modulo the prime: 1 in Montgomery's form, and what brings a number there.
+    /// `R` modulo the prime, which is 1 in Montgomery form.
     pub one: Number<N>,
+    /// `R * R` modulo the prime. Multiplying by it converts a number to Montgomery form.
     square: Number<N>,
 }
 
 impl<const N: usize> PrimeField<N> {
-    /// The prime must be odd.
+    /// Precomputes the Montgomery constants for a modulus, which must be odd.
     pub const fn new(prime: Number<N>) -> PrimeField<N> {
-        // Each step doubles the bits that are right.
-        let (mut inverse, mut bits) = (1u64, 1);
+        // Newton's iteration: each step doubles the number of correct bits.
+        let mut inverse = 1u64;
+        let mut bits = 1;
         while bits < 64 {
             inverse = inverse.wrapping_mul(2u64.wrapping_sub(prime[0].wrapping_mul(inverse)));
             bits *= 2;
         }
         let inverse = inverse.wrapping_neg();
         let mut field = PrimeField { prime, inverse, one: small(0), square: small(0) };
-        // From the highest power of two below the prime to R and 2^N * R, and from there in six squares to R * R.
-        let (mut power, mut count) = (small(0), bit_len(&prime) - 1);
+        // Start at the highest power of two below the prime, and double it to reach R and then 2^N
+        // * R. Six Montgomery squarings turn that into R * R.
+        let mut power = small(0);
+        let mut count = bit_len(&prime) - 1;
         power[count / 64] = 1 << (count % 64);
         while count < 65 * N + 6 {
             let doubles = count < 65 * N;
@@ -44,20 +49,24 @@ impl<const N: usize> PrimeField<N> {
         field
     }
 
-    /// `a * b / R`, a limb of `b` at a time. Each step adds as many primes as make the lowest limb zero, and
-    /// drops that. `a` may be any limbs.
+    /// Computes the Montgomery product `a * b / R`. `a` need not be reduced.
+    ///
+    /// For each limb of `b`, this adds the multiple of the prime that makes the lowest limb zero,
+    /// and then shifts that limb out.
     pub const fn product(&self, a: Number<N>, b: Number<N>) -> Number<N> {
-        let (mut limbs, mut top, mut row) = ([0; N], 0, 0);
+        let mut limbs = [0; N];
+        let mut top = 0;
+        let mut row = 0;
         while row < N {
-            let first = sum_of(limbs[0], a[0], b[row], 0);
-            let times = (first as u64).wrapping_mul(self.inverse);
-            let mut carries = (first, sum_of(first as u64, self.prime[0], times, 0));
-            let mut at = 1;
-            while at < N {
-                let sum = sum_of(limbs[at], a[at], b[row], carries.0);
-                carries = (sum, sum_of(sum as u64, self.prime[at], times, carries.1));
-                limbs[at - 1] = carries.1 as u64;
-                at += 1;
+            let first = multiply_add(limbs[0], a[0], b[row], 0);
+            let factor = (first as u64).wrapping_mul(self.inverse);
+            let mut carries = (first, multiply_add(first as u64, self.prime[0], factor, 0));
+            let mut index = 1;
+            while index < N {
+                let sum = multiply_add(limbs[index], a[index], b[row], carries.0);
+                carries = (sum, multiply_add(sum as u64, self.prime[index], factor, carries.1));
+                limbs[index - 1] = carries.1 as u64;
+                index += 1;
             }
             let high = top as u128 + (carries.0 >> 64) + (carries.1 >> 64);
             limbs[N - 1] = high as u64;
@@ -68,91 +77,96 @@ impl<const N: usize> PrimeField<N> {
     }
 
     pub const fn sum(&self, a: Number<N>, b: Number<N>) -> Number<N> {
-        let (limbs, top) = more(a, b);
+        let (limbs, top) = add_limbs(a, b);
         self.reduced(limbs, top)
     }
 
     pub fn difference(&self, a: Number<N>, b: Number<N>) -> Number<N> {
-        let (limbs, below) = less(a, b);
-        more(limbs, self.prime.map(|limb| limb & below)).0
+        let (limbs, borrow) = subtract_limbs(a, b);
+        add_limbs(limbs, self.prime.map(|limb| limb & borrow)).0
     }
 
-    /// A number in Montgomery's form.
+    /// Converts a number to Montgomery form.
     pub const fn inward(&self, a: Number<N>) -> Number<N> {
         self.product(a, self.square)
     }
 
-    /// The opposite.
+    /// Converts a number out of Montgomery form.
     pub fn outward(&self, a: Number<N>) -> Number<N> {
         self.product(a, small(1))
     }
 
-    /// `1 / a`, which is `a` to the power of the prime minus 2. Both are in Montgomery's form.
+    /// Computes `1 / a` as `a^(prime - 2)`. The input and the result are in Montgomery form.
     pub fn inverse(&self, a: Number<N>) -> Number<N> {
-        self.power(a, &less(self.prime, small(2)).0)
+        self.power(a, &subtract_limbs(self.prime, small(2)).0)
     }
 
-    /// `a` to the power of an exponent that is no secret. Both are in Montgomery's form.
+    /// Raises `a` to a public exponent. `a` and the result are in Montgomery form.
     pub fn power(&self, a: Number<N>, exponent: &[u64]) -> Number<N> {
         let mut power = self.one;
-        for at in (0..bit_len(exponent)).rev() {
+        for index in (0..bit_len(exponent)).rev() {
             power = self.product(power, power);
-            if exponent[at / 64] >> (at % 64) & 1 == 1 {
+            if exponent[index / 64] >> (index % 64) & 1 == 1 {
                 power = self.product(power, a);
             }
         }
         power
     }
 
-    /// Whether these limbs are below the prime.
+    /// Returns whether a number is less than the prime.
     pub fn has(&self, limbs: Number<N>) -> bool {
-        less(limbs, self.prime).1 != 0
+        subtract_limbs(limbs, self.prime).1 != 0
     }
 
-    /// Subtracts the prime once, unless the number is below it.
+    /// Subtracts the prime unless the number is already less than it. `top` is the carry limb.
     const fn reduced(&self, limbs: Number<N>, top: u64) -> Number<N> {
-        let (less, below) = less(limbs, self.prime);
-        either(below.wrapping_add(top), limbs, less)
+        let (difference, borrow) = subtract_limbs(limbs, self.prime);
+        either(borrow.wrapping_add(top), limbs, difference)
     }
 }
 
-/// `a + b * times`, and the high half of `before`.
+/// Computes `a + b * factor` plus the carry in the high half of `previous`.
 #[inline(always)]
-const fn sum_of(a: u64, b: u64, times: u64, before: u128) -> u128 {
-    a as u128 + b as u128 * times as u128 + (before >> 64)
+const fn multiply_add(a: u64, b: u64, factor: u64, previous: u128) -> u128 {
+    a as u128 + b as u128 * factor as u128 + (previous >> 64)
 }
 
-/// `a + b`, and what is above the limbs.
+/// Returns `a + b` and the carry.
 #[inline(always)]
-const fn more<const N: usize>(a: Number<N>, b: Number<N>) -> (Number<N>, u64) {
-    let (mut limbs, mut sum, mut at) = ([0; N], 0, 0);
-    while at < N {
-        sum = a[at] as u128 + b[at] as u128 + (sum >> 64);
-        limbs[at] = sum as u64;
-        at += 1;
+const fn add_limbs<const N: usize>(a: Number<N>, b: Number<N>) -> (Number<N>, u64) {
+    let mut limbs = [0; N];
+    let mut sum = 0;
+    let mut index = 0;
+    while index < N {
+        sum = a[index] as u128 + b[index] as u128 + (sum >> 64);
+        limbs[index] = sum as u64;
+        index += 1;
     }
     (limbs, (sum >> 64) as u64)
 }
 
-/// `a - b`, and all bits if that is below zero.
+/// Returns `a - b` and a borrow mask, which is all ones if `a < b` and zero otherwise.
 #[inline(always)]
-const fn less<const N: usize>(a: Number<N>, b: Number<N>) -> (Number<N>, u64) {
-    let (mut limbs, mut rest, mut at) = ([0; N], 0i128, 0);
-    while at < N {
-        rest = a[at] as i128 - b[at] as i128 + (rest >> 64);
-        limbs[at] = rest as u64;
-        at += 1;
+const fn subtract_limbs<const N: usize>(a: Number<N>, b: Number<N>) -> (Number<N>, u64) {
+    let mut limbs = [0; N];
+    let mut rest = 0i128;
+    let mut index = 0;
+    while index < N {
+        rest = a[index] as i128 - b[index] as i128 + (rest >> 64);
+        limbs[index] = rest as u64;
+        index += 1;
     }
     (limbs, (rest >> 64) as u64)
 }
 
-/// `a` if all bits of the mask are set, `b` if none is.
+/// Selects `a` if `mask` is all ones and `b` if it is zero, without branching.
 #[inline(always)]
 pub const fn either<const N: usize>(mask: u64, a: Number<N>, b: Number<N>) -> Number<N> {
-    let (mut limbs, mut at) = ([0; N], 0);
-    while at < N {
-        limbs[at] = a[at] & mask | b[at] & !mask;
-        at += 1;
+    let mut limbs = [0; N];
+    let mut index = 0;
+    while index < N {
+        limbs[index] = a[index] & mask | b[index] & !mask;
+        index += 1;
     }
     limbs
 }
@@ -163,42 +177,44 @@ pub const fn small<const N: usize>(number: u64) -> Number<N> {
     limbs
 }
 
-/// The number that `16 * N` hex digits stand for.
+/// Parses exactly `16 * N` hexadecimal digits.
 pub const fn hex<const N: usize>(digits: &str) -> Number<N> {
-    let (digits, mut limbs, mut at) = (digits.as_bytes(), [0; N], 0);
-    while at < 16 * N {
-        let digit = (digits[at] as char).to_digit(16).expect("a hex digit");
-        limbs[N - 1 - at / 16] = limbs[N - 1 - at / 16] << 4 | digit as u64;
-        at += 1;
+    let digits = digits.as_bytes();
+    let mut limbs = [0; N];
+    let mut index = 0;
+    while index < 16 * N {
+        let digit = (digits[index] as char).to_digit(16).expect("a hex digit");
+        limbs[N - 1 - index / 16] = limbs[N - 1 - index / 16] << 4 | digit as u64;
+        index += 1;
     }
     limbs
 }
 
-/// The number that at most `8 * N` bytes stand for, lowest byte first.
+/// Parses a little-endian number of at most `8 * N` bytes.
 pub fn number<const N: usize>(bytes: &[u8]) -> Number<N> {
     let mut limbs = small(0);
     fill(&mut limbs, bytes);
     limbs
 }
 
-/// Apart, so that the lengths share its code.
+/// The non-generic part of [`number`], which is compiled only once.
 fn fill(limbs: &mut [u64], bytes: &[u8]) {
     for (limb, bytes) in limbs.iter_mut().zip(bytes.chunks(8)) {
         *limb = bytes.iter().rfold(0, |limb, byte| limb << 8 | u64::from(*byte));
     }
 }
 
-/// The opposite.
+/// Serializes a number as little-endian bytes.
 pub fn bytes(number: &[u64]) -> Vec<u8> {
     number.iter().flat_map(|limb| limb.to_le_bytes()).collect()
 }
 
-/// Most keys and signatures have their highest byte first.
+/// Reverses the byte order. Most keys and signatures are encoded big-endian.
 pub fn reversed(bytes: &[u8]) -> Vec<u8> {
     bytes.iter().rev().copied().collect()
 }
 
-/// How many bits a number has, without zeros in front.
+/// Returns the number of significant bits.
 const fn bit_len(number: &[u64]) -> usize {
     let mut top = number.len() - 1;
     while top > 0 && number[top] == 0 {

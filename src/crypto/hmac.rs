@@ -1,29 +1,36 @@
-//! HMAC (RFC 2104): a keyed digest that only holders of the key can make. And HKDF (RFC 5869): keys from a secret, one
-//! for each purpose named. HMAC first makes a uniform key from a secret that may not be one (section 2.2).
+//! HMAC (RFC 2104), HKDF (RFC 5869) and constant-time comparison.
+//!
+//! HKDF-Extract (section 2.2) is a plain HMAC, so it has no function of its own.
 
 use super::sha2::Hash;
 use std::hint::black_box;
 
-/// The message authentication code of `message` under `key`, of any length. It is as long as the hash's
-/// digest.
+const INNER_PAD: u8 = 0x36;
+const OUTER_PAD: u8 = 0x5c;
+
+/// Computes the HMAC of `message`. The key may have any length, and the result is one digest long.
 pub fn hmac(hash: Hash, key: &[u8], message: &[u8]) -> Vec<u8> {
     let len = hash.block_len();
-    // Filled up with zeros to a block. A longer key's digest stands for it.
+    // A key longer than a block is hashed first. The key is then zero-padded to the block size.
     let mut key = if key.len() > len { hash.digest(key) } else { key.to_vec() };
     key.resize(len, 0);
-    let with = |mask: u8, message: &[u8]| {
-        let key: Vec<u8> = key.iter().map(|byte| byte ^ mask).collect();
-        hash.digest(&[&key, message].concat())
-    };
-    with(0x5c, &with(0x36, message))
+    let inner = keyed_digest(hash, &key, INNER_PAD, message);
+    keyed_digest(hash, &key, OUTER_PAD, &inner)
 }
 
-/// The same with SHA-256.
+/// Hashes `key`, with every byte XORed with `pad`, followed by `message`.
+fn keyed_digest(hash: Hash, key: &[u8], pad: u8, message: &[u8]) -> Vec<u8> {
+    let key: Vec<u8> = key.iter().map(|byte| byte ^ pad).collect();
+    hash.digest(&[&key, message].concat())
+}
+
+/// Computes HMAC-SHA-256.
 pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
     hmac(Hash::Sha256, key, message).try_into().expect("32 bytes")
 }
 
-/// Fills `out`, at most 255 digests, with key material for the purpose that `info` names (section 2.3).
+/// Fills `out` with key material using HKDF-Expand (section 2.3). `out` must be at most 255 digests
+/// long.
 pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
     let mut block = Vec::new();
     for (number, chunk) in (1..=u8::MAX).zip(out.chunks_mut(prk.len())) {
@@ -32,14 +39,13 @@ pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
     }
 }
 
-/// Compares secrets. How long that takes tells their lengths, never how much of them agrees.
+/// Compares two byte strings in time that depends only on their lengths.
 pub fn same(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
     }
     let differing = a.iter().zip(b).fold(0, |bits, (x, y)| bits | (x ^ y));
-    // Hidden from the optimiser, which might stop at the first difference if it
-    // saw that only "zero or not" is asked.
+    // Without `black_box`, the optimiser could exit the loop at the first difference.
     black_box(differing) == 0
 }
 

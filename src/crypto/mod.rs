@@ -1,15 +1,15 @@
-//! Cryptographic primitives, written out because there is nothing beneath std:
-//! X25519 for two sides to agree on a secret, HKDF-SHA-256 to make keys of it and of
-//! a pre-shared one, ChaCha20-Poly1305 to seal texts under them, base64 to carry all
-//! that in lines, and a comparison for proofs. AES-GCM, SHA-384, SHA-512, P-256, P-384 and
-//! signatures are for TLS servers alone.
+//! Cryptographic primitives, implemented here because std has none.
 //!
-//! Each is a pure function of its input, checked against every vector of its
-//! standard. None branches or indexes on a secret; lengths are not secret.
+//! The link between agent and manager uses X25519, HKDF-SHA-256, ChaCha20-Poly1305 and base64.
+//! AES-GCM, SHA-384, SHA-512, P-256, P-384 and signature verification are needed only for TLS.
 //!
-//! That no pair of key and nonce seals two texts is the caller's duty: it would give both away, and the means to forge
-//! more. Nothing tells the compiler or the processor to keep secrets out of branches. Where that matters, let WireGuard
-//! or SSH carry the link.
+//! Every primitive is a pure function, tested against its standard's vectors. The code is written
+//! to be constant-time: no branch or array index depends on a secret, although lengths are treated
+//! as public. The compiler and the CPU do not guarantee this, so where side channels matter, tunnel
+//! the link through WireGuard or SSH.
+//!
+//! Callers must never reuse a nonce with the same key, which would reveal both plaintexts and allow
+//! forgery.
 
 mod aead;
 mod aes;

@@ -1,14 +1,18 @@
-//! Multiples of points, for every curve with a formula that adds any two of them. No branch and no index
-//! depends on how often a point counts, as key agreement keeps that secret.
+//! Scalar multiplication for any curve that has a complete addition formula.
+//!
+//! No branch or index depends on the scalar, which is secret during key agreement.
 
 use super::field::{Number, either};
 
-/// A point as X, Y and Z, in Montgomery's form: it is at (X / Z, Y / Z).
+/// A point in projective coordinates X, Y and Z, each in Montgomery form. Its affine coordinates
+/// are (X / Z, Y / Z).
 pub type Point<const N: usize> = [Number<N>; 3];
 
-/// The sum of multiples of two points. For each digit, it doubles the sum so many times, and then adds the first
-/// point as often as the digit's higher two bits say, and the second as often as the lower two. `zero` is the point
-/// that changes no sum.
+/// Computes `a * P + b * Q` with a fixed window (Shamir's trick).
+///
+/// Each of the `digits` holds two bits of `a` above two bits of `b`, most significant first. For
+/// each digit, the accumulator is doubled `doublings` times and the matching combination of the two
+/// points is added. `zero` is the identity element.
 pub fn multiples<const N: usize>(
     points: [Point<N>; 2],
     digits: &[u8],
@@ -16,24 +20,36 @@ pub fn multiples<const N: usize>(
     zero: Point<N>,
     add: impl Fn(Point<N>, Point<N>) -> Point<N>,
 ) -> Point<N> {
-    let mut sums = [zero; 16];
-    for at in 1..16 {
-        let (before, point) = if at % 4 == 0 { (at - 4, points[0]) } else { (at - 1, points[1]) };
-        sums[at] = add(sums[before], point);
+    // `table[4 * i + j]` is `i * P + j * Q`.
+    let mut table = [zero; 16];
+    for index in 1..16 {
+        table[index] = if index % 4 == 0 {
+            add(table[index - 4], points[0])
+        } else {
+            add(table[index - 1], points[1])
+        };
     }
-    digits.iter().fold(zero, |result, digit| {
-        let result = (0..doublings).fold(result, |result, _| add(result, result));
-        let chosen = (0u8..).zip(sums).fold(result, |chosen, (at, sum)| {
-            // All ones for this digit.
-            let mask = (u64::from(at ^ digit).wrapping_sub(1) >> 63).wrapping_neg();
-            std::array::from_fn(|at| either(mask, sum[at], chosen[at]))
-        });
-        add(result, chosen)
-    })
+
+    let mut result = zero;
+    for &digit in digits {
+        for _ in 0..doublings {
+            result = add(result, result);
+        }
+        // Read every entry, so that the memory access pattern does not reveal the digit.
+        let mut selected = result;
+        for (index, entry) in (0u8..).zip(table) {
+            // All ones if `index == digit`, otherwise zero.
+            let mask = (u64::from(index ^ digit).wrapping_sub(1) >> 63).wrapping_neg();
+            selected = std::array::from_fn(|axis| either(mask, entry[axis], selected[axis]));
+        }
+        result = add(result, selected);
+    }
+    result
 }
 
-/// The digits that count each point as often as its number says, with two doublings each.
+/// Interleaves two scalars into digits for [`multiples`], to be used with two doublings per digit.
 pub fn digits<const N: usize>(numbers: [Number<N>; 2]) -> Vec<u8> {
-    let both = |at: usize| numbers.map(|number| (number[at / 32] >> (at % 32 * 2) & 3) as u8);
-    (0..32 * N).rev().map(both).map(|[first, second]| first << 2 | second).collect()
+    let bit_pairs =
+        |index: usize| numbers.map(|number| (number[index / 32] >> (index % 32 * 2) & 3) as u8);
+    (0..32 * N).rev().map(bit_pairs).map(|[first, second]| first << 2 | second).collect()
 }

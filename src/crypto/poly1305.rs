@@ -1,5 +1,7 @@
-//! Poly1305 (RFC 8439, section 2.5): the text's 16-byte blocks as coefficients of a polynomial,
-//! evaluated at a secret point modulo 2^130 - 5. A key is for one text.
+//! The Poly1305 one-time authenticator (RFC 8439, section 2.5).
+//!
+//! The message's 16-byte blocks are the coefficients of a polynomial that is evaluated at a secret
+//! point modulo 2^130 - 5. A key must be used for only one message.
 
 use super::field::{Number, PrimeField, small};
 
@@ -8,15 +10,17 @@ pub const BLOCK_LEN: usize = 16;
 const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 4, u64::MAX, 3, 0]);
 
 pub struct Poly1305 {
-    /// In Montgomery's form, so that its product with the sum is a plain number.
+    /// The evaluation point `r`, in Montgomery form so that multiplying `sum` by it gives an
+    /// ordinary number.
     point: Number<4>,
     sum: Number<4>,
-    /// Added to the polynomial's value at the end, modulo 2^128.
+    /// The value `s`, which is added to the result modulo 2^128.
     mask: u128,
 }
 
 impl Poly1305 {
-    /// Begins a text under a one-time `key`: the point, which is clamped, and the mask.
+    /// Creates an authenticator from a one-time key, which consists of `r` (before clamping) and
+    /// `s`.
     pub fn new(key: &[u8; 32]) -> Poly1305 {
         let point = block(&key[..BLOCK_LEN]) & 0x0fff_fffc_0fff_fffc_0fff_fffc_0fff_ffff;
         Poly1305 {
@@ -26,14 +30,14 @@ impl Poly1305 {
         }
     }
 
-    /// Adds `text`, filled up with zeros to whole blocks.
+    /// Absorbs `text`, zero-padded to a whole number of blocks.
     pub fn padded(&mut self, text: &[u8]) {
         text.chunks(BLOCK_LEN).for_each(|chunk| self.add(block(chunk), 1));
     }
 
-    /// `sum = (sum + block) * point`, with `above` on top of the block.
-    fn add(&mut self, block: u128, above: u64) {
-        let sum = FIELD.sum(self.sum, [block as u64, (block >> 64) as u64, above, 0]);
+    /// Computes `sum = (sum + block) * point`, with `high_bit` as bit 128 of the block.
+    fn add(&mut self, block: u128, high_bit: u64) {
+        let sum = FIELD.sum(self.sum, [block as u64, (block >> 64) as u64, high_bit, 0]);
         self.sum = FIELD.product(sum, self.point);
     }
 
@@ -43,7 +47,7 @@ impl Poly1305 {
     }
 }
 
-/// At most 16 bytes, filled up with zeros.
+/// Reads up to 16 bytes as a little-endian integer.
 fn block(bytes: &[u8]) -> u128 {
     let mut block = [0; BLOCK_LEN];
     block[..bytes.len()].copy_from_slice(bytes);

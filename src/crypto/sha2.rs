@@ -1,20 +1,22 @@
-//! SHA-256, SHA-384 and SHA-512 (FIPS 180-4). They name contents, and digest secrets for HMAC: no branch and
-//! no index depends on what is digested, only on its length.
+//! SHA-256, SHA-384 and SHA-512 (FIPS 180-4).
+//!
+//! HMAC hashes secrets, so no branch or index depends on the message, only on its length.
 
-/// The first 32 bits of the fractional parts of the square roots of the first 16 primes. SHA-384 begins with the last 8,
-/// the others with the first.
+/// The initial hash values: the first 32 bits of the fractional parts of the square roots of the
+/// first 16 primes. SHA-384 uses the last eight, and the other hashes the first eight.
 const INITIAL: [u32; 16] = [
     0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
     0xcbbb9d5d, 0x629a292a, 0x9159015a, 0x152fecd8, 0x67332667, 0x8eb44a87, 0xdb0c2e0d, 0x47b5481d,
 ];
 
-/// The 32 bits that follow, for SHA-384 and SHA-512.
-const INITIAL_MORE: [u32; 16] = [
+/// The low halves of the 64-bit initial hash values of SHA-384 and SHA-512.
+const INITIAL_LOW: [u32; 16] = [
     0xf3bcc908, 0x84caa73b, 0xfe94f82b, 0x5f1d36f1, 0xade682d1, 0x2b3e6c1f, 0xfb41bd6b, 0x137e2179,
     0xc1059ed8, 0x367cd507, 0x3070dd17, 0xf70e5939, 0xffc00b31, 0x68581511, 0x64f98fa7, 0xbefa4fa4,
 ];
 
-/// The first 32 bits of the fractional parts of the cube roots of the first 80 primes. SHA-256 uses 64.
+/// The round constants: the first 32 bits of the fractional parts of the cube roots of the first 80
+/// primes. SHA-256 uses the first 64.
 const ROUND: [u32; 80] = [
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
@@ -28,8 +30,8 @@ const ROUND: [u32; 80] = [
     0x28db77f5, 0x32caab7b, 0x3c9ebe0a, 0x431d67c4, 0x4cc5d4be, 0x597f299c, 0x5fcb6fab, 0x6c44198c,
 ];
 
-/// The 32 bits that follow, for SHA-384 and SHA-512.
-const ROUND_MORE: [u32; 80] = [
+/// The low halves of the 64-bit round constants of SHA-384 and SHA-512.
+const ROUND_LOW: [u32; 80] = [
     0xd728ae22, 0x23ef65cd, 0xec4d3b2f, 0x8189dbbc, 0xf348b538, 0xb605d019, 0xaf194f9b, 0xda6d8118,
     0xa3030242, 0x45706fbe, 0x4ee4b28c, 0xd5ffb4e2, 0xf27b896f, 0x3b1696b1, 0x25c71235, 0xcf692694,
     0x9ef14ad2, 0x384f25e3, 0x8b8cd5b5, 0x77ac9c65, 0x592b0275, 0x6ea6e483, 0xbd41fbd4, 0x831153b5,
@@ -50,15 +52,16 @@ pub enum Hash {
 }
 
 impl Hash {
-    /// 32, 48 or 64 bytes.
+    /// Hashes `message`. The digest is 32, 48 or 64 bytes long.
     pub fn digest(self, message: &[u8]) -> Vec<u8> {
         let (first, words) = match self {
             Hash::Sha256 => return sha256(message).to_vec(),
             Hash::Sha384 => (8, 6),
             Hash::Sha512 => (0, 8),
         };
-        let mut state = std::array::from_fn(|at| long(&INITIAL, &INITIAL_MORE, first + at));
-        blocks(message, self.block_len(), |block| compress_64(&mut state, block));
+        let mut state =
+            std::array::from_fn(|index| join_halves(&INITIAL, &INITIAL_LOW, first + index));
+        for_each_block(message, self.block_len(), |block| compress_64(&mut state, block));
         state[..words].iter().flat_map(|word| word.to_be_bytes()).collect()
     }
 
@@ -72,57 +75,64 @@ impl Hash {
 
 pub fn sha256(message: &[u8]) -> [u8; 32] {
     let mut state = *INITIAL.first_chunk().expect("8 words");
-    blocks(message, Hash::Sha256.block_len(), |block| compress_32(&mut state, block));
+    for_each_block(message, Hash::Sha256.block_len(), |block| compress_32(&mut state, block));
     state.map(u32::to_be_bytes).as_flattened().try_into().expect("32 bytes")
 }
 
-/// A word of 64 bits, whose halves are in two tables.
-fn long(high: &[u32], low: &[u32], at: usize) -> u64 {
-    u64::from(high[at]) << 32 | u64::from(low[at])
+/// Assembles a 64-bit constant from the tables of its high and low halves.
+fn join_halves(high: &[u32], low: &[u32], index: usize) -> u64 {
+    u64::from(high[index]) << 32 | u64::from(low[index])
 }
 
-/// Calls `work` with each block of the message. After it come a one bit, zeros, and its length in bits, for
-/// which there is an eighth of a block.
-fn blocks(message: &[u8], len: usize, mut work: impl FnMut(&[u8])) {
+/// Calls `compress` for each `len`-byte block of the padded message.
+///
+/// The padding is a one bit, zeros, and the message's length in bits, which occupies the last
+/// eighth of a block.
+fn for_each_block(message: &[u8], len: usize, mut compress: impl FnMut(&[u8])) {
     let whole = message.chunks_exact(len);
     let rest = whole.remainder();
-    whole.for_each(&mut work);
+    whole.for_each(&mut compress);
     let mut last = [0; 256];
     last[..rest.len()].copy_from_slice(rest);
     last[rest.len()] = 0x80;
     let end = (rest.len() + 1 + len / 8).next_multiple_of(len);
     last[end - 8..end].copy_from_slice(&(message.len() as u64).wrapping_mul(8).to_be_bytes());
-    last[..end].chunks_exact(len).for_each(work);
+    last[..end].chunks_exact(len).for_each(compress);
 }
 
-/// Makes the function that digests a block, for words of one size. `turns` are the standard's rotations
-/// for its functions Σ0, Σ1, σ0 and σ1; the last one of each σ is a shift.
+/// Defines the compression function for one word size.
+///
+/// `rotations` lists the rotation amounts of the standard's functions Σ0, Σ1, σ0 and σ1. The last
+/// amount of each σ is a shift.
 macro_rules! compression {
-    ($name:ident, $word:ty, $rounds:literal, $constant:expr, $turns:expr) => {
+    ($name:ident, $word:ty, $rounds:literal, $constant:expr, $rotations:expr) => {
         fn $name(state: &mut [$word; 8], block: &[u8]) {
-            let turned = |x: $word, by: [u32; 2]| x.rotate_right(by[0]) ^ x.rotate_right(by[1]);
-            let [big0, big1, small0, small1]: [[u32; 3]; 4] = $turns;
-            let big = |x: $word, [a, b, c]: [u32; 3]| turned(x, [a, b]) ^ x.rotate_right(c);
-            let small = |x: $word, [a, b, c]: [u32; 3]| turned(x, [a, b]) ^ x >> c;
+            let xor_rotations =
+                |x: $word, by: [u32; 2]| x.rotate_right(by[0]) ^ x.rotate_right(by[1]);
+            let [big0, big1, small0, small1]: [[u32; 3]; 4] = $rotations;
+            let big_sigma =
+                |x: $word, [a, b, c]: [u32; 3]| xor_rotations(x, [a, b]) ^ x.rotate_right(c);
+            let small_sigma = |x: $word, [a, b, c]: [u32; 3]| xor_rotations(x, [a, b]) ^ x >> c;
             let mut words = [0; $rounds];
             for (word, bytes) in words.iter_mut().zip(block.chunks_exact(size_of::<$word>())) {
                 *word = bytes.iter().fold(0, |word, byte| word << 8 | <$word>::from(*byte));
             }
             for t in 16..$rounds {
-                words[t] = small(words[t - 15], small0)
+                words[t] = small_sigma(words[t - 15], small0)
                     .wrapping_add(words[t - 16])
-                    .wrapping_add(small(words[t - 2], small1))
+                    .wrapping_add(small_sigma(words[t - 2], small1))
                     .wrapping_add(words[t - 7]);
             }
             let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = *state;
             for (t, word) in words.into_iter().enumerate() {
                 let choice = (e & f) ^ (!e & g);
                 let constant: $word = $constant(t);
-                let more = h.wrapping_add(big(e, big1)).wrapping_add(choice);
-                let more = more.wrapping_add(constant).wrapping_add(word);
+                let t1 = h.wrapping_add(big_sigma(e, big1)).wrapping_add(choice);
+                let t1 = t1.wrapping_add(constant).wrapping_add(word);
                 let majority = (a & b) ^ (a & c) ^ (b & c);
-                (h, g, f, e) = (g, f, e, d.wrapping_add(more));
-                (d, c, b, a) = (c, b, a, more.wrapping_add(big(a, big0)).wrapping_add(majority));
+                (h, g, f, e) = (g, f, e, d.wrapping_add(t1));
+                (d, c, b, a) =
+                    (c, b, a, t1.wrapping_add(big_sigma(a, big0)).wrapping_add(majority));
             }
             for (word, add) in state.iter_mut().zip([a, b, c, d, e, f, g, h]) {
                 *word = word.wrapping_add(add);
@@ -142,7 +152,7 @@ compression!(
     compress_64,
     u64,
     80,
-    |t: usize| long(&ROUND, &ROUND_MORE, t),
+    |t: usize| join_halves(&ROUND, &ROUND_LOW, t),
     [[28, 34, 39], [14, 18, 41], [1, 8, 7], [19, 61, 6]]
 );
 

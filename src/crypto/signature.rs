@@ -1,5 +1,6 @@
-//! Signatures of certificates and of TLS servers. Everything here is public, so how long it takes may
-//! depend on it.
+//! Verification of the signatures in certificates and TLS handshakes.
+//!
+//! All inputs are public, so this code need not run in constant time.
 
 use super::curve::{P256, P384};
 use super::sha2::Hash;
@@ -7,10 +8,10 @@ use super::sha2::Hash;
 mod ed25519;
 mod rsa;
 
-/// A public key, as its parts stand in a certificate.
+/// A public key, in the encoding that certificates use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PublicKey<'a> {
-    /// Modulus and exponent, highest byte first.
+    /// The modulus and exponent, both big-endian.
     Rsa(&'a [u8], &'a [u8]),
     /// An uncompressed point (SEC 1).
     P256(&'a [u8]),
@@ -21,20 +22,22 @@ pub enum PublicKey<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scheme {
     Pkcs1(Hash),
-    /// The salt is as long as the hash.
+    /// RSASSA-PSS with a salt as long as the digest.
     Pss(Hash),
     Ecdsa(Hash),
     Ed25519,
 }
 
 impl PublicKey<'_> {
-    /// Whether signatures of a key as long as this can be verified.
+    /// Returns whether the key's size is supported. Only very large RSA keys are not.
     pub fn is_known(&self) -> bool {
         !matches!(self, PublicKey::Rsa(modulus, _) if 8 * modulus.len() > *rsa::MODULUS_BITS.end() + 8)
     }
 
-    /// Whether this key has signed the message. For ECDSA, the signature is r and s, each as long as the
-    /// curve's coordinates, without DER.
+    /// Verifies a signature of `message`.
+    ///
+    /// An ECDSA signature must be `r` followed by `s`, each as long as a coordinate, rather than
+    /// DER.
     pub fn has_signed(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
         match (*self, scheme) {
             (PublicKey::Rsa(modulus, exponent), scheme) => {

@@ -1,5 +1,4 @@
-//! What the tests of several primitives share: hexadecimal the way the standards
-//! print it, and the texts that RFC 8439 uses more than once.
+//! Shared test helpers: hexadecimal parsing, and plaintexts that recur in RFC 8439.
 
 /// Sections 2.4.2 and 2.8.2.
 pub const SUNSCREEN: &[u8] = b"Ladies and Gentlemen of the class of '99: If I could offer \

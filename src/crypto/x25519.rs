@@ -1,22 +1,20 @@
-//! X25519 (RFC 7748, section 5): two sides that each know one secret number and the other's
-//! public one arrive at the same shared secret; who sees both public ones does not. No branch and no
-//! index depends on a secret.
+//! X25519 Diffie-Hellman key agreement (RFC 7748, section 5), in constant time.
 
 use super::field::{Number, PrimeField, bytes, either, number, small};
 
 const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 18, u64::MAX, u64::MAX, u64::MAX >> 1]);
-/// (A - 2) / 4 of the curve.
+/// The curve constant (A - 2) / 4.
 const A24: Number<4> = small(121_665);
-/// The point that public keys are multiples of.
+/// The u-coordinate of the base point.
 const BASE: Number<4> = small(9);
 
-/// The public key to a secret one, which may be any 32 random bytes.
+/// Computes the public key for a secret key, which may be any 32 random bytes.
 pub fn x25519_public(secret: &[u8; 32]) -> [u8; 32] {
     multiply(secret, BASE)
 }
 
-/// What both sides share; `None` if the other side's key is one of the few with which
-/// everybody would arrive at zero.
+/// Computes the shared secret. Returns `None` if the peer's key has low order, which would make the
+/// secret all zeros.
 pub fn x25519_shared(secret: &[u8; 32], theirs: &[u8; 32]) -> Option<[u8; 32]> {
     let mut theirs = *theirs;
     theirs[31] &= 127;
@@ -25,22 +23,31 @@ pub fn x25519_shared(secret: &[u8; 32], theirs: &[u8; 32]) -> Option<[u8; 32]> {
     (!is_zero).then_some(shared)
 }
 
-/// The Montgomery ladder: as many steps, and the same ones, for every secret.
+/// Multiplies `point` by the clamped secret with a Montgomery ladder, which performs the same
+/// operations for every scalar. The variable names follow the RFC.
 fn multiply(secret: &[u8; 32], point: Number<4>) -> [u8; 32] {
     let mut scalar = *secret;
     scalar[0] &= 248;
     scalar[31] = scalar[31] & 127 | 64;
     let square = |a| FIELD.product(a, a);
-    let (x1, a24) = (FIELD.inward(point), FIELD.inward(A24));
-    let (mut x2, mut z2, mut x3, mut z3) = (FIELD.one, small(0), x1, FIELD.one);
+    let x1 = FIELD.inward(point);
+    let a24 = FIELD.inward(A24);
+    let mut x2 = FIELD.one;
+    let mut z2 = small(0);
+    let mut x3 = x1;
+    let mut z3 = FIELD.one;
     for at in (0..255).rev() {
         let mask = 0u64.wrapping_sub(u64::from(scalar[at / 8] >> (at % 8) & 1));
         (x2, x3) = (either(mask, x3, x2), either(mask, x2, x3));
         (z2, z3) = (either(mask, z3, z2), either(mask, z2, z3));
-        let (a, b) = (FIELD.sum(x2, z2), FIELD.difference(x2, z2));
-        let (c, d) = (FIELD.sum(x3, z3), FIELD.difference(x3, z3));
-        let (da, cb) = (FIELD.product(d, a), FIELD.product(c, b));
-        let (aa, bb) = (square(a), square(b));
+        let a = FIELD.sum(x2, z2);
+        let b = FIELD.difference(x2, z2);
+        let c = FIELD.sum(x3, z3);
+        let d = FIELD.difference(x3, z3);
+        let da = FIELD.product(d, a);
+        let cb = FIELD.product(c, b);
+        let aa = square(a);
+        let bb = square(b);
         let e = FIELD.difference(aa, bb);
         x3 = square(FIELD.sum(da, cb));
         z3 = FIELD.product(x1, square(FIELD.difference(da, cb)));

@@ -51,10 +51,10 @@ fn vectors_of_rfc_4648_match() {
 fn letters_and_their_values_match_the_alphabet() {
     for byte in 0..=255 {
         let place = ALPHABET.iter().position(|&letter| letter == byte);
-        assert_eq!(value(byte), place.map_or(0, |at| at as u8), "{byte}");
+        assert_eq!(decode_sextet(byte), place.map_or(0, |at| at as u8), "{byte}");
     }
     for sextet in 0..64 {
-        assert_eq!(letter(sextet), ALPHABET[usize::from(sextet)], "{sextet}");
+        assert_eq!(encode_sextet(sextet), ALPHABET[usize::from(sextet)], "{sextet}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The authors' cases, and those of Project Wycheproof.
+//! Test vectors from the GCM specification and from Project Wycheproof.
 
 use super::super::tests::{array, bytes};
 use super::*;

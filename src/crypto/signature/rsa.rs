@@ -1,17 +1,17 @@
-//! Signatures of RSA (RFC 8017), for verification alone.
+//! RSA signature verification (RFC 8017).
 
 use super::super::field::{PrimeField, bytes, number, reversed};
 use super::super::sha2::Hash;
 use super::Scheme;
 use std::ops::RangeInclusive;
 
-/// Old devices have the shortest keys. Longer ones than the longest are hardly in use, and take long and much
-/// of a small stack.
+/// The supported key sizes. Old devices still use 1024-bit keys. Keys above 4096 bits are rare,
+/// slow to verify and would need too much stack.
 pub const MODULUS_BITS: RangeInclusive<usize> = 1024..=4096;
 
-/// Whether the key of this modulus and exponent has signed the message. No scheme of other keys fits.
+/// Verifies a signature. `key` is the modulus and exponent. A scheme other than RSA always fails.
 pub fn has_signed(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
-    let [modulus, exponent] = key.map(trimmed);
+    let [modulus, exponent] = key.map(strip_leading_zeros);
     let bits = 8 * modulus.len() - modulus.first().map_or(0, |byte| byte.leading_zeros() as usize);
     let is_odd = |number: &[u8]| number.last().is_some_and(|byte| byte % 2 == 1);
     let is_key = MODULUS_BITS.contains(&bits) && is_odd(modulus) && is_odd(exponent);
@@ -30,11 +30,11 @@ pub fn has_signed(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[
     }
 }
 
-fn trimmed(number: &[u8]) -> &[u8] {
+fn strip_leading_zeros(number: &[u8]) -> &[u8] {
     &number[number.iter().take_while(|byte| **byte == 0).count()..]
 }
 
-/// As long as the modulus.
+/// Computes `signature ^ exponent % modulus` as big-endian bytes of the modulus's length.
 fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> Vec<u8> {
     let field = PrimeField::<N>::new(number(&reversed(modulus)));
     let signature = field.inward(number(&reversed(signature)));
@@ -42,18 +42,18 @@ fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> V
     reversed(&bytes(&field.outward(power))[..modulus.len()])
 }
 
-/// Section 9.2: the only encoding that counts, whose length is that of the modulus.
+/// Builds the only valid EMSA-PKCS1-v1_5 encoding of `digest` in `len` bytes (section 9.2).
 fn pkcs1(digest: &[u8], len: usize) -> Vec<u8> {
     let digest_len = digest.len() as u8;
-    // SHA-256, SHA-384 and SHA-512 have the numbers 1, 2 and 3.
+    // The object identifiers of SHA-256, SHA-384 and SHA-512 end in 1, 2 and 3.
     let hash = [6, 9, 0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, digest_len / 16 - 1, 5, 0];
     let end = [&[0, 0x30, digest_len + 17, 0x30, 13], &hash[..], &[4, digest_len], digest].concat();
     [&[0, 1], &vec![0xff; len - 2 - end.len()][..], &end].concat()
 }
 
-/// Section 9.1.2, for a salt as long as the digest.
+/// Verifies an EMSA-PSS encoding whose salt is as long as the digest (section 9.1.2).
 fn is_pss(hash: Hash, digest: &[u8], encoded: &[u8], modulus_bits: usize) -> bool {
-    // The encoding has a bit less than the modulus, so it may have a byte less.
+    // The encoding is one bit shorter than the modulus, so it may be one byte shorter.
     let (above, encoded) = encoded.split_at(usize::from(modulus_bits % 8 == 1));
     let (masked, rest) = encoded.split_at(encoded.len() - digest.len() - 1);
     let (seed, end) = rest.split_at(digest.len());
@@ -61,8 +61,9 @@ fn is_pss(hash: Hash, digest: &[u8], encoded: &[u8], modulus_bits: usize) -> boo
     let mut data: Vec<u8> = masked.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
     let unused = 8 * encoded.len() + 1 - modulus_bits;
     data[0] &= 0xff >> unused;
-    let is_short = trimmed(above).is_empty() && masked[0].leading_zeros() as usize >= unused;
-    let [1, salt @ ..] = trimmed(&data) else { return false };
-    let again = hash.digest(&[&[0; 8], digest, salt].concat());
-    is_short && salt.len() == digest.len() && end == [0xbc] && again == seed
+    let has_zero_prefix =
+        strip_leading_zeros(above).is_empty() && masked[0].leading_zeros() as usize >= unused;
+    let [1, salt @ ..] = strip_leading_zeros(&data) else { return false };
+    let expected = hash.digest(&[&[0; 8], digest, salt].concat());
+    has_zero_prefix && salt.len() == digest.len() && end == [0xbc] && expected == seed
 }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::alert::{Way, AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject};
+use crate::alert::{AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject, Way};
 use crate::cli::{Args, Fail, Program};
 use crate::clock;
 use crate::config::{Fleet, unknown};
@@ -52,9 +52,14 @@ pub fn command(args: &Args) -> Result<String, Fail> {
 pub fn answer(core: &Arc<Core>, name: &str) -> Result<String> {
     core.load_changes()?;
     let fleet = core.fleet();
-    let runs_program = fleet.alerts.iter().any(|rule| rule.name.as_str() == name && matches!(rule.way, Way::Run(_)));
+    let runs_program = fleet
+        .alerts
+        .iter()
+        .any(|rule| rule.name.as_str() == name && matches!(rule.way, Way::Run(_)));
     match send_test(&fleet, name, core.options.name.clone(), &core.resolver) {
-        Err(error) if runs_program => Err(Error::new(format!("{error}; see the manager's log for the program's output"))),
+        Err(error) if runs_program => {
+            Err(Error::new(format!("{error}; see the manager's log for the program's output")))
+        }
         outcome => outcome,
     }
 }
