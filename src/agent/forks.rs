@@ -1,9 +1,12 @@
-//! Runs whose past has changed. When a virtual machine is put back to a snapshot with its memory, the
-//! agent goes on, and gives numbers again under which a manager has other records. For this manager,
-//! the rest of the run then gets a new epoch: a [`Fork`]. [`ForkSearch`] finds where it begins.
+//! Detects and handles runs that were restored from a snapshot.
 //!
-//! Always: records keep their numbers, lines and files. Other managers notice nothing, so one that
-//! makes up differences harms only itself.
+//! When a virtual machine is restored together with its memory, the agent continues its run and
+//! reuses sequence numbers under which a manager already has different records. The agent detects
+//! this by comparing checksums, and [`ForkSearch`] finds the last record that both sides share. The
+//! records after it are sent to that manager under a new epoch, called a [`Fork`].
+//!
+//! A fork only relabels records for one manager: their numbers, lines and files stay the same. A
+//! manager that invents differences therefore harms nobody else.
 
 use super::spool::{RunPart, Spool};
 use crate::journal::Follower;
@@ -11,51 +14,67 @@ use crate::model::Epoch;
 use crate::proto::{EpochRange, Fork};
 use crate::record;
 
-/// The run that an epoch belongs to: the epoch of its files. A fork comes after the one that it is of.
+/// Follows forks back to the epoch of the original run, which names the spool's files.
+///
+/// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
-    let of = |epoch, fork: &Fork| if fork.epoch == epoch { fork.of } else { epoch };
-    forks.iter().rev().fold(epoch, of)
+    let mut run = epoch;
+    for fork in forks.iter().rev() {
+        if fork.epoch == run {
+            run = fork.of;
+        }
+    }
+    run
 }
 
-/// The parts of a run, by epoch, oldest first. With records 1 to 9 and a fork after 4, the run's own epoch has 1 to
-/// 4, and the fork's has 5 to 9. A part without records ends directly before it begins, such as 5 to 4.
+/// Splits a run at its forks, and returns the parts, oldest first.
+///
+/// With records 1 to 9 and a fork after 4, the run's own epoch has 1 to 4, and the fork has 5 to 9.
+/// An empty part ends directly before it starts, for example 5 to 4.
 pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     let mut begins = vec![(0, run.range.epoch)];
     let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
     begins.extend(own.map(|fork| (fork.after, fork.epoch)));
-    // Of two parts that begin at the same number, a stable sort leaves the later fork second: it gets the records.
+    // If two parts start at the same number, the stable sort keeps the newer fork last, so that it
+    // gets the records.
     begins.sort_by_key(|(after, _)| *after);
-    let ends = begins[1..].iter().map(|(after, _)| *after).chain([u64::MAX]);
-    let part = |((after, epoch), end)| {
+
+    let mut parts = Vec::with_capacity(begins.len());
+    for (index, &(after, epoch)) in begins.iter().enumerate() {
+        let end = begins.get(index + 1).map_or(u64::MAX, |(next_after, _)| *next_after);
         let last = run.range.last.clamp(after, end);
         let first = run.range.first.clamp(after + 1, last + 1);
-        RunPart { range: EpochRange { epoch, first, last }, ..run }
-    };
-    begins.iter().copied().zip(ends).map(part).collect()
+        parts.push(RunPart { range: EpochRange { epoch, first, last }, ..run });
+    }
+    parts
 }
 
-/// Looks for the last record that this process and a manager have in common.
+/// A binary search for the last record that the agent and a manager have in common.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForkSearch {
-    /// Up to here, both have the same.
+    /// The last record that is known to be the same on both sides.
     pub same: u64,
-    /// From here on, they differ, or only one of them has records.
+    /// The first record that is known to differ, or that only one side has.
     differs: u64,
-    /// There are records that differ.
+    /// Whether the two sides are known to have diverged.
     pub is_forked: bool,
 }
 
 impl ForkSearch {
-    /// The agent has `range`, the manager all up to `seq`, which includes what it `acknowledged` to
-    /// this process. Of its current run, a manager can't have more than the agent.
+    /// Starts a search in `range`, the agent's records, against a manager that has records up to
+    /// `seq`.
+    ///
+    /// Records that the manager has `acknowledged` to this process are known to be the same. If the
+    /// manager has more of the current run than the agent, that alone proves a fork.
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);
         ForkSearch { same, differs: last + 1, is_forked: is_current && seq > range.last }
     }
 
-    /// Takes the checksums of record `seq`. One that is missing proves nothing: it may have been
-    /// summarised or damaged.
+    /// Narrows the search with both sides' checksums of record `seq`.
+    ///
+    /// A missing checksum proves no fork, because the record may have been summarised or damaged.
     pub fn compare(&mut self, seq: u64, ours: Option<String>, theirs: Option<String>) {
         if seq <= self.same || seq >= self.differs {
             return;
@@ -66,17 +85,21 @@ impl ForkSearch {
         if is_same { self.same = seq } else { self.differs = seq }
     }
 
-    /// The record to compare next; `None` at the end.
+    /// Returns the record to compare next, or `None` if the search is finished.
     pub fn next(&self) -> Option<u64> {
         let last = self.differs - 1;
-        let next = if self.is_forked { self.same.midpoint(self.differs) } else { last };
-        (self.same < last).then_some(next)
+        if self.same >= last {
+            return None;
+        }
+        // Forks are rare, and one comparison of the last record rules them out.
+        Some(if self.is_forked { self.same.midpoint(self.differs) } else { last })
     }
 }
 
-/// The checksum of a record of this run, if the spool still has it.
+/// Returns the checksum of record `seq` of `run`, if the spool still has the record.
 pub fn checksum(spool: &Spool, run: Epoch, seq: u64) -> Option<String> {
-    let (mut follower, mut line) = (Follower::new(run, seq), Vec::new());
+    let mut follower = Follower::new(run, seq);
+let mut line = Vec::new();
     spool.read(&mut follower, seq, 1, &mut line).ok()?;
     record::checksum_of(line.trim_ascii_end(), seq)
 }

@@ -1,10 +1,18 @@
-//! The agent's records on disk: it numbers them, writes them in groups, and deletes them when every
-//! manager has them. At the size limit, the oldest plain results become summaries. Only if that is
-//! not enough, the oldest records are dropped.
+//! The spool: the agent's on-disk buffer of records that not every manager has yet.
 //!
-//! Numbers have no gaps. While the disk fails, records wait in a queue, and managers get them from
-//! there. When the queue is full, further ones are dropped and counted in a gap record. Probing
-//! never waits for the disk.
+//! Each start of the agent begins a run with a random epoch, in which records are numbered without
+//! holes. A record passes through four stages. [`Spool::push`] numbers it and adds it to the
+//! in-memory queue, so probing never waits for the disk. The writer thread appends it to a
+//! segment file, after which it may be sent. The sync thread makes it durable, and only then does
+//! it leave the queue, because a failed sync requires writing it again to a new segment. Finally,
+//! its segment is deleted once every manager has acknowledged it.
+//!
+//! Writing and syncing are separate threads because an fsync can take seconds. Successful results
+//! are synced less often than other records, to spare flash storage.
+//!
+//! While the disk fails, records stay in the queue and are sent from there. If the queue overflows,
+//! a gap record accounts for the dropped numbers. The `room` module enforces the size limit and
+//! deals with a full disk.
 
 mod queue;
 mod room;
@@ -28,60 +36,72 @@ use crate::proto::EpochRange;
 use crate::record::{Body, GapWhy};
 use crate::threads::{self, STACK_BYTES, lock};
 
-/// Records are written within this time of their making, unless the user says otherwise.
+/// Default for the maximum delay between creating a record and writing it.
 pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
-/// Records begin to be made durable within this time of being written.
+/// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
-/// Results without a failure have more time, unless the user says otherwise: each sync writes some
-/// 8 KiB, and flash wears out.
+/// Default for the longer sync delay of successful results. Each sync writes about 8 KiB, which
+/// wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// With this many bytes that are not durable, they have not.
+/// With this many unsynced bytes, [`SYNC_EVERY`] also applies to successful results.
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
-/// Pause between two tries on a disk that fails.
+/// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
-/// Smallest spool limit, in bytes.
+/// Minimum spool limit, in bytes.
 pub const LIMIT_MIN: u64 = 256 * 1024;
 
-/// How a spool is kept.
+/// The size limit and timing of a spool.
 pub struct SpoolOptions {
+    /// Maximum size of all segments, in bytes.
     pub limit: u64,
-    /// Records are written within this time of their making.
+    /// Maximum delay between creating a record and writing it.
     pub flush: Duration,
-    /// Results without a failure begin to be made durable within this time after that.
+    /// Maximum delay between writing a successful result and starting its sync.
     pub sync_plain_every: Duration,
 }
 
+/// The agent's buffer of records. See the module documentation.
 pub struct Spool {
     queue: Mutex<Queue>,
-    /// Wakes the writer, and the syncer.
-    filled: Condvar,
-    wanted: Condvar,
+    /// Wakes the writer thread.
+    wake_writer: Condvar,
+    /// Wakes the sync thread.
+    wake_syncer: Condvar,
     index: Mutex<Index>,
     appender: Mutex<Appender>,
     runs: Mutex<OwnRuns>,
     room: Mutex<Room>,
-    /// Rings when there are new records. Others ring it for whatever else is to be sent.
+    /// Notifies the senders of new records. The agent also uses it for anything else that is to be
+    /// sent.
     pub bell: Arc<Bell>,
     /// The data directory.
     pub data: PathBuf,
-    /// The current epoch, and its place among the agent's runs.
+    /// The epoch of the current run.
     pub epoch: Epoch,
+    /// The rank of the current run among the agent's runs.
     pub order: u64,
     options: SpoolOptions,
     #[cfg(test)]
     threads: Mutex<tests::Threads>,
 }
 
-/// A run of the agent: its number among the runs, and its records that can be sent.
+/// A run, or the part of it between two forks: its rank, and the records that can be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunPart {
     pub order: u64,
-    /// Empty when its records are gone.
+    /// Empty if the records are gone.
     pub range: EpochRange,
 }
 
+impl RunPart {
+    fn new(order: u64, epoch: Epoch, first: u64, last: u64) -> RunPart {
+        RunPart { order, range: EpochRange { epoch, first, last } }
+    }
+}
+
 impl Spool {
-    /// Opens the spool in the data directory `data` for a new epoch of `agent`.
+    /// Opens the spool in the data directory, begins a new run, and starts the writer and sync
+    /// threads.
     pub fn open(data: &Path, agent: Id, options: SpoolOptions) -> Result<Arc<Spool>> {
         let dir = &data.join("spool");
         files::ensure_dir(dir)?;
@@ -94,7 +114,9 @@ impl Spool {
             log::line(format_args!("spool: {note}"));
         }
         let mut runs = OwnRuns::open(data)?;
-        index.epochs().for_each(|held| runs.reached(held.epoch, held.order, held.last()));
+for held in index.epochs() {
+runs.reached(held.epoch, held.order, held.last());
+}
         let order = index.next_order().max(runs.next_order());
         let base = Base::new(agent, Epoch(clock::random()), order);
         let room = Room::new(data, options.limit);
@@ -102,8 +124,8 @@ impl Spool {
         let appender = Appender::new(dir, base, room.segment_bytes);
         let spool = Arc::new(Spool {
             queue: Mutex::default(),
-            filled: Condvar::new(),
-            wanted: Condvar::new(),
+            wake_writer: Condvar::new(),
+            wake_syncer: Condvar::new(),
             index: Mutex::new(index),
             appender: Mutex::new(appender),
             runs: Mutex::new(runs),
@@ -116,58 +138,60 @@ impl Spool {
             #[cfg(test)]
             threads: Mutex::default(),
         });
-        let (writing, syncing) = (Arc::clone(&spool), Arc::clone(&spool));
-        threads::start("spool", STACK_BYTES, move || writing.run())?;
+
+let writing = Arc::clone(&spool);
+let syncing = Arc::clone(&spool);
+        threads::start("spool", STACK_BYTES, move || writing.run_writer())?;
         threads::start("sync", STACK_BYTES, move || syncing.run_syncs())?;
         Ok(spool)
     }
 
-    /// Takes a record and returns its number. It never waits for the disk.
+    /// Queues a record and returns its sequence number. Never waits for the disk.
     pub fn push(&self, at: Wall, body: &Body) -> u64 {
         let (seq, is_due) = lock(&self.queue).push(at, body);
         if is_due {
-            self.filled.notify_one();
+            self.wake_writer.notify_one();
         }
         seq
     }
 
-    /// The last record's number.
+    /// Returns the sequence number of the latest record.
     pub fn last(&self) -> u64 {
         lock(&self.queue).last
     }
 
-    /// Every run that is remembered, oldest first, the current one last.
+    /// Returns all known runs, oldest first, including those whose records are gone. The current
+    /// run is last.
     pub fn runs(&self) -> Vec<RunPart> {
-        let current = self.epoch;
         let ready = lock(&self.queue).ready();
-        let index = lock(&self.index);
-        let run =
-            |order, epoch, first, last| RunPart { order, range: EpochRange { epoch, first, last } };
-        let held = index.epochs().map(|e| run(e.order, e.epoch, e.first(), e.last()));
-        let mut all: Vec<RunPart> = held.collect();
-        drop(index);
+        let mut all: Vec<RunPart> = lock(&self.index)
+            .epochs()
+            .map(|held| RunPart::new(held.order, held.epoch, held.first(), held.last()))
+            .collect();
+
         let runs = lock(&self.runs);
-        let others = runs.all.iter().filter(|run| run.epoch != current);
-        let find = |all: &[RunPart], order, epoch| {
-            all.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
-        };
+        let others = runs.all.iter().filter(|run| run.epoch != self.epoch);
         for ended in others {
-            match find(&all, ended.order, ended.epoch) {
-                Ok(held) => all[held].range.last = all[held].range.last.max(ended.last),
-                Err(place) => {
-                    all.insert(place, run(ended.order, ended.epoch, ended.last + 1, ended.last))
+            match find_run(&all, ended.order, ended.epoch) {
+                Ok(index) => all[index].range.last = all[index].range.last.max(ended.last),
+                Err(index) => {
+                    let empty = RunPart::new(ended.order, ended.epoch, ended.last + 1, ended.last);
+                    all.insert(index, empty);
                 }
             }
         }
         drop(runs);
-        let order = self.order;
-        let first = find(&all, order, current).map_or(1, |held| all.remove(held).range.first);
-        all.push(run(order, current, first.min(ready + 1), ready));
+
+        let first = match find_run(&all, self.order, self.epoch) {
+            Ok(index) => all.remove(index).range.first,
+            Err(_) => 1,
+        };
+        all.push(RunPart::new(self.order, self.epoch, first.min(ready + 1), ready));
         all
     }
 
-    /// Reads on, up to number `until` and about `bytes` of lines, from files or from memory.
-    /// Records that are gone become a gap.
+    /// Appends about `bytes` of record lines up to number `until` to `out`, from the files or the
+    /// queue. Records that are gone become a gap.
     pub fn read(
         &self,
         follower: &mut Follower,
@@ -176,7 +200,7 @@ impl Spool {
         out: &mut Vec<u8>,
     ) -> Result<()> {
         let now = clock::wall();
-        let begun = out.len();
+        let initial_len = out.len();
         let (written, durable) = if follower.epoch == self.epoch {
             let queue = lock(&self.queue);
             (queue.written, queue.durable)
@@ -184,17 +208,17 @@ impl Spool {
             (u64::MAX, u64::MAX)
         };
         follower.read(&self.index, until.min(written), bytes, now, out)?;
-        if out.len() > begun || follower.next > until {
+        if out.len() > initial_len || follower.next > until {
             return Ok(());
         }
         if follower.next <= durable {
-            // If others of the run are left, somebody has removed a file.
-            let is_here = lock(&self.index).epoch(follower.epoch).is_some();
-            let why = if is_here { GapWhy::Vanished } else { GapWhy::Deleted };
+            // If other segments of the run remain, another program has removed a file.
+            let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
+            let why = if has_segments { GapWhy::Vanished } else { GapWhy::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);
-            // What was written meanwhile is in a file the next time.
+            // If the record has been written meanwhile, the next call reads it from the file.
             if follower.next > queue.written {
                 follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
             }
@@ -202,28 +226,29 @@ impl Spool {
         Ok(())
     }
 
-    /// The bytes that it takes on disk.
+    /// Returns the disk space used by the segments, in bytes.
     pub fn bytes(&self) -> u64 {
         lock(&self.index).bytes()
     }
 
-    /// Why it can't write, if it can't. It notices within a minute that a disk takes no new files.
+    /// Returns the disk error, if writes are failing. A disk that only refuses new files is
+    /// detected within a minute.
     pub fn trouble(&self) -> Option<String> {
         let queue = lock(&self.queue);
         queue.trouble.as_ref().or(queue.unsaved.as_ref()).cloned()
     }
 
-    /// Records dropped since the start.
+    /// Returns the number of records dropped since the start because the queue was full.
     pub fn dropped(&self) -> u64 {
         lock(&self.queue).dropped
     }
 
-    /// Records of `epoch` that are being sent. They must not be summarised.
+    /// Sets the ranges of `epoch` that are in flight to managers, which must not be summarised.
     pub fn note_under_way(&self, epoch: Epoch, under_way: Vec<UnderWay>) {
         lock(&self.runs).note_under_way(epoch, under_way);
     }
 
-    /// Deletes records of `epoch` up to `through`, as every manager has them.
+    /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.
     pub fn delete_through(&self, epoch: Epoch, through: u64) {
         if epoch == self.epoch {
             lock(&self.queue).drop_through(through);
@@ -234,10 +259,9 @@ impl Spool {
             log::line(format_args!("spool: {error}"));
         }
     }
-}
 
-impl Spool {
-    /// Waits until this is due.
+    /// Blocks until the deadline that `due` computes. The deadline is recomputed whenever `wakes`
+    /// is notified.
     fn wait(&self, wakes: &Condvar, due: impl Fn(&Queue) -> Option<Mono>) {
         let mut queue = lock(&self.queue);
         loop {
@@ -249,21 +273,21 @@ impl Spool {
         }
     }
 
-    /// The writer's thread.
-    fn run(&self) {
+    /// The writer thread's main loop.
+    fn run_writer(&self) {
         loop {
-            self.wait(&self.filled, |queue| queue.write_at(self.options.flush));
+            self.wait(&self.wake_writer, |queue| queue.write_at(self.options.flush));
             self.write();
         }
     }
 
-    /// Writes a group of records, and has it made durable.
+    /// Writes one batch of queued records and schedules its sync.
     fn write(&self) {
         let mut appender = lock(&self.appender);
         let (lines, is_urgent) = lock(&self.queue).take_part(appender.taken.last);
         match self.append(&mut appender, &lines) {
-            Ok(()) => self.plan_sync(&appender, is_urgent),
-            Err(error) => self.in_trouble(&mut appender, &error),
+            Ok(()) => self.schedule_sync(&appender, is_urgent),
+            Err(error) => self.handle_disk_error(&mut appender, &error),
         }
     }
 
@@ -290,10 +314,10 @@ impl Spool {
         Ok(())
     }
 
-    /// Decides when to make durable what was written.
-    fn plan_sync(&self, appender: &Appender, is_urgent: bool) {
+    /// Schedules a sync for the records written so far, unless an earlier one is scheduled.
+    fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
         let mut queue = lock(&self.queue);
-        // The first sync also saves where earlier runs ended, before their files are deleted.
+        // The first sync is immediate, because it also saves where the earlier runs ended.
         let is_first = queue.durable == 0;
         let is_pressing = is_first || queue.trouble.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {
@@ -305,14 +329,14 @@ impl Spool {
         let at = clock::mono().after(pause);
         if queue.sync_at.is_none_or(|known| at < known) {
             queue.sync_at = Some(at);
-            self.wanted.notify_one();
+            self.wake_syncer.notify_one();
         }
     }
 
-    /// The syncer's thread. A disk may take seconds for a sync, and the writer goes on meanwhile.
+    /// The sync thread's main loop.
     fn run_syncs(&self) {
         loop {
-            self.wait(&self.wanted, |queue| queue.sync_at);
+            self.wait(&self.wake_syncer, |queue| queue.sync_at);
             if let Some(job) = self.begin_sync() {
                 let _ = job.run();
                 self.end_sync(&job);
@@ -326,14 +350,15 @@ impl Spool {
         appender.begin_sync()
     }
 
-    /// Takes the result of a sync, and does what else takes long.
+    /// Applies the result of a sync, then does the slow housekeeping that must not delay the
+    /// writer.
     fn end_sync(&self, job: &Arc<SyncJob>) {
         let mut appender = lock(&self.appender);
         match appender.end_sync(job) {
             Ok(true) => {}
-            // The writer has had trouble meanwhile.
+            // A write has failed meanwhile, so the synced segments were abandoned.
             Ok(false) => return,
-            Err(error) => return self.in_trouble(&mut appender, &error),
+            Err(error) => return self.handle_disk_error(&mut appender, &error),
         }
         drop(appender);
         let last = job.end.last;
@@ -345,17 +370,17 @@ impl Spool {
             self.bell.ring();
         }
         drop(queue);
-        self.filled.notify_one();
-        // Before files are deleted, as nothing else tells then where a run has ended.
-        self.note_run(last);
+        self.wake_writer.notify_one();
+        // Save the run's end first, because nothing else records it once its files are deleted.
+        self.save_run_end(last);
         if job.has_fresh {
             lock(&self.room).reserve();
         }
         self.keep_within_limit(last);
     }
 
-    /// Saves the last number of this run beside the spool, and those of earlier ones.
-    fn note_run(&self, last: u64) {
+    /// Records the last durable number of this run, and saves the list of runs if that is due.
+    fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
         runs.reached(self.epoch, self.order, last);
         if !runs.take_save_due(clock::mono()) {
@@ -369,14 +394,14 @@ impl Spool {
         }
         let unsaved = kept.err().map(|error| error.to_string());
         let mut queue = lock(&self.queue);
-        if let Some(error) = unsaved.as_ref().filter(|_| queue.unsaved.is_none()) {
+        if let (Some(error), None) = (&unsaved, &queue.unsaved) {
             log::line(format_args!("spool: {error}"));
         }
         queue.unsaved = unsaved;
     }
 
-    /// The disk takes nothing. What is not durable is written again later.
-    fn in_trouble(&self, appender: &mut Appender, error: &Error) {
+    /// Handles a failed write or sync. All records that are not durable are written again later.
+    fn handle_disk_error(&self, appender: &mut Appender, error: &Error) {
         appender.give_up();
         let mut queue = lock(&self.queue);
         queue.write_again();
@@ -392,6 +417,11 @@ impl Spool {
             self.make_way(&appender.durable);
         }
     }
+}
+
+/// Binary-searches runs that are sorted by rank and epoch.
+fn find_run(runs: &[RunPart], order: u64, epoch: Epoch) -> std::result::Result<usize, usize> {
+    runs.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
-//! The records that are not durable yet. The queue gives them their numbers, and keeps them until they are, or
-//! until every manager has them. While the disk fails, they are sent from here.
+//! The in-memory queue of records that are not durable yet.
+//!
+//! The queue assigns sequence numbers, and holds each record until it is durable or every manager
+//! has it. While the disk fails, records are sent from here.
 
 use std::time::Duration;
 
@@ -9,51 +11,56 @@ use crate::journal::gap_line;
 use crate::model::{Mono, Wall};
 use crate::record::{self, Body, GapWhy, SeqSpan};
 
-/// About so many bytes are written together, and at once. After the disk has failed, more may wait than fit on
-/// it.
+/// Maximum size of one write, and the amount that triggers a write immediately. After a disk
+/// failure, the whole queue might not fit on the disk at once.
 pub const PART_BYTES: usize = 32 * 1024;
-/// Most records that wait for the disk.
+/// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
-/// Memory that is kept for lines.
+/// The capacity that the line buffer keeps when it is drained.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
 #[derive(Default)]
 pub struct Queue {
     pub lines: String,
-    /// How many lines there are.
+    /// The number of lines in `lines`.
     pub count: usize,
-    /// How much of them is in a file.
+    /// The length of the prefix of `lines` that has been written to a file.
     written_bytes: usize,
-    /// When the oldest record came that is in none.
-    since: Mono,
-    /// The number given out last.
+    /// When the oldest unwritten record was queued.
+    oldest_unwritten_at: Mono,
+    /// The last sequence number assigned.
     pub last: u64,
-    /// The last one that is in a file, the last durable one, and the last one that can be sent.
+    /// The last record written to a file.
     pub written: u64,
+    /// The last durable record.
     pub durable: u64,
+    /// The last record that may be sent. It never decreases.
     ready: u64,
-    /// What is not written has more than results without a failure.
+    /// Whether the unwritten records include anything but successful results.
     is_urgent: bool,
-    /// When to make durable what was written.
+    /// When the next sync is due.
     pub sync_at: Option<Mono>,
-    /// Why the disk takes nothing, and when to try again.
+    /// The error from the last write or sync, while the disk fails.
     pub trouble: Option<String>,
+    /// When to try the disk again after a failure.
     retry_at: Mono,
-    /// Why the end of this run can't be saved.
+    /// The error from the last attempt to save the list of runs, if it failed.
     pub unsaved: Option<String>,
-    /// Numbers at the end for which there was no room, and since when.
+    /// The latest records, if they were dropped because the queue is full, and the time of the
+    /// first.
     overflow: Option<(SeqSpan, Wall)>,
-    /// How many those were since the start.
+    /// The number of records dropped since the start.
     pub dropped: u64,
 }
 
 impl Queue {
-    /// Adds a record. Returns its number, and whether the writer has to know of it.
+    /// Queues a record. Returns its sequence number, and whether the writer must be woken.
     pub fn push(&mut self, at: Wall, body: &Body) -> (u64, bool) {
         self.last += 1;
         let span = SeqSpan { first: self.last, seq: self.last };
         if self.count >= QUEUE_MAX {
-            self.overflow.get_or_insert((span, at)).0.seq = self.last;
+let (dropped, _) = self.overflow.get_or_insert((span, at));
+dropped.seq = self.last;
             self.dropped += 1;
             return (self.last, false);
         }
@@ -65,7 +72,7 @@ impl Queue {
 
     fn write(&mut self, span: SeqSpan, at: Wall, body: &Body) {
         if self.unwritten_bytes() == 0 {
-            self.since = clock::mono();
+            self.oldest_unwritten_at = clock::mono();
         }
         record::write_line(&mut self.lines, span, at, body);
         self.is_urgent |= !matches!(body, Body::Result(sample) if sample.ok());
@@ -76,24 +83,27 @@ impl Queue {
         self.lines.len() - self.written_bytes
     }
 
-    /// When to write the next lines, at most this long after the first of them came.
+    /// Returns when the next write is due: at most `flush` after the oldest unwritten record was
+    /// queued.
     pub fn write_at(&self, flush: Duration) -> Option<Mono> {
         match self.unwritten_bytes() {
             _ if self.trouble.is_some() => Some(self.retry_at),
             0 => None,
-            PART_BYTES.. => Some(self.since),
-            _ => Some(self.since.after(flush)),
+            PART_BYTES.. => Some(self.oldest_unwritten_at),
+            _ => Some(self.oldest_unwritten_at.after(flush)),
         }
     }
 
-    /// The last number that can be sent. While the disk fails, that is the last one here.
+    /// Returns the last record that may be sent. Records must be written first, unless the disk
+    /// fails.
     pub fn ready(&mut self) -> u64 {
-        let is_held = self.trouble.is_none();
-        self.ready = self.ready.max(if is_held { self.written } else { self.last });
+        let must_be_written = self.trouble.is_none();
+        self.ready = self.ready.max(if must_be_written { self.written } else { self.last });
         self.ready
     }
 
-    /// Takes the next lines to write after number `last`, and whether there are more than good results.
+    /// Returns the next batch of lines to write after record `last`, and whether it needs a prompt
+    /// sync.
     pub fn take_part(&mut self, last: u64) -> (String, bool) {
         let mut bytes = 0;
         for line in self.lines[self.written_bytes..].split_inclusive('\n') {
@@ -111,20 +121,22 @@ impl Queue {
         (part, is_urgent)
     }
 
-    /// A write or sync has failed: what is not durable is to be written again.
+    /// Marks all records that are not durable as unwritten, after a failed write or sync.
     pub fn write_again(&mut self) {
-        (self.written, self.written_bytes, self.is_urgent) = (self.durable, 0, true);
+self.written = self.durable;
+self.written_bytes = 0;
+self.is_urgent = true;
     }
 
-    /// Puts a summary in the place of the lines up to number `last`, of which none is written.
+    /// Replaces the lines up to record `last` with `summary`. None of them may have been written.
     pub fn summarise(&mut self, last: u64, summary: &str) {
-        let done = self.lines_through(last).1;
-        self.lines.replace_range(..done, summary);
+        let (_, bytes) = self.lines_through(last);
+        self.lines.replace_range(..bytes, summary);
         self.count = self.lines.lines().count();
         self.end_overflow();
     }
 
-    /// Drops the lines up to number `last`: they are durable, or every manager has them.
+    /// Removes the lines up to record `last`, which are durable or have reached every manager.
     pub fn drop_through(&mut self, last: u64) {
         let (count, bytes) = self.lines_through(last);
         if count > 0 {
@@ -136,14 +148,18 @@ impl Queue {
         }
     }
 
-    /// How many lines have no number above `last`, and their bytes.
+    /// Returns the number and the total size of the lines up to record `last`.
     fn lines_through(&self, last: u64) -> (usize, usize) {
-        let is_later = |line: &str| span_of(line).seq > last;
-        let lines = self.lines.split_inclusive('\n').take_while(|line| !is_later(line));
-        lines.fold((0, 0), |(count, bytes), line| (count + 1, bytes + line.len()))
+        let mut count = 0;
+        let mut bytes = 0;
+        for line in self.lines.split_inclusive('\n').take_while(|line| span_of(line).seq <= last) {
+            count += 1;
+            bytes += line.len();
+        }
+        (count, bytes)
     }
 
-    /// There is room again: a gap tells which numbers had none.
+    /// Adds a gap for the records that were dropped while the queue was full.
     fn end_overflow(&mut self) {
         if let Some((span, at)) = self.overflow.take() {
             self.write(span, at, &Body::Gap { first: span.first, why: GapWhy::Disk });
@@ -151,12 +167,13 @@ impl Queue {
     }
 }
 
-/// The numbers of a line written here.
+/// Returns the sequence numbers of a line that the queue itself has serialized.
 pub fn span_of(line: &str) -> SeqSpan {
-    record::span(line.as_bytes()).expect("a line written here")
+    record::span(line.as_bytes()).expect("the queue holds only valid lines")
 }
 
-/// Lines that are to follow number `last`. If one between is missing, every manager has it: a gap comes first.
+/// Returns `lines`, preceded by a gap if they don't directly follow record `last`. The missing
+/// records left the queue because every manager has them.
 pub fn following(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {

@@ -1,9 +1,12 @@
-//! Keeps the spool within its limit, and goes on while its disk is full.
+//! Enforces the spool's size limit, and keeps records safe while the disk is full.
 //!
-//! Beyond the limit, the oldest plain results become summaries, and then the oldest records are dropped. If
-//! others fill the disk, all that is stored stays. What is new waits in memory, and a summary of it is
-//! written over a **reserve**, a file that was made while there was room. So it survives the program's end,
-//! and nobody can take that room. Only if even the summaries are too many, older records make room.
+//! Above the limit, the oldest successful results are compacted into summaries. If that is not
+//! enough, the oldest segments are dropped.
+//!
+//! If other programs fill the disk, the stored records stay, and new ones wait in memory. So that
+//! these survive a restart, a summary of them is periodically written over a **reserve**: a file
+//! that was allocated while there was space. The next start turns the reserve into a segment. Only
+//! if even the summary doesn't fit are older records sacrificed.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,37 +20,42 @@ use crate::journal::{Base, EpochIndex, Index, Segment, Totals, base_of, shrink, 
 use crate::log;
 use crate::model::Mono;
 
-/// A segment is this part of the limit, within the bounds below. A summary has figures for each target, so
-/// the longer a segment, the smaller its summary.
+/// The number of segments that make up the limit, within the size bounds below. A summary has
+/// statistics for each target, so longer segments compact better.
 pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
 pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// Each run that ends on a full disk leaves a reserve behind. One is a quarter of a segment, up to this size.
+/// The number of reserves. Each run that ends on a full disk uses up one.
 const RESERVES: usize = 4;
+/// Maximum size of a reserve. Below it, a reserve is a quarter of a segment.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Shortest pause between two writes to a reserve. For each 2 KB it is a second, as flash wears out.
+/// Minimum delay between writes to a reserve. To spare flash storage, the delay is also at least
+/// one second per 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
-/// A summary goes into the file of those before it if that is not larger: each file takes whole blocks.
-const JOINED_BYTES_MAX: usize = 32 * 1024;
-/// How often older records make room at most: others may take it.
-const MAKE_WAY_EVERY: Duration = Duration::from_secs(3600);
-/// Ends what a reserve says: readers of records skip the rest of such a line.
+/// A summary is appended to the preceding summary file up to this size, because every file occupies
+/// whole blocks.
+const MERGED_BYTES_MAX: usize = 32 * 1024;
+/// Minimum delay between sacrifices of old records on a full disk, because other programs may take
+/// the freed space.
+const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
+/// Terminates the text in a reserve. It makes readers skip the rest of the partly overwritten line.
 const END: &str = "{\"base\":";
 
+/// The spool's size limits and reserves.
 pub(super) struct Room {
     data: PathBuf,
-    /// What all segments may take, in bytes.
+    /// Maximum size of all segments, in bytes.
     limit: u64,
-    /// A segment ends at this size.
+    /// The size at which a segment is closed.
     pub segment_bytes: u64,
     /// The reserve that this run writes to, once it has needed one.
     own_reserve: Option<PathBuf>,
-    reserve_at: Mono,
-    make_way_at: Mono,
+    next_reserve_write: Mono,
+    next_sacrifice: Mono,
 }
 
 fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
-    (1..=RESERVES).map(|no| data.join(format!("reserve.{no}")))
+    (1..=RESERVES).map(|number| data.join(format!("reserve.{number}")))
 }
 
 /// Turns the records that earlier runs left only in a reserve into segments, and erases the other
@@ -79,7 +87,7 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites a whole reserve with filler. If that fails, the reserve stays out of use until the
+/// Overwrites a whole reserve with filler. If that fails, the reserve boundaries out of use until the
 /// next start.
 ///
 /// Record lines don't name their run. Any line left behind the end of a later, shorter summary
@@ -93,18 +101,18 @@ fn erase(path: &Path) {
 }
 
 impl Room {
-    /// The room for a spool in the data directory `data`.
+    /// Computes the limits for a spool in `data`. On a small disk, the limit is lower than
+    /// `allowed`.
     pub fn new(data: &Path, allowed: u64) -> Room {
         let limit = files::room_in(data, allowed);
         let segment_bytes =
             (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-        let (reserve_at, make_way_at) = (Mono(0), Mono(0));
-        Room { data: data.into(), limit, segment_bytes, own_reserve: None, reserve_at, make_way_at }
+        Room { data: data.into(), limit, segment_bytes, own_reserve: None, next_reserve_write: Mono(0), next_sacrifice: Mono(0) }
     }
 
-    /// Makes the reserves that are missing, as long as there is room.
+    /// Creates the missing reserves, as far as there is space.
     pub fn reserve(&self) {
-        // Earlier versions had another one.
+        // Earlier versions used a single reserve with this name.
         let _ = files::remove(&self.data.join("reserve"));
         let missing = reserves(&self.data).filter(|path| !files::exists(path));
         for path in missing {
@@ -128,29 +136,33 @@ impl Room {
     }
 }
 
-fn in_vain(error: Error) -> bool {
+fn log_error(error: &Error) {
     log::line(format_args!("spool: {error}"));
-    false
 }
 
 impl Spool {
-    /// The disk is full: has what waits in memory survive the end of the program. `durable` is the end of what is
+    /// Saves the queued records as far as a full disk allows. `durable` is the end of the records
     /// on disk.
     pub(super) fn make_way(&self, durable: &Base) {
         let mut room = lock(&self.room);
         let now = clock::mono();
-        if now >= room.reserve_at
-            && !self.reserve_waiting(&mut room, durable)
-            && now >= room.make_way_at
-        {
-            room.make_way_at = now.after(MAKE_WAY_EVERY);
-            self.make_room(durable.last, 0).unwrap_or_else(in_vain);
+        if now < room.next_reserve_write {
+            return;
+        }
+        let has_space = self.save_queue_to_reserve(&mut room, durable);
+        if has_space || now < room.next_sacrifice {
+            return;
+        }
+
+        room.next_sacrifice = now.after(SACRIFICE_EVERY);
+        if let Err(error) = self.free_space(durable.last, 0) {
+            log_error(&error);
         }
     }
 
-    /// Writes a summary of what waits to the reserve. If much waits, that also takes its place in memory.
-    /// Returns whether both have room for more.
-    fn reserve_waiting(&self, room: &mut Room, durable: &Base) -> bool {
+    /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
+    /// summary also replaces the queued records. Returns whether both have space left.
+    fn save_queue_to_reserve(&self, room: &mut Room, durable: &Base) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
             (following(durable.last, &queue.lines), queue.last)
@@ -164,8 +176,8 @@ impl Spool {
         let text = summary(&base, lines.as_bytes(), &under_way);
         let fits = room.write(&text);
         let took = clock::mono().since(began);
-        let rest = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);
-        room.reserve_at = began.after(rest);
+        let delay = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);
+        room.next_reserve_write = began.after(delay);
         let mut queue = lock(&self.queue);
         if queue.count > QUEUE_MAX / 2 {
             queue.summarise(last, &text[base.line().len()..]);
@@ -173,44 +185,56 @@ impl Spool {
         fits && queue.count <= QUEUE_MAX / 2
     }
 
-    /// `durable` is the current run's last number that is on disk.
+    /// Frees space until the spool is within its limit. `durable` is the current run's last durable
+    /// record.
     pub(super) fn keep_within_limit(&self, durable: u64) {
-        // Nobody else makes room meanwhile.
+        // The lock keeps the writer from freeing space at the same time.
         let room = lock(&self.room);
-        while self.make_room(durable, room.limit).unwrap_or_else(in_vain) {}
+loop {
+match self.free_space(durable, room.limit) {
+Ok(true) => {}
+Ok(false) => return,
+Err(error) => return log_error(&error),
+}
+}
     }
 
-    /// Puts the summary of a segment into the file of the summaries before it, if that is small. Until the
-    /// segment is deleted, readers skip what they find in both. Returns whether that was possible.
-    fn join(&self, segment: &Segment, text: &str) -> Result<bool> {
-        let (epoch, last) = (segment.base.epoch, segment.base.last);
+    /// Appends a segment's summary to the preceding summary file and deletes the segment. Returns
+    /// false if there is no such file.
+    ///
+    /// Until the segment is deleted, its records exist twice, and readers skip the duplicates.
+    fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
+        let Base { epoch, last, .. } = segment.base;
         let before = lock(&self.index).locate(epoch, last).cloned();
         let Some(before) = before.filter(|b| b.base.thinned && b.last == last) else {
             return Ok(false);
         };
-        let mut joined = files::read_bounded(&before.path, JOINED_BYTES_MAX)?;
+        let mut joined = files::read_bounded(&before.path, MERGED_BYTES_MAX)?;
         joined.extend_from_slice(text.as_bytes());
         files::replace(&before.path, &joined)?;
         lock(&self.index).note_joined(&before.path, segment, joined.len())
     }
 
-    /// If the segments take more than `limit`, summarises the oldest that is still whole, or drops the oldest
-    /// if none is. The one that is being written stays. Returns whether there may be more to do.
-    fn make_room(&self, durable: u64, limit: u64) -> Result<bool> {
+    /// Takes one step towards `limit`, and returns whether another step may be needed.
+    ///
+    /// A step summarises the oldest uncompacted segment or, if there is none, drops the oldest
+    /// segment. The segment that is being written is left alone.
+    fn free_space(&self, durable: u64, limit: u64) -> Result<bool> {
         let mut index = lock(&self.index);
         if index.bytes() <= limit {
             return Ok(false);
         }
         match index.oldest_whole(Some(self.epoch)).cloned() {
             None => self.drop_oldest(&mut index),
-            // Not all of it is durable: its turn comes after the next sync.
+            // The segment is not fully durable, so it has to wait for the next sync.
             Some(current) if current.base.epoch == self.epoch && current.last > durable => {
                 Ok(false)
             }
             Some(segment) => {
-                // After a failed sync, other segments may begin or end within this one: no summary goes across that.
+                // After a failed sync, segments can overlap. No summary may cross another segment's
+                // boundary.
                 let edges = index.edges_in(&segment);
-                // To summarise takes a while.
+                // Summarising is slow, so release the index first.
                 drop(index);
                 self.summarise(&segment, edges)?;
                 Ok(true)
@@ -218,10 +242,11 @@ impl Spool {
         }
     }
 
-    /// Returns whether there was one to drop.
+    /// Drops the oldest segment, and returns whether there was one to drop.
     fn drop_oldest(&self, index: &mut Index) -> Result<bool> {
-        let Some(gone) = index.drop_oldest(self.epoch)? else { return Ok(false) };
-        let (count, run) = (gone.last - gone.base.last, gone.base.epoch);
+        let Some(dropped) = index.drop_oldest(self.epoch)? else { return Ok(false) };
+        let count = dropped.last - dropped.base.last;
+let run = dropped.base.epoch;
         if count > 0 && index.epoch(run).is_none() {
             log::line(format_args!(
                 "spool: no room for run {run}: its last {count} records are dropped, too"
@@ -230,21 +255,21 @@ impl Spool {
         Ok(true)
     }
 
-    /// Replaces a segment by its summary. That does not go across `edges`, the ends of other segments, and leaves out
-    /// what managers are being sent.
+    /// Replaces a segment with its summary. No summary crosses `edges`, the boundaries of other
+    /// segments, or includes records that are in flight to a manager.
     fn summarise(&self, segment: &Segment, edges: Vec<UnderWay>) -> Result<()> {
-        let mut stays = edges;
-        stays.extend(lock(&self.runs).under_way(segment.base.epoch));
-        // With no `singles`: the exact ends of single failures would take room.
-        let text = thin(segment, &stays, 0);
+        let mut boundaries = edges;
+        boundaries.extend(lock(&self.runs).under_way(segment.base.epoch));
+        // Don't keep the results around isolated failures, because they take space.
+        let text = thin(segment, &boundaries, 0);
         if let Some(text) = &text {
-            if self.join(segment, text).unwrap_or(false) {
+            if self.merge_summary(segment, text).unwrap_or(false) {
                 return Ok(());
             }
             shrink(&segment.path, text)?;
         }
-        // What can't be read or gets no smaller counts as summarised, and is dropped sooner. What can't be
-        // written does not, as the disk fails: it is tried again after the next sync that works.
+        // A segment that can't be read or doesn't shrink still counts as compacted, so that it is
+        // dropped sooner. After a write error it doesn't, and the next successful sync tries again.
         lock(&self.index).note_thinned(segment, text.as_deref())
     }
 }

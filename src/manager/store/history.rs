@@ -1,7 +1,9 @@
-//! The records of one agent, as the manager stores them: the agent's own lines, by epoch. The last
-//! number in an epoch's segments is the place to go on from. So a crash before an acknowledgement
-//! only leads to records that come twice, and are skipped. A line that would leave a gap ends the
-//! session. Where each epoch ended, and what retention has deleted of it, is kept in `runs`.
+//! One agent's history: its record lines, stored unchanged in segments, by epoch.
+//!
+//! The last sequence number in an epoch's segments is the point from which the agent resumes. A
+//! crash before an acknowledgement therefore only causes duplicates, which are skipped. A record
+//! that would leave a hole is an error and ends the session. [`Runs`] separately tracks where each
+//! epoch ended and how much of it retention has deleted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,38 +20,40 @@ use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::proto::EpochRange;
 use crate::record::{self, Body, GapWhy, Record, SeqSpan};
 
-/// No segment is larger.
+/// Maximum size of a segment.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// Most runs kept, as each takes time to open. Beyond it, the oldest segment goes with each new one.
+/// Maximum number of runs in a history, because each one slows down opening. Beyond this limit,
+/// every new segment evicts the oldest one.
 const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
-/// The file that names the agent a history belongs to.
+/// The file that contains the name of the history's agent.
 const NAME_FILE: &str = "agent";
 
 /// One agent's history, open for writing.
 pub struct History {
     index: Index,
     pub agent: Id,
-    /// The agent's last known name, or else its id.
+    /// The agent's last known name, or its id if the name is unknown.
     pub owner: Arc<str>,
-    /// A segment is closed at this size.
+    /// The size at which a segment is closed.
     pub segment_bytes: u64,
     runs: Runs,
-    /// Appends to one epoch.
+    /// The appender for the epoch that was written most recently.
     writer: Option<Appender>,
-    /// Whether anything of that epoch came from the agent.
+    /// Whether the agent has sent any of the writer's records. The manager writes some gaps itself.
     has_received: bool,
-    /// Epochs that were made durable since the last acknowledgement.
+    /// The durable positions that have not been acknowledged yet.
     durable: Vec<(Epoch, u64)>,
 }
 
-/// The name of the agent that the history in `dir` belongs to, when it says so.
+/// Reads the agent's name from the history in `dir`. Returns `None` if it is missing or invalid.
 pub fn name_in(dir: &Path) -> Option<Name> {
     let bytes = files::read_bounded(&dir.join(NAME_FILE), NAME_LEN_MAX + 1).ok()?;
     std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
 }
 
 impl History {
-    /// Opens the history of agent `id`, called `name`, in the data directory `data`.
+    /// Opens or creates the history of agent `id` in the data directory, and records the agent's
+    /// name.
     pub fn open(data: &Path, id: Id, name: &Name) -> Result<History> {
         let dir = state::history_dir(data, id);
         files::ensure_dir(&dir)?;
@@ -61,7 +65,7 @@ impl History {
         Ok(history)
     }
 
-    /// Opens a history for retention, whether or not its agent is in the fleet file.
+    /// Opens a history by id alone. Retention needs this for agents that have left the fleet.
     pub fn reopen(data: &Path, agent: Id) -> Result<History> {
         let dir = state::history_dir(data, agent);
         files::ensure_dir(&dir)?;
@@ -72,9 +76,9 @@ impl History {
         }
         let path = runs::path(data, agent);
         files::ensure_dir(&data.join("runs"))?;
-        let (mut runs, is_whole) = Runs::read(&path)?;
-        runs.learn(&index, agent, is_whole)?;
-        if !is_whole && index.epochs().len() > 0 {
+        let (mut runs, is_intact) = Runs::read(&path)?;
+        runs.learn(&index, agent, is_intact)?;
+        if !is_intact && index.epochs().len() > 0 {
             let path = path.display();
             log::line(format_args!("history: {path} is gone or damaged: rebuilt from the records"));
         }
@@ -91,7 +95,7 @@ impl History {
         })
     }
 
-    /// The last number taken of `epoch`; 0 when there is none.
+    /// Returns the last sequence number accepted for `epoch`, or 0 if there is none.
     pub fn cursor(&self, epoch: Epoch) -> u64 {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => writer.taken.last,
@@ -102,7 +106,8 @@ impl History {
         }
     }
 
-    /// The last number that is stored, or was deleted by retention: the agent goes on after it.
+    /// Returns the base for appending to `epoch`: after the last record that is stored, or that
+    /// retention has deleted.
     fn tail(&self, epoch: Epoch) -> Base {
         let run = self.runs.get(epoch);
         let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
@@ -117,7 +122,8 @@ impl History {
         Base { last, totals, ..Base::new(self.agent, epoch, order) }
     }
 
-    /// As [`History::cursor`], but durable: the agent takes this number for acknowledged.
+    /// Syncs `epoch` and returns its [`History::cursor`], which the agent may then treat as
+    /// acknowledged.
     pub fn durable_cursor(&mut self, epoch: Epoch, trust: SyncTrust) -> Result<u64> {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => self.store()?,
@@ -131,32 +137,38 @@ impl History {
         Ok(self.cursor(epoch))
     }
 
-    /// The checksum of a record, or of the gap or summary that stands for it; `None` if it is gone.
+    /// Returns the checksum of a record, or of the gap or summary that covers it. Returns `None` if
+    /// the record is gone.
     pub fn checksum(&self, epoch: Epoch, seq: u64) -> Option<String> {
         self.index.locate(epoch, seq)?.checksum(seq).ok()?
     }
 
-    /// Notes that an epoch begins after this number: what is before has another epoch.
+    /// Records that `epoch` is a fork whose first record is `after + 1`.
     pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
-        // Of a run that has records here, nothing was left out.
+        // If the epoch already has records, its start is known.
         if self.cursor(epoch) == 0 && after > 0 {
             self.runs.note_deleted(&Base { last: after, ..self.tail(epoch) });
-            // Saved first, so that the numbers before never look like lost ones.
+            // Save now, so that the earlier numbers never appear to be lost.
             self.save_runs()?;
         }
         Ok(())
     }
 
-    /// How many records of what an agent holds are still to be fetched.
+    /// Returns how many of the records that the agent holds have not been fetched yet.
     pub fn to_fetch(&self, held: &[EpochRange]) -> u64 {
-        let lacking = |r: &EpochRange| r.last.saturating_sub(self.cursor(r.epoch));
-        held.iter().map(lacking).sum()
+        held.iter().map(|range| range.last.saturating_sub(self.cursor(range.epoch))).sum()
     }
 
-    /// Takes a record of `epoch` and its line, to be stored with the next write. Returns whether any of
-    /// its numbers is new.
+    /// Buffers a record and its line for the next write. Returns false if the record is a
+    /// duplicate.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the record doesn't directly follow the previous one, or if a switch to another
+    /// epoch fails to store the previous epoch.
     pub fn take(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
-        let (span, cursor) = (record.span(), self.cursor(epoch));
+        let span = record.span();
+        let cursor = self.cursor(epoch);
         if span.seq <= cursor {
             return Ok(false);
         }
@@ -171,12 +183,12 @@ impl History {
         Ok(true)
     }
 
-    /// Records of `epoch` up to `through` that are not stored are lost. Adds a gap record for them.
+    /// Appends a gap for the records up to `through` that are not stored and will never arrive.
     pub fn give_up(&mut self, epoch: Epoch, through: u64, why: GapWhy, now: Wall) -> Result<()> {
         if through <= self.cursor(epoch) {
             return Ok(());
         }
-        // The gap must not be durable before the records that it follows.
+        // The gap must not become durable before the records that precede it.
         let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
         let span = SeqSpan { first: cursor + 1, seq: through };
         let body = Body::Gap { first: span.first, why };
@@ -187,82 +199,92 @@ impl History {
 
     fn append(&mut self, epoch: Epoch, span: SeqSpan, body: &Body, line: &str) -> Result<()> {
         if self.writer.as_ref().is_none_or(|writer| writer.durable.epoch != epoch) {
-            self.end_writer()?;
-            let (dir, base) = (&self.index.dir, self.tail(epoch));
-            self.writer = Some(Appender::new(dir, base, self.segment_bytes));
+            self.close_writer()?;
+            let base = self.tail(epoch);
+            self.writer = Some(Appender::new(&self.index.dir, base, self.segment_bytes));
         }
-        let writer = self.writer.as_mut().expect("it was just made");
+        let writer = self.writer.as_mut().expect("the writer was just created");
         writer.add(line, span, body.gap_why());
         Ok(())
     }
 
-    /// The next line begins a segment.
-    fn end_writer(&mut self) -> Result<()> {
+    /// Stores the buffered records and closes the current segment.
+    fn close_writer(&mut self) -> Result<()> {
         self.store()?;
         self.writer = None;
         self.has_received = false;
         Ok(())
     }
 
-    /// Writes the lines that were taken. Returns whether that began a segment. After an error, open
-    /// the history again: what was not stored was not acknowledged, and comes again.
+    /// Writes the buffered records, and returns whether that started a new segment.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the caller must reopen the history. The lost records were not acknowledged,
+    /// so the agent sends them again.
     pub fn write(&mut self) -> Result<bool> {
         let Some(writer) = self.writer.as_mut().filter(|writer| writer.is_dirty()) else {
             return Ok(false);
         };
         writer.segment_bytes_max = self.segment_bytes;
         if writer.begins_segment() {
-            // After a start, only the last one is made durable.
+            // After a restart, only the newest segment is synced, so older ones must be durable
+            // already.
             writer.sync()?;
         }
         let written = writer.write()?;
-        let has_begun = written.fresh.is_some();
+        let is_new_segment = written.fresh.is_some();
         if let Some(segment) = written.fresh {
             self.index.add(segment);
         }
         self.index.grow(&writer.taken, written.bytes);
-        if has_begun && self.index.epochs().len() > RUNS_MAX {
-            let (owner, records) = (Arc::clone(&self.owner), self.delete_oldest()?);
+        if is_new_segment && self.index.epochs().len() > RUNS_MAX {
+            let records = self.delete_oldest()?;
+            let owner = &self.owner;
             log::line(format_args!("history of {owner}: too many runs: {records} records deleted"));
         }
-        Ok(has_begun)
+        Ok(is_new_segment)
     }
 
-    /// Writes the lines that were taken, and makes them durable.
+    /// Writes and syncs the buffered records.
     pub fn store(&mut self) -> Result<()> {
         self.write()?;
         let Some(writer) = &mut self.writer else {
             return Ok(());
         };
         writer.sync()?;
-        self.note_durable();
+        self.record_durable();
         Ok(())
     }
 
-    fn note_durable(&mut self) {
+    fn record_durable(&mut self) {
         let Some(durable) = self.writer.as_ref().map(|writer| writer.durable) else {
             return;
         };
         self.runs.note(&durable);
-        // Of an epoch of which the agent has sent nothing, it knows no number.
+        // The agent expects no acknowledgement for an epoch of which it has sent nothing.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
         }
     }
 
-    /// What has to be done to make durable what was written. It needs no lock of this history. `None`
-    /// if nothing was written, or a sync is under way.
+    /// Returns a job that syncs the written records, and can run without the history's lock.
+    /// Returns `None` if there is nothing to sync, or if a sync is in progress.
     pub fn begin_sync(&mut self) -> Option<Arc<SyncJob>> {
         self.writer.as_mut()?.begin_sync()
     }
 
+    /// Applies the result of a job from [`History::begin_sync`].
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<()> {
-        self.writer.as_mut().map_or(Ok(false), |writer| writer.end_sync(job)).map(drop)
+        if let Some(writer) = &mut self.writer {
+ writer.end_sync(job)?;
+ }
+ Ok(())
     }
 
-    /// The epochs and numbers to acknowledge.
+    /// Removes and returns the positions that can now be acknowledged.
     pub fn take_durable(&mut self) -> Vec<(Epoch, u64)> {
-        self.note_durable();
+        self.record_durable();
         std::mem::take(&mut self.durable)
     }
 
@@ -274,55 +296,65 @@ impl History {
         self.index.bytes()
     }
 
-    /// The oldest segment that can be summarised, as long as these take more than summaries; and what
-    /// stays of it.
+    /// Returns the next segment to compact, and the ranges in it that no summary may cross. Returns
+    /// `None` once summaries make up half of the history.
     pub fn to_thin(&self) -> Option<(Segment, Vec<UnderWay>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
-        let segment = self.index.oldest_whole(live).filter(|_| self.index.is_mostly_whole())?;
-        let mut stays = self.index.edges_in(segment);
-        // An agent that still has the run compares the last record.
-        stays.push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
-        Some((segment.clone(), stays))
+        let segment = self.index.oldest_whole(live)?;
+        if !self.index.is_mostly_whole() {
+            return None;
+        }
+
+        let mut boundaries = self.index.edges_in(segment);
+        // Keep the last record, because an agent that still has the run compares its checksum.
+        boundaries.push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
+        Some((segment.clone(), boundaries))
     }
 
-    /// Replaces a segment by its summary, if that is worth it.
+    /// Replaces a segment with its summary `text`. With `None`, only marks it as compacted.
     pub fn thin(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
-        text.map_or(Ok(()), |text| shrink(&segment.path, text))?;
+        if let Some(text) = text {
+ shrink(&segment.path, text)?;
+ }
         self.index.note_thinned(segment, text)
     }
 
-    /// Deletes the oldest segment. Returns how many records it had.
+    /// Deletes the oldest segment and returns the number of records that it held.
     pub fn delete_oldest(&mut self) -> Result<u64> {
         let Some(oldest) = self.index.epochs().next() else {
             return Ok(0);
         };
-        let (epoch, is_last) = (oldest.epoch, oldest.segments.len() == 1);
+        let epoch = oldest.epoch;
+ let is_last = oldest.segments.len() == 1;
         if is_last && self.writer.as_ref().is_some_and(|writer| writer.durable.epoch == epoch) {
-            self.end_writer()?;
+            self.close_writer()?;
         }
         let through = self.index.epoch(epoch).map_or(0, |known| known.segments[0].last);
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
         self.runs.note_deleted(&end);
-        // Saved first, so that deleted records never look like lost ones. A full disk takes the
-        // list only once there is room.
+        // Save first, so that deleted records never appear to be lost. If that fails on a full
+        // disk, try again after the deletion has freed space.
         let saved = self.save_runs();
         self.index.remove_through(epoch, through, None)?;
         saved.or_else(|_| self.save_runs())?;
         Ok(records)
     }
 
-    /// Where the oldest segment of an epoch ends. It is deleted through there.
+    /// Returns the position at which the oldest segment of `epoch` ends.
     fn end_of_oldest(&self, epoch: Epoch) -> Result<Base> {
         let segments = self.index.epoch(epoch).map_or(&[][..], |known| &known.segments);
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));
         };
-        // Not where the next one begins: a segment lost between them was not deleted. But if the
-        // oldest file was removed by somebody, only the next one tells.
-        let is_there = files::stamp(&oldest.path).is_some();
-        let end = is_there.then(|| oldest.end()).transpose()?.filter(|end| end.last > 0);
-        Ok(end.unwrap_or(next.base))
+        // Prefer the segment's own end to the start of the next one, because a segment lost between
+        // them must not count as deleted. If the file itself is gone, only the next one is left to
+        // ask.
+        if files::stamp(&oldest.path).is_none() {
+            return Ok(next.base);
+        }
+        let end = oldest.end()?;
+        Ok(if end.last > 0 { end } else { next.base })
     }
 }
 

@@ -1,8 +1,8 @@
-//! Invitations, and the keys of agents that joined with one: files in `keys` in the data directory.
+//! Invitations, and the keys of the agents that joined with one, in the data directory's `keys`.
 //!
-//! Always: an invitation opens one connection, in which it is traded for a key that nobody else
-//! has. An agent that is invited anew gets a new key, and the old one opens nothing. Until the
-//! invitation is used, the agent is no part of the fleet in force.
+//! An invitation is valid for a single connection, during which it is exchanged for a key that only
+//! the agent and the manager know. Inviting an agent again replaces its key. An agent is not part
+//! of the active fleet until it has used its first invitation.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,82 +15,91 @@ use crate::key::Key;
 use crate::manager::fleet_file;
 use crate::model::{KeyId, Name, Wall};
 
-const GOOD_FOR: Duration = Duration::from_secs(86_400);
+/// How long an invitation remains valid.
+const VALID_FOR: Duration = Duration::from_secs(86_400);
 
-/// The file with the key of an agent that joined.
+/// Returns the path of an invited agent's key file.
 pub fn key_file(data: &Path, agent: &Name) -> PathBuf {
     file(data, agent, "key")
 }
 
-fn file(data: &Path, agent: &Name, end: &str) -> PathBuf {
-    data.join("keys").join(format!("{agent}.{end}"))
+fn file(data: &Path, agent: &Name, extension: &str) -> PathBuf {
+    data.join("keys").join(format!("{agent}.{extension}"))
 }
 
-/// Invitations of agents that have not joined yet, and of other machines for those that have.
-const INVITATIONS: [&str; 2] = ["invitation", "machine"];
+/// The file extension of an invitation for an agent that has not joined yet.
+const FIRST_INVITATION: &str = "invitation";
+/// The file extension of an invitation for a machine that replaces a joined agent.
+const REPLACEMENT_INVITATION: &str = "machine";
 
 fn invitation_file(data: &Path, agent: &Name) -> PathBuf {
-    let [first, again] = INVITATIONS.map(|end| file(data, agent, end));
-    if files::exists(&again) { again } else { first }
+    let replacement = file(data, agent, REPLACEMENT_INVITATION);
+    if files::exists(&replacement) { replacement } else { file(data, agent, FIRST_INVITATION) }
 }
 
 fn save(path: &Path, key: &Key) -> Result<()> {
     files::replace(path, key.line().as_bytes())
 }
 
-/// Makes an invitation. Until it is used, the agent's key is one that nobody has. If the agent `is_there`, its key goes
-/// on working until then.
-pub fn invite(data: &Path, agent: &Name, is_there: bool) -> Result<Key> {
-    let key = || files::secret().map(|secret| Key::new(agent.clone(), secret));
-    let invitation = key()?;
+/// Creates an invitation for `agent`.
+///
+/// If the agent has already joined, its key remains valid until the invitation is used. Otherwise,
+/// it gets a random placeholder key that nobody knows.
+pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
+    let invitation = Key::new(agent.clone(), files::secret()?);
     files::ensure_dir(&data.join("keys"))?;
-    if !is_there {
-        save(&key_file(data, agent), &key()?)?;
+    if !has_joined {
+        save(&key_file(data, agent), &Key::new(agent.clone(), files::secret()?))?;
     }
-    save(&file(data, agent, INVITATIONS[usize::from(is_there)]), &invitation)?;
+    let extension = if has_joined { REPLACEMENT_INVITATION } else { FIRST_INVITATION };
+    save(&file(data, agent, extension), &invitation)?;
     Ok(invitation)
 }
 
-/// The file with the key that an agent got by its invitation. `None` for one that has another key,
-/// by hand, or that the manager dials.
+/// Returns the path of the key that an agent received for its invitation. Returns `None` if its key
+/// is configured by hand, or if the manager dials it.
 pub fn key_file_of(data: &Path, agent: &FleetAgent) -> Option<PathBuf> {
-    let joins = agent.contact == Contact::DialsIn && agent.key_file.is_none();
-    Some(key_file(data, &agent.name)).filter(|path| joins && files::exists(path))
+    if agent.contact != Contact::DialsIn || agent.key_file.is_some() {
+        return None;
+    }
+    let path = key_file(data, &agent.name);
+    files::exists(&path).then_some(path)
 }
 
-/// Whether an agent was invited and has not joined yet.
+/// Returns whether an agent has been invited but has not joined yet.
 pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
-    files::exists(&file(data, &agent.name, INVITATIONS[0])) && key_file_of(data, agent).is_some()
+    files::exists(&file(data, &agent.name, FIRST_INVITATION)) && key_file_of(data, agent).is_some()
 }
 
-/// Reads the fleet file of the manager on `data` as that manager has it in force.
+/// Loads the active fleet of the manager on `data`, with invited agents marked as such.
 pub fn fleet_in_force(data: &Path, path: &Path) -> Result<Fleet> {
     let mut fleet = fleet_file::in_force(data, path, clock::wall())?;
     fleet.set_invited(|agent| is_invited(data, agent));
     Ok(fleet)
 }
 
-/// Whether there is an invitation of the agent that is still good at `now`.
+/// Returns whether the agent has an invitation that has not expired at `now`.
 pub fn is_good(data: &Path, agent: &Name, now: Wall) -> bool {
-    let made = files::modified(&invitation_file(data, agent));
-    made.is_some_and(|made| now < made.after(GOOD_FOR))
+    let created = files::modified(&invitation_file(data, agent));
+    created.is_some_and(|created| now < created.after(VALID_FOR))
 }
 
-/// The agent's invitation, if it has this id and is still good at `now`.
+/// Returns the agent's invitation if it has this id and has not expired at `now`.
 pub fn find(data: &Path, agent: &Name, id: KeyId, now: Wall) -> Option<Key> {
     let keys = files::read_keys(&invitation_file(data, agent)).ok()?;
     keys.into_iter().find(|key| key.id() == id && is_good(data, agent, now))
 }
 
-/// Trades the invitation for a key.
+/// Deletes the agent's invitation and saves its new key.
 pub fn accept(data: &Path, agent: &Name, secret: [u8; 32]) -> Result<()> {
     files::remove(&invitation_file(data, agent))?;
     save(&key_file(data, agent), &Key::new(agent.clone(), secret))
 }
 
-/// Ends what the agent may do here.
+/// Deletes the agent's invitations and its key.
 pub fn revoke(data: &Path, agent: &Name) -> Result<()> {
-    INVITATIONS.iter().try_for_each(|end| files::remove(&file(data, agent, end)))?;
+    files::remove(&file(data, agent, FIRST_INVITATION))?;
+    files::remove(&file(data, agent, REPLACEMENT_INVITATION))?;
     files::remove(&key_file(data, agent))
 }
 
@@ -107,8 +116,8 @@ mod tests {
         let first = invite(data, &attic, false).unwrap().id();
         let second = invite(data, &attic, false).unwrap().id();
         assert!(key(now, first).is_none());
-        assert!(key(now.after(GOOD_FOR + Duration::from_secs(60)), second).is_none());
-        assert!(key(now.after(GOOD_FOR / 2), second).is_some());
+        assert!(key(now.after(VALID_FOR + Duration::from_secs(60)), second).is_none());
+        assert!(key(now.after(VALID_FOR / 2), second).is_some());
         assert!(find(data, &"cellar".parse().unwrap(), second, now).is_none());
         let before = files::read_keys(&key_file(data, &attic)).unwrap()[0].id();
         accept(data, &attic, [7; 32]).unwrap();

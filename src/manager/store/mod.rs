@@ -1,4 +1,4 @@
-//! What is in the data directory: histories, what is known of agents, invitations; and reading it.
+//! The manager's data directory: record histories, per-agent state and invitations.
 
 pub mod clocks;
 pub mod history;

@@ -1,8 +1,7 @@
-//! Reads the histories in a data directory, even while a manager writes them.
+//! Reads the histories in a data directory, even while a manager is writing to them.
 //!
-//! It changes and locks nothing. Incomplete last lines are normal, and so are segments that appear,
-//! grow or vanish meanwhile. Memory does not depend on the size of a history. A thread of its
-//! own reads ahead.
+//! Readers take no locks and change nothing. They tolerate incomplete last lines, and segments that
+//! appear, grow or vanish during the read. Memory use is independent of the size of the history.
 
 use std::mem;
 use std::path::{Path, PathBuf};
@@ -21,16 +20,18 @@ use crate::model::{Epoch, Id, Name, NamesSeen, Wall};
 use crate::record::{Body, Record};
 use crate::threads::STACK_BYTES;
 
-/// Records are passed on in lots of so many.
-const LOT: usize = 512;
-const LOTS_AHEAD: usize = 8;
-/// A record may be this much later than the first one of the next segment: probes take a while, and
-/// small offsets of clocks are not corrected.
+/// Number of records per batch from the read-ahead thread.
+const BATCH_RECORDS: usize = 512;
+/// Maximum number of batches that wait for the consumer.
+const BATCHES_AHEAD: usize = 8;
+/// How much later than the start of the next segment a record's timestamp may be. Probes take time,
+/// and small clock offsets are not corrected.
 const SLACK: Duration = Duration::from_secs(600);
 
-/// Calls `each` for every record of the history in `dir`, in order, each once. Segments that have
-/// nothing from `since` on are skipped, but there may be older records. `clocks` are the agent's.
-/// Lines that are no records are skipped.
+/// Calls `each` once for every record of the history in `dir`, in order.
+///
+/// Segments that end before `since` are skipped, but the caller may still see older records. Lines
+/// that don't parse are skipped.
 pub fn replay(
     dir: &Path,
     clocks: &Clocks,
@@ -39,13 +40,15 @@ pub fn replay(
 ) -> Result<()> {
     thread::scope(|scope| {
         for found in read_ahead(scope, dir, clocks, since)? {
-            found.map(|(epoch, record)| each(epoch, record))?;
+let (epoch, record) = found?;
+each(epoch, record);
         }
         Ok(())
     })
 }
 
-/// The same as an iterator, which may end with an error.
+/// Like [`replay`], but returns an iterator that a background thread fills. The last item may be an
+/// error.
 pub fn read_ahead<'s>(
     scope: &'s Scope<'s, '_>,
     dir: &'s Path,
@@ -53,48 +56,50 @@ pub fn read_ahead<'s>(
     since: Wall,
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
     let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
-        let (mut lot, mut seen) = (Vec::with_capacity(LOT), NamesSeen::default());
+        let mut batch = Vec::with_capacity(BATCH_RECORDS);
+let mut seen = NamesSeen::default();
         let outcome = lines(dir, clocks, since, |epoch, line| {
             if let Ok(record) = Record::parse_checked(line, &mut seen) {
-                lot.push(Ok((epoch, record)));
+                batch.push(Ok((epoch, record)));
             }
-            if lot.len() == LOT {
-                send(mem::replace(&mut lot, Vec::with_capacity(LOT)));
+            if batch.len() == BATCH_RECORDS {
+                send(mem::replace(&mut batch, Vec::with_capacity(BATCH_RECORDS)));
             }
         });
-        lot.extend(outcome.err().map(Err));
-        send(lot);
+        batch.extend(outcome.err().map(Err));
+        send(batch);
     };
     #[cfg(test)]
     if files::simulated::with(|_| ()).is_some() {
-        // Other threads do not see the simulated disk of this one.
-        let (sender, lots) = mpsc::channel();
-        read(&|lot| _ = sender.send(lot));
-        return Ok(lots.into_iter().flatten());
+        // The simulated disk is thread-local.
+        let (sender, batches) = mpsc::channel();
+        read(&|batch| _ = sender.send(batch));
+        return Ok(batches.into_iter().flatten());
     }
-    let (sender, lots) = mpsc::sync_channel(LOTS_AHEAD);
+    let (sender, batches) = mpsc::sync_channel(BATCHES_AHEAD);
     let thread = Builder::new().name("replay".into()).stack_size(STACK_BYTES);
     let starting = || format!("start reading {}", dir.display());
-    thread.spawn_scoped(scope, move || read(&|lot| _ = sender.send(lot))).context(starting)?;
-    Ok(lots.into_iter().flatten())
+    thread.spawn_scoped(scope, move || read(&|batch| _ = sender.send(batch))).context(starting)?;
+    Ok(batches.into_iter().flatten())
 }
 
-/// As [`replay`], with the lines themselves. Their checksums were verified.
+/// Like [`replay`], but passes the unparsed lines, with verified checksums.
 pub fn lines(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    // They are numbered as they came, which may be another order than they were made in.
-    let mut began = None;
-    let dated = epochs(dir)?.into_iter().map(|segments| {
-        began = begins(dir, &segments[0], clocks).or(began);
-        (began, segments)
-    });
-    let mut dated: Vec<_> = dated.collect();
-    dated.sort_by_key(|(began, _)| *began);
+    // Epochs are numbered in order of arrival, which can differ from the order in which they ran.
+    let mut dated = Vec::new();
+    let mut start = None;
+    for segments in epochs(dir)? {
+        start = begins(dir, &segments[0], clocks).or(start);
+        dated.push((start, segments));
+    }
+    dated.sort_by_key(|(start, _)| *start);
     let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
+
     for (segments, first) in epochs.iter().zip(first_since(dir, &epochs, clocks, since)) {
         let epoch = segments[0].epoch;
         walk(dir, &segments[first..], |found| {
@@ -106,8 +111,10 @@ pub fn lines(
     Ok(())
 }
 
-/// For each epoch, the first of its segments that may have something from `since` on. A segment ends
-/// where the next one of its epoch begins, if that is later.
+/// Returns, for each epoch, the index of the first segment that may have records from `since` on.
+///
+/// A segment is assumed to end where the next one starts. If time went backwards between them, the
+/// segment is included.
 pub(super) fn first_since(
     dir: &Path,
     epochs: &[Vec<SegmentName>],
@@ -122,10 +129,10 @@ pub(super) fn first_since(
         *first = segments.len();
         let mut end =
             segments.last().and_then(|last| ends(dir, last, clocks)).unwrap_or(Wall::LAST);
-        for (place, segment) in segments.iter().enumerate().rev() {
+        for (index, segment) in segments.iter().enumerate().rev() {
             let start = begins(dir, segment, clocks).unwrap_or(Wall::LAST);
             if start.max(end).after(SLACK) >= since || start > end.after(SLACK) {
-                *first = place;
+                *first = index;
             }
             end = start;
         }
@@ -133,7 +140,7 @@ pub(super) fn first_since(
     firsts
 }
 
-/// When the first record of a segment was made; `None` if nothing tells.
+/// Returns the corrected time of a segment's first record, or `None` if it can't be read.
 pub fn begins(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;
     let record = loop {
@@ -146,15 +153,18 @@ pub fn begins(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 
-/// The same for its last record.
+/// Returns the corrected time of a segment's last record, or `None` if that is unknown.
 fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
-    // A gap may have been written much later than what it stands for.
-    let is_gap = matches!(record.body, Body::Gap { .. });
-    (!is_gap).then(|| clocks.manager_time(segment.epoch, record.seq, record.at))
+    // A gap may have been written long after the records that it replaces.
+    if matches!(record.body, Body::Gap { .. }) {
+        return None;
+    }
+    Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 
-/// Since when all results in a data directory are whole: the manager has summarised earlier ones.
+/// Returns the time from which all results are stored in full. The manager has summarised earlier
+/// ones.
 pub fn whole_since(data: &Path) -> Result<Wall> {
     let mut since = Wall(0);
     for (agent, id, dir) in histories(data)? {
@@ -170,22 +180,22 @@ pub fn whole_since(data: &Path) -> Result<Wall> {
     Ok(since)
 }
 
-/// The segments in `dir` by epoch, oldest first; none when there is no such directory.
+/// Lists the segments in `dir`, grouped by epoch, oldest first. A missing directory has none.
 pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
     let segments = if files::is_dir(dir) { list_segments(dir)? } else { Vec::new() };
     Ok(segments.chunk_by(|a, b| a.epoch == b.epoch).map(<[_]>::to_vec).collect())
 }
 
-/// The last number in these segments of one epoch.
+/// Returns the last sequence number in the given segments of one epoch.
 pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
-    // The newest segment, and the one before, which may reach further after a failed sync.
+    // After a failed sync, the previous segment can reach further than the newest one.
     let from = segments.len().saturating_sub(2);
     Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
 }
 
-/// Every history that is or was in the data directory: the agent's name, its id, and the directory.
-/// In order of names; of several machines that had one name, the one whose latest segment began last
-/// comes last.
+/// Lists the agent name, id and directory of every current or former history, sorted by name.
+///
+/// Machines that shared a name are ordered by the start of their latest segment.
 pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
     let mut found = Vec::new();
     for id in runs::agents(data)? {
@@ -195,9 +205,9 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
         found.push((name, id, dir));
     }
     found.sort();
-    for same in found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|same| same.len() > 1) {
-        let state = AgentState::load(data, &same[0].0).unwrap_or_default();
-        same.sort_by_cached_key(|(_, id, dir)| {
+    for namesakes in found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1) {
+        let state = AgentState::load(data, &namesakes[0].0).unwrap_or_default();
+        namesakes.sort_by_cached_key(|(_, id, dir)| {
             let latest = epochs(dir).ok()?.pop()?.pop()?;
             begins(dir, &latest, &Clocks::new(&state, *id))
         });
@@ -205,7 +215,7 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
     Ok(found)
 }
 
-/// The name of the agent with this id, if its history does not say.
+/// Looks up an agent's name in the state files, for a history that lacks its name file.
 fn name_in_states(data: &Path, id: Id) -> Option<Name> {
     let has_id = |name: &Name| AgentState::load(data, name).is_ok_and(|state| state.id == Some(id));
     state::names(data).ok()?.into_iter().find(has_id)

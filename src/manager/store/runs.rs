@@ -1,9 +1,9 @@
-//! A second account of where each run of an agent ended. It has one file for each history,
-//! `runs/ID.jsonl`, and a line for each run. It shows when files of a history are lost.
+//! An independent record of where each of an agent's runs ended, which reveals lost history files.
 //!
-//! Always: an end is noted when it is durable in the history, and never goes back. Retention first
-//! notes here what it will delete. A damaged or missing file is made again from the history, but
-//! then earlier losses are not known.
+//! Each history has a file `runs/ID.jsonl` with one line per run. A run's end is recorded only once
+//! it is durable in the history, and never decreases. Retention records a deletion here before it
+//! deletes anything. A damaged or missing file is rebuilt from the history, but earlier losses can
+//! then no longer be detected.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -15,57 +15,58 @@ use crate::json::{self, Field, object_fields};
 use crate::model::{Epoch, Id};
 use crate::record;
 
-/// Most runs that are remembered after retention has deleted them, so that they are not fetched
-/// again.
+/// Maximum number of fully deleted runs that are remembered, so that they are not fetched again.
 const DELETED_MAX: usize = 1000;
-/// More than a hundred thousand runs take.
+/// Maximum size of the file, enough for more than 100,000 runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Padding at the end of the file, for runs that have no line yet.
 const PADDING_BYTES: usize = 1024;
 /// Additional padding per run, for the digits that a deletion adds to its line.
 const PADDING_BYTES_PER_RUN: usize = 32;
 
-/// A place in a run, and what became of the numbers up to there.
+/// A position in a run, with the record totals up to that position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Mark {
     pub last: u64,
     pub totals: Totals,
 }
 
+/// The entry for one run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct KnownRun {
-    /// Its epoch: each run of an agent is one.
+    /// The run's epoch.
     pub run: Epoch,
-    /// Its place among its agent's runs, oldest first.
+    /// The run's rank among the agent's runs, oldest first.
     pub order: u64,
-    /// The last number that was ever durable here.
+    /// The last record that was ever durable in the history.
     pub end: Mark,
-    /// Through which number retention has deleted.
+    /// The last record that retention has deleted.
     pub deleted: Mark,
 }
 
-/// The file's last line.
-struct Sum {
+/// The file's last line. Its count of runs reveals missing lines.
+struct Trailer {
     runs: u64,
 }
 
 object_fields!(Mark: last, totals);
 object_fields!(KnownRun: run, order, end, deleted);
-object_fields!(Sum: runs);
+object_fields!(Trailer: runs);
 
+/// The list of one agent's runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Runs {
     path: PathBuf,
     runs: HashMap<Epoch, KnownRun>,
-    unsaved: bool,
+    is_dirty: bool,
 }
 
-/// The file that tells of the agent's runs.
+/// Returns the path of an agent's list of runs.
 pub fn path(data: &Path, id: Id) -> PathBuf {
     data.join("runs").join(format!("{id}.jsonl"))
 }
 
-/// The agents that have a history, or had one.
+/// Returns the ids of all agents that have or once had a history.
 pub fn agents(data: &Path) -> Result<BTreeSet<Id>> {
     let mut names = files::names_in(&data.join("history"))?;
     let lists = files::names_in(&data.join("runs"))?;
@@ -74,39 +75,41 @@ pub fn agents(data: &Path) -> Result<BTreeSet<Id>> {
 }
 
 impl Runs {
-    /// Reads a file. Returns whether it was complete. Of a damaged one, it takes the lines that are.
+    /// Reads a list of runs, and returns it with a flag that says whether the file was intact.
+    /// Damaged lines are skipped.
     pub fn read(path: &Path) -> Result<(Runs, bool)> {
         let path = path.to_path_buf();
-        let mut runs = Runs { path, runs: HashMap::new(), unsaved: false };
+        let mut runs = Runs { path, runs: HashMap::new(), is_dirty: false };
         if files::stamp(&runs.path).is_none() {
             return Ok((runs, false));
         }
         let bytes = files::read_bounded(&runs.path, FILE_BYTES_MAX)?;
-        let mut promised = None;
+        let mut expected_count = None;
         let lines = bytes.split(|byte| *byte == b'\n');
         for value in lines.filter(|line| record::verify(line).is_ok()).flat_map(json::parse) {
             if let Ok(run) = KnownRun::read(&value) {
                 runs.runs.insert(run.run, run);
-            } else if let Ok(sum) = Sum::read(&value) {
-                promised = Some(sum.runs);
+            } else if let Ok(trailer) = Trailer::read(&value) {
+                expected_count = Some(trailer.runs);
             }
         }
-        // The last line says how many there are.
-        let is_whole = promised == Some(runs.runs.len() as u64);
-        Ok((runs, is_whole))
+        let is_intact = expected_count == Some(runs.runs.len() as u64);
+        Ok((runs, is_intact))
     }
 
-    /// Writes it if it has changed.
+    /// Saves the list if it has changed.
     pub fn save(&mut self) -> Result<()> {
-        if !self.unsaved {
+        if !self.is_dirty {
             return Ok(());
         }
         self.forget_oldest();
         let mut text = String::new();
-        self.oldest_first().iter().for_each(|run| push_line(&mut text, run));
-        push_line(&mut text, &Sum { runs: self.runs.len() as u64 });
+for run in self.oldest_first() {
+push_line(&mut text, &run);
+}
+        push_line(&mut text, &Trailer { runs: self.runs.len() as u64 });
         self.write_padded(&text)?;
-        self.unsaved = false;
+        self.is_dirty = false;
         Ok(())
     }
 
@@ -127,15 +130,17 @@ impl Runs {
         }
     }
 
-    /// Forgets the oldest runs that retention has deleted.
+    /// Drops the oldest fully deleted runs beyond [`DELETED_MAX`].
     fn forget_oldest(&mut self) {
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);
         let surplus = deleted.len().saturating_sub(DELETED_MAX);
-        deleted[..surplus].iter().for_each(|run| _ = self.runs.remove(&run.run));
+for run in &deleted[..surplus] {
+self.runs.remove(&run.run);
+}
     }
 
-    /// All runs that have a line.
+    /// Returns all known runs, oldest first.
     pub fn oldest_first(&self) -> Vec<KnownRun> {
         let mut runs: Vec<KnownRun> = self.runs.values().copied().collect();
         runs.sort_by_key(|run| (run.order, run.run));
@@ -146,47 +151,50 @@ impl Runs {
         self.runs.contains_key(&epoch)
     }
 
-    /// One run; one that is not known has neither an end nor anything deleted.
+    /// Returns the entry for `epoch`, or an empty entry if the run is unknown.
     pub fn get(&self, epoch: Epoch) -> KnownRun {
         KnownRun { run: epoch, ..self.runs.get(&epoch).copied().unwrap_or_default() }
     }
 
-    /// The order number for a run that begins now.
+    /// Returns the rank for a new run.
     pub fn next_order(&self) -> u64 {
         self.runs.values().map(|run| run.order + 1).max().unwrap_or(1)
     }
 
-    /// Notes that a run is durable in the history up to `end`.
+    /// Records that a run is durable in the history up to `end`.
     pub fn note(&mut self, end: &Base) {
         let run = self.runs.entry(end.epoch).or_default();
-        (run.run, run.order) = (end.epoch, end.order);
+run.run = end.epoch;
+run.order = end.order;
         if end.last >= run.end.last && run.end != mark(end) {
             run.end = mark(end);
-            self.unsaved = true;
+            self.is_dirty = true;
         }
     }
 
-    /// Notes that retention deletes a run up to `through`.
+    /// Records that retention is deleting a run up to `through`.
     pub fn note_deleted(&mut self, through: &Base) {
         let run = self.runs.entry(through.epoch).or_default();
-        (run.run, run.order) = (through.epoch, through.order);
+run.run = through.epoch;
+run.order = through.order;
         if through.last > run.deleted.last {
             run.deleted = mark(through);
         }
         if through.last > run.end.last {
             run.end = mark(through);
         }
-        self.unsaved = true;
+        self.is_dirty = true;
     }
 
-    /// Adds what the history has beyond the noted ends: a manager may have been killed before it
-    /// noted them. If the file was not whole, everything before the first segment of a run counts
-    /// as deleted.
-    pub fn learn(&mut self, index: &Index, agent: Id, is_whole: bool) -> Result<()> {
-        self.unsaved |= !is_whole;
+    /// Catches up with the history, which is ahead of this list if the manager was killed before
+    /// saving it.
+    ///
+    /// If the file was not intact, the records before each run's first segment count as deleted.
+    pub fn learn(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
+        self.is_dirty |= !is_intact;
         for epoch in index.epochs() {
             let first = &epoch.segments[0].base;
-            if !is_whole && first.last > self.get(epoch.epoch).deleted.last {
+            if !is_intact && first.last > self.get(epoch.epoch).deleted.last {
                 self.note_deleted(first);
             }
             let tail = epoch.tail(agent);
@@ -235,8 +243,8 @@ mod tests {
     fn runs_are_read_as_written_and_damage_is_detected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("x.jsonl");
-        let (mut runs, is_whole) = Runs::read(&path).unwrap();
-        assert!(!is_whole);
+        let (mut runs, is_intact) = Runs::read(&path).unwrap();
+        assert!(!is_intact);
         runs.note(&base(1, 9));
         runs.note(&base(2, 5));
         runs.note_deleted(&base(1, 4));

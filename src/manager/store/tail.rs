@@ -1,8 +1,9 @@
-//! Follows the histories in a data directory as they grow, for `watch`, exports and the page's
-//! trends. It only reads. Segments may appear, grow or vanish meanwhile.
+//! Follows the histories in a data directory as they grow, for `watch`, exports and the status
+//! page.
 //!
-//! Always: every number of an epoch is passed on once and in order, as part of a record or of a
-//! gap. An agent's epochs follow each other. After a restart it continues from a saved place.
+//! A [`Tail`] only reads, and tolerates segments that appear, grow or vanish. It delivers every
+//! sequence number of an epoch exactly once and in order, either as a record or as part of a hole,
+//! and an agent's epochs one after the other. It can resume from saved [`Positions`].
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::ControlFlow;
@@ -19,20 +20,20 @@ use crate::manager::store::state::AgentState;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::record::SeqSpan;
 
-/// An agent, and one of its runs.
+/// Identifies one run of one agent.
 pub type RunId = (Id, Epoch);
 
-/// The last number of each epoch that was passed on.
+/// The last delivered sequence number of each run.
 pub type Positions = BTreeMap<RunId, u64>;
 
-/// What the file of an export has of these.
+/// The part of an export's state file that first_segment its positions.
 struct Exported {
     places: Option<Positions>,
 }
 
 object_fields!(Exported: places);
 
-/// Where exports in this data directory go on after a restart.
+/// Returns the saved positions of all exports in the data directory.
 pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
     let names = files::names_in(&dir)?;
@@ -40,7 +41,8 @@ pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     Ok(exports.filter_map(|export| export.places).collect())
 }
 
-/// Where to begin to read all from `since` on; with [`Wall::LAST`], where the histories end.
+/// Returns the positions from which a [`Tail`] reads all records from `since` on. With
+/// [`Wall::LAST`], these are the current ends of the histories.
 pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
     let mut places = Positions::new();
     for (agent, id, dir) in histories(data)? {
@@ -65,71 +67,75 @@ pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
     Ok(places)
 }
 
-/// Something new in a history.
+/// A record or a hole that a [`Tail`] has found.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Appended<'a> {
     pub agent: &'a Name,
     pub id: Id,
     pub epoch: Epoch,
     pub span: SeqSpan,
-    /// The record; `None` if these numbers are gone.
+    /// The record's line, or `None` if the records in `span` are gone.
     pub line: Option<&'a [u8]>,
 }
 
-/// A place in every history of a data directory.
+/// A read position in every history of a data directory.
 #[derive(Debug)]
 pub struct Tail {
     data: PathBuf,
     pub places: Positions,
-    /// The segment that each epoch was read from last.
-    open: HashMap<RunId, SegmentRead>,
-    /// The history to begin with next time.
+    /// The most recently read segment of each run.
+    open: HashMap<RunId, OpenSegment>,
+    /// The index of the history that the next poll starts with.
     turn: usize,
 }
 
 #[derive(Debug)]
-struct SegmentRead {
+struct OpenSegment {
     path: PathBuf,
-    /// Files of runs that are over are closed, as there may be too many.
+    /// `None` for finished runs, whose files are closed to save descriptors.
     scanner: Option<Scanner>,
-    /// The segment's size when it was read to its end.
+    /// The size of the segment when it was last read to its end.
     seen_bytes: u64,
 }
 
 impl Tail {
-    /// Follows the histories in `data` from these places on, and other epochs from their beginning.
+    /// Creates a tail that resumes after `places`. Runs without a position are read from the start.
     pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), places, open: HashMap::new(), turn: 0 }
     }
 
-    /// Passes on what is new since the last call: at most `most` lines of an epoch, then those of the
-    /// next agent, and no more once `each` breaks off. Then the next call begins with another agent.
-    /// Returns whether there is more to read at once.
+    /// Calls `each` for everything that is new since the last call, and returns whether more is
+    /// ready.
+    ///
+    /// After `max_lines` records of one epoch, the poll moves on to the next agent. If `each`
+    /// breaks, the poll ends, and the next one starts with another agent.
     pub fn poll(
         &mut self,
-        most: usize,
+        max_lines: usize,
         mut each: impl FnMut(Appended<'_>) -> ControlFlow<()>,
     ) -> Result<bool> {
         let mut histories = histories(&self.data)?;
         let first = self.turn % histories.len().max(1);
         histories.rotate_left(first);
-        let (mut seen, mut has_more) = (HashSet::new(), false);
-        for (no, (agent, id, dir)) in histories.into_iter().enumerate() {
+        let mut seen = HashSet::new();
+let mut has_more = false;
+        for (index, (agent, id, dir)) in histories.into_iter().enumerate() {
             let groups = epochs(&dir)?;
             seen.extend(groups.iter().map(|segments| (id, segments[0].epoch)));
             for segments in &groups {
                 let key = (id, segments[0].epoch);
-                let (mut left, mut flow) = (most, ControlFlow::Continue(()));
-                let is_cut_short = self.read_on(key, &dir, segments, |span, line| {
+                let mut left = max_lines;
+let mut flow = ControlFlow::Continue(());
+                let was_stopped = self.read_epoch(key, &dir, segments, |span, line| {
                     left -= usize::from(line.is_some());
                     flow = each(Appended { agent: &agent, id, epoch: key.1, span, line });
                     left > 0 && flow.is_continue()
                 });
                 if flow.is_break() {
-                    self.turn = first + no + 1;
+                    self.turn = first + index + 1;
                     return Ok(true);
                 }
-                if is_cut_short {
+                if was_stopped {
                     has_more = true;
                     break;
                 }
@@ -137,8 +143,8 @@ impl Tail {
                     self.open.entry(key).and_modify(|open| open.scanner = None);
                 }
             }
-            for (epoch, span) in self.deleted(id, &seen)? {
-                // There is always room for these few.
+            for (epoch, span) in self.take_deleted(id, &seen)? {
+                // Ignore a break here, because there are only a few of these.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
@@ -147,9 +153,9 @@ impl Tail {
         Ok(has_more)
     }
 
-    /// Numbers that retention has deleted before they were passed on, of epochs that are gone.
-    /// Their places are forgotten.
-    fn deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
+    /// Forgets the positions of an agent's vanished epochs, and returns the ranges of them that
+    /// retention deleted before they were delivered.
+    fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.places.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
         if gone.is_empty() {
@@ -163,9 +169,9 @@ impl Tail {
         Ok(rest.filter(|(_, span)| span.first <= span.seq).collect())
     }
 
-    /// Reads on in an epoch. Returns whether `each` had enough before the end. If something can't be
-    /// read now, the next call tries again.
-    fn read_on(
+    /// Continues reading one epoch, and returns whether `each` stopped it by returning false. After
+    /// a read error, the next call tries again.
+    fn read_epoch(
         &mut self,
         key: RunId,
         dir: &Path,
@@ -173,8 +179,8 @@ impl Tail {
         mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> bool,
     ) -> bool {
         let mut next = self.places.get(&key).map_or(segments[0].first, |last| last + 1);
-        let holds = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
-        for segment in &segments[holds..] {
+        let first_segment = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
+        for segment in &segments[first_segment..] {
             let path = dir.join(&segment.name);
             let bytes = files::stamp(&path).map_or(0, |found| found.bytes);
             let known = self.open.get_mut(&key).filter(|open| open.path == path);
@@ -185,24 +191,24 @@ impl Tail {
             let Some(mut scanner) = scanner.or_else(|| Scanner::open(&path, next).ok()) else {
                 return false;
             };
-            let mut has_room = true;
-            let is_whole = loop {
+            let mut wants_more = true;
+            let reached_end = loop {
                 match scanner.item() {
-                    Ok(Item::Line(span, line)) => has_room = each(span, Some(line)),
-                    Ok(Item::Hole(span)) => has_room = each(span, None),
+                    Ok(Item::Line(span, line)) => wants_more = each(span, Some(line)),
+                    Ok(Item::Hole(span)) => wants_more = each(span, None),
                     end => break end.is_ok(),
                 }
-                if !has_room {
+                if !wants_more {
                     break false;
                 }
             };
             next = scanner.next;
             self.places.insert(key, next - 1);
-            let seen_bytes = if is_whole { bytes } else { 0 };
-            let scanner = (is_whole || !has_room).then_some(scanner);
-            self.open.insert(key, SegmentRead { path, scanner, seen_bytes });
-            if !is_whole {
-                return !has_room;
+            let seen_bytes = if reached_end { bytes } else { 0 };
+            let scanner = (reached_end || !wants_more).then_some(scanner);
+            self.open.insert(key, OpenSegment { path, scanner, seen_bytes });
+            if !reached_end {
+                return !wants_more;
             }
         }
         false
@@ -242,13 +248,13 @@ mod tests {
     }
 
     /// The new records and holes as text, and whether there are more.
-    fn heard(tail: &mut Tail, most: usize) -> (Vec<String>, bool) {
+    fn polled(tail: &mut Tail, most: usize) -> (Vec<String>, bool) {
         let mut all = Vec::new();
-        let more = tail.poll(most, |heard| {
-            let what = if heard.line.is_some() { "" } else { "hole " };
-            let SeqSpan { first, seq } = heard.span;
+        let more = tail.poll(most, |polled| {
+            let what = if polled.line.is_some() { "" } else { "hole " };
+            let SeqSpan { first, seq } = polled.span;
             let range = if first == seq { seq.to_string() } else { format!("{first}-{seq}") };
-            all.push(format!("{what}{:x}:{range}", heard.epoch.0));
+            all.push(format!("{what}{:x}:{range}", polled.epoch.0));
             ControlFlow::Continue(())
         });
         (all, more.unwrap())
@@ -260,17 +266,17 @@ mod tests {
         let data = dir.path();
         store(data, E, 1, 3);
         let mut tail = Tail::new(data, positions(data, Wall::LAST).unwrap());
-        assert_eq!(heard(&mut tail, 9), (vec![], false));
+        assert_eq!(polled(&mut tail, 9), (vec![], false));
         assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
         store(data, E, 4, 5);
         store(data, E, 6, 6);
         store(data, F, 1, 1);
-        let (part, more) = heard(&mut tail, 2);
+        let (part, more) = polled(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:4 e:5".to_string(), true));
         assert_eq!(tail.places[&(ID, E)], 5);
-        let (part, more) = heard(&mut tail, 2);
+        let (part, more) = polled(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:6 f:1".to_string(), false));
-        assert_eq!(heard(&mut tail, 2), (vec![], false));
+        assert_eq!(polled(&mut tail, 2), (vec![], false));
     }
 
     #[test]
@@ -280,14 +286,14 @@ mod tests {
         let mut tail = Tail::new(data, Positions::new());
         for run in 1..=9 {
             store(data, Epoch(run), 1, 2);
-            assert_eq!(heard(&mut tail, 9).0.len(), 2, "run {run}");
+            assert_eq!(polled(&mut tail, 9).0.len(), 2, "run {run}");
         }
-        assert_eq!(heard(&mut tail, 9), (vec![], false));
+        assert_eq!(polled(&mut tail, 9), (vec![], false));
         let open = tail.open.values().filter(|tail| tail.scanner.is_some());
         assert_eq!(open.count(), 1);
         // Late records of such a run are still passed on.
         store(data, Epoch(3), 3, 4);
-        assert_eq!(heard(&mut tail, 9).0, ["3:3", "3:4"]);
+        assert_eq!(polled(&mut tail, 9).0, ["3:3", "3:4"]);
     }
 
     #[test]
@@ -302,8 +308,8 @@ mod tests {
         let mut turns = Vec::new();
         loop {
             let mut turn = String::new();
-            let more = tail.poll(99, |heard| {
-                turn += &format!("{}:{} ", heard.epoch.0, heard.span.seq);
+            let more = tail.poll(99, |polled| {
+                turn += &format!("{}:{} ", polled.epoch.0, polled.span.seq);
                 if turn.len() < 8 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             });
             turns.push(turn);
@@ -322,7 +328,7 @@ mod tests {
             store(data, E, from, to);
         }
         store(data, F, 1, 2);
-        let all = |places| heard(&mut Tail::new(data, places), 99).0.join(" ");
+        let all = |places| polled(&mut Tail::new(data, places), 99).0.join(" ");
         let after = |seq| Positions::from([((ID, E), seq)]);
         assert_eq!(all(after(4)), "e:5 e:6 e:7 e:8 f:1 f:2");
         assert_eq!(all(after(8)), "f:1 f:2");
@@ -345,14 +351,14 @@ mod tests {
         store(data, E, 1, 8);
         store(data, F, 1, 2);
         let mut now = Tail::new(data, positions(data, Wall::LAST).unwrap());
-        assert_eq!(heard(&mut now, 9), (vec![], false));
+        assert_eq!(polled(&mut now, 9), (vec![], false));
         store(data, E, 9, 12);
         let mut history = history(data);
         assert_eq!((history.delete_oldest(), history.delete_oldest()), (Ok(8), Ok(4)));
         let mut kept = Tail::new(data, Positions::from([((ID, E), 5)]));
         for (tail, expected) in [(&mut now, "hole e:9-12"), (&mut kept, "f:1 f:2 hole e:6-12")] {
-            assert_eq!(heard(tail, 9).0.join(" "), expected);
-            assert_eq!(heard(tail, 9), (vec![], false));
+            assert_eq!(polled(tail, 9).0.join(" "), expected);
+            assert_eq!(polled(tail, 9), (vec![], false));
             assert_eq!(tail.places, Positions::from([((ID, F), 2)]));
         }
     }
@@ -371,11 +377,11 @@ mod tests {
         std::os::unix::fs::symlink(data.join("nowhere"), &path).unwrap();
         let kept = Positions::from([((ID, E), 2)]);
         let mut tail = Tail::new(data, kept.clone());
-        assert_eq!(heard(&mut tail, 9), (vec![], false));
+        assert_eq!(polled(&mut tail, 9), (vec![], false));
         assert_eq!(tail.places, kept);
         std::fs::remove_file(&path).unwrap();
         std::fs::rename(&aside, &path).unwrap();
-        assert_eq!(heard(&mut tail, 9), (vec!["e:3".to_string()], false));
+        assert_eq!(polled(&mut tail, 9), (vec!["e:3".to_string()], false));
         assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
     }
 }

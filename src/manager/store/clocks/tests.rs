@@ -1,5 +1,4 @@
-//! Plays the life of an agent's machine, and compares the times that follow from it with the true
-//! ones.
+//! Simulates an agent's host, and compares the corrected timestamps with the true times.
 
 use super::*;
 use crate::manager::store::replay::tests::made::result;
