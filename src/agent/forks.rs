@@ -99,7 +99,7 @@ impl ForkSearch {
 /// Returns the checksum of record `seq` of `run`, if the spool still has the record.
 pub fn checksum(spool: &Spool, run: Epoch, seq: u64) -> Option<String> {
     let mut follower = Follower::new(run, seq);
-let mut line = Vec::new();
+    let mut line = Vec::new();
     spool.read(&mut follower, seq, 1, &mut line).ok()?;
     record::checksum_of(line.trim_ascii_end(), seq)
 }

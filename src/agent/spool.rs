@@ -114,9 +114,9 @@ impl Spool {
             log::line(format_args!("spool: {note}"));
         }
         let mut runs = OwnRuns::open(data)?;
-for held in index.epochs() {
-runs.reached(held.epoch, held.order, held.last());
-}
+        for held in index.epochs() {
+            runs.reached(held.epoch, held.order, held.last());
+        }
         let order = index.next_order().max(runs.next_order());
         let base = Base::new(agent, Epoch(clock::random()), order);
         let room = Room::new(data, options.limit);
@@ -139,8 +139,8 @@ runs.reached(held.epoch, held.order, held.last());
             threads: Mutex::default(),
         });
 
-let writing = Arc::clone(&spool);
-let syncing = Arc::clone(&spool);
+        let writing = Arc::clone(&spool);
+        let syncing = Arc::clone(&spool);
         threads::start("spool", STACK_BYTES, move || writing.run_writer())?;
         threads::start("sync", STACK_BYTES, move || syncing.run_syncs())?;
         Ok(spool)

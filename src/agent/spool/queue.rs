@@ -59,8 +59,8 @@ impl Queue {
         self.last += 1;
         let span = SeqSpan { first: self.last, seq: self.last };
         if self.count >= QUEUE_MAX {
-let (dropped, _) = self.overflow.get_or_insert((span, at));
-dropped.seq = self.last;
+            let (dropped, _) = self.overflow.get_or_insert((span, at));
+            dropped.seq = self.last;
             self.dropped += 1;
             return (self.last, false);
         }
@@ -123,9 +123,9 @@ dropped.seq = self.last;
 
     /// Marks all records that are not durable as unwritten, after a failed write or sync.
     pub fn write_again(&mut self) {
-self.written = self.durable;
-self.written_bytes = 0;
-self.is_urgent = true;
+        self.written = self.durable;
+        self.written_bytes = 0;
+        self.is_urgent = true;
     }
 
     /// Replaces the lines up to record `last` with `summary`. None of them may have been written.

@@ -107,7 +107,14 @@ impl Room {
         let limit = files::room_in(data, allowed);
         let segment_bytes =
             (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-        Room { data: data.into(), limit, segment_bytes, own_reserve: None, next_reserve_write: Mono(0), next_sacrifice: Mono(0) }
+        Room {
+            data: data.into(),
+            limit,
+            segment_bytes,
+            own_reserve: None,
+            next_reserve_write: Mono(0),
+            next_sacrifice: Mono(0),
+        }
     }
 
     /// Creates the missing reserves, as far as there is space.
@@ -190,13 +197,13 @@ impl Spool {
     pub(super) fn keep_within_limit(&self, durable: u64) {
         // The lock keeps the writer from freeing space at the same time.
         let room = lock(&self.room);
-loop {
-match self.free_space(durable, room.limit) {
-Ok(true) => {}
-Ok(false) => return,
-Err(error) => return log_error(&error),
-}
-}
+        loop {
+            match self.free_space(durable, room.limit) {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => return log_error(&error),
+            }
+        }
     }
 
     /// Appends a segment's summary to the preceding summary file and deletes the segment. Returns
@@ -246,7 +253,7 @@ Err(error) => return log_error(&error),
     fn drop_oldest(&self, index: &mut Index) -> Result<bool> {
         let Some(dropped) = index.drop_oldest(self.epoch)? else { return Ok(false) };
         let count = dropped.last - dropped.base.last;
-let run = dropped.base.epoch;
+        let run = dropped.base.epoch;
         if count > 0 && index.epoch(run).is_none() {
             log::line(format_args!(
                 "spool: no room for run {run}: its last {count} records are dropped, too"

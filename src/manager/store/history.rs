@@ -277,9 +277,9 @@ impl History {
     /// Applies the result of a job from [`History::begin_sync`].
     pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<()> {
         if let Some(writer) = &mut self.writer {
- writer.end_sync(job)?;
- }
- Ok(())
+            writer.end_sync(job)?;
+        }
+        Ok(())
     }
 
     /// Removes and returns the positions that can now be acknowledged.
@@ -307,15 +307,16 @@ impl History {
 
         let mut boundaries = self.index.edges_in(segment);
         // Keep the last record, because an agent that still has the run compares its checksum.
-        boundaries.push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
+        boundaries
+            .push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
     }
 
     /// Replaces a segment with its summary `text`. With `None`, only marks it as compacted.
     pub fn thin(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
         if let Some(text) = text {
- shrink(&segment.path, text)?;
- }
+            shrink(&segment.path, text)?;
+        }
         self.index.note_thinned(segment, text)
     }
 
@@ -325,7 +326,7 @@ impl History {
             return Ok(0);
         };
         let epoch = oldest.epoch;
- let is_last = oldest.segments.len() == 1;
+        let is_last = oldest.segments.len() == 1;
         if is_last && self.writer.as_ref().is_some_and(|writer| writer.durable.epoch == epoch) {
             self.close_writer()?;
         }

@@ -40,8 +40,8 @@ pub fn replay(
 ) -> Result<()> {
     thread::scope(|scope| {
         for found in read_ahead(scope, dir, clocks, since)? {
-let (epoch, record) = found?;
-each(epoch, record);
+            let (epoch, record) = found?;
+            each(epoch, record);
         }
         Ok(())
     })
@@ -57,7 +57,7 @@ pub fn read_ahead<'s>(
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
     let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
         let mut batch = Vec::with_capacity(BATCH_RECORDS);
-let mut seen = NamesSeen::default();
+        let mut seen = NamesSeen::default();
         let outcome = lines(dir, clocks, since, |epoch, line| {
             if let Ok(record) = Record::parse_checked(line, &mut seen) {
                 batch.push(Ok((epoch, record)));
@@ -205,7 +205,9 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
         found.push((name, id, dir));
     }
     found.sort();
-    for namesakes in found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1) {
+    for namesakes in
+        found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1)
+    {
         let state = AgentState::load(data, &namesakes[0].0).unwrap_or_default();
         namesakes.sort_by_cached_key(|(_, id, dir)| {
             let latest = epochs(dir).ok()?.pop()?.pop()?;

@@ -104,9 +104,9 @@ impl Runs {
         }
         self.forget_oldest();
         let mut text = String::new();
-for run in self.oldest_first() {
-push_line(&mut text, &run);
-}
+        for run in self.oldest_first() {
+            push_line(&mut text, &run);
+        }
         push_line(&mut text, &Trailer { runs: self.runs.len() as u64 });
         self.write_padded(&text)?;
         self.is_dirty = false;
@@ -135,9 +135,9 @@ push_line(&mut text, &run);
         let mut deleted = self.oldest_first();
         deleted.retain(|run| run.deleted.last >= run.end.last);
         let surplus = deleted.len().saturating_sub(DELETED_MAX);
-for run in &deleted[..surplus] {
-self.runs.remove(&run.run);
-}
+        for run in &deleted[..surplus] {
+            self.runs.remove(&run.run);
+        }
     }
 
     /// Returns all known runs, oldest first.
@@ -164,8 +164,8 @@ self.runs.remove(&run.run);
     /// Records that a run is durable in the history up to `end`.
     pub fn note(&mut self, end: &Base) {
         let run = self.runs.entry(end.epoch).or_default();
-run.run = end.epoch;
-run.order = end.order;
+        run.run = end.epoch;
+        run.order = end.order;
         if end.last >= run.end.last && run.end != mark(end) {
             run.end = mark(end);
             self.is_dirty = true;
@@ -175,8 +175,8 @@ run.order = end.order;
     /// Records that retention is deleting a run up to `through`.
     pub fn note_deleted(&mut self, through: &Base) {
         let run = self.runs.entry(through.epoch).or_default();
-run.run = through.epoch;
-run.order = through.order;
+        run.run = through.epoch;
+        run.order = through.order;
         if through.last > run.deleted.last {
             run.deleted = mark(through);
         }

@@ -118,14 +118,14 @@ impl Tail {
         let first = self.turn % histories.len().max(1);
         histories.rotate_left(first);
         let mut seen = HashSet::new();
-let mut has_more = false;
+        let mut has_more = false;
         for (index, (agent, id, dir)) in histories.into_iter().enumerate() {
             let groups = epochs(&dir)?;
             seen.extend(groups.iter().map(|segments| (id, segments[0].epoch)));
             for segments in &groups {
                 let key = (id, segments[0].epoch);
                 let mut left = max_lines;
-let mut flow = ControlFlow::Continue(());
+                let mut flow = ControlFlow::Continue(());
                 let was_stopped = self.read_epoch(key, &dir, segments, |span, line| {
                     left -= usize::from(line.is_some());
                     flow = each(Appended { agent: &agent, id, epoch: key.1, span, line });
