@@ -1,6 +1,6 @@
-//! Reading bytes from a stranger, whose lengths may be wrong, and writing them.
+//! Bounds-checked reading and writing of the integers and length-prefixed fields in TLS.
 
-/// What is left to read. Each method is `None` when there is too little.
+/// A cursor over untrusted bytes. Its methods return `None` if too few bytes remain.
 #[derive(Debug, Clone, Copy)]
 pub struct Bytes<'a>(pub &'a [u8]);
 
@@ -11,20 +11,20 @@ impl<'a> Bytes<'a> {
         Some(taken)
     }
 
-    /// A number of at most four bytes, the highest first.
+    /// Reads a big-endian integer of `bytes` bytes, at most four.
     pub fn number(&mut self, bytes: usize) -> Option<usize> {
         let digits = self.take(bytes)?;
         Some(digits.iter().fold(0, |number, digit| number << 8 | usize::from(*digit)))
     }
 
-    /// Bytes that follow their own length, which is a number of so many bytes.
+    /// Reads a field that is preceded by its length, which is an integer of `bytes` bytes.
     pub fn sized(&mut self, bytes: usize) -> Option<&'a [u8]> {
         let count = self.number(bytes)?;
         self.take(count)
     }
 }
 
-/// Appends what `fill` appends, after its length as a number of so many bytes.
+/// Appends the output of `fill`, preceded by its length as an integer of `bytes` bytes.
 pub fn put_sized(out: &mut Vec<u8>, bytes: usize, fill: impl FnOnce(&mut Vec<u8>)) {
     let at = out.len();
     out.resize(at + bytes, 0);
@@ -33,13 +33,14 @@ pub fn put_sized(out: &mut Vec<u8>, bytes: usize, fill: impl FnOnce(&mut Vec<u8>
     out[at..at + bytes].copy_from_slice(&count[count.len() - bytes..]);
 }
 
+/// Encodes a handshake message with its type and length.
 pub fn message(kind: u8, body: &[u8]) -> Vec<u8> {
     let mut out = vec![kind];
     put_sized(&mut out, 3, |out| out.extend_from_slice(body));
     out
 }
 
-/// A record in clear, which begins with its type and a version.
+/// Frames `content` as a record without encrypting it. `start` is the record's type and version.
 pub fn clear(start: [u8; 3], content: &[u8]) -> Vec<u8> {
     let mut record = start.to_vec();
     put_sized(&mut record, 2, |out| out.extend_from_slice(content));

@@ -1,14 +1,14 @@
-//! Reads DER (X.690), in which certificates and signatures are written.
+//! A minimal parser for DER (X.690), the encoding of certificates and signatures.
 
 use super::bytes::Bytes;
 
-// Types of parts. Those of optional ones have numbers of their own.
+// Universal tags. Optional fields have context-specific tags instead.
 pub const BOOLEAN: u8 = 0x01;
 pub const BITS: u8 = 0x03;
 pub const SEQUENCE: u8 = 0x30;
 pub const UTC_TIME: u8 = 0x17;
 
-/// The next part: its type and its content. `None` if it is damaged, or if there is none.
+/// Reads the next element's tag and contents. Returns `None` at the end or if it is malformed.
 pub fn next<'a>(rest: &mut Bytes<'a>) -> Option<(u8, &'a [u8])> {
     let kind = rest.number(1)? as u8;
     let len = match rest.number(1)? {
@@ -19,13 +19,13 @@ pub fn next<'a>(rest: &mut Bytes<'a>) -> Option<(u8, &'a [u8])> {
     Some((kind, rest.take(len)?))
 }
 
-/// The parts of a text, up to the first that is damaged.
+/// Iterates over a sequence of elements, stopping at the first malformed one.
 pub fn parts(text: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     let mut rest = Bytes(text);
     std::iter::from_fn(move || next(&mut rest))
 }
 
-/// The content of the first part, which has to be of this type.
+/// Returns the contents of the first element if its tag is `kind`.
 pub fn only(text: &[u8], kind: u8) -> Option<&[u8]> {
     parts(text).next().filter(|part| part.0 == kind).map(|part| part.1)
 }

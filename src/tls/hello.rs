@@ -1,4 +1,4 @@
-//! What client and server offer each other first.
+//! The ClientHello and ServerHello messages, and the key exchange that they negotiate.
 
 use std::io;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ pub const CLIENT_HELLO: u8 = 1;
 pub const VERSION_1_3: usize = 0x0304;
 pub const VERSION_1_2: usize = 0x0303;
 
-/// Groups for the key agreement. A server that refuses X25519 has to ask for another.
+/// The preferred key exchange group. A server that needs another one sends a HelloRetryRequest.
 pub const X25519: usize = 29;
 const SECP256R1: usize = 23;
 const SECP384R1: usize = 24;
@@ -101,32 +101,36 @@ const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
 /// DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];
 
+/// The settings and random values for one handshake.
 pub struct Client<'n> {
-    /// Which host is meant; empty: the server chooses, and the names in its certificate are not
-    /// compared.
+    /// The host name for SNI and certificate checks. If it is empty, the server picks its default
+    /// certificate and the names in it are not checked.
     pub name: &'n str,
-    /// For the certificate's dates.
+    /// The current time, against which certificate validity is checked.
     pub now: Wall,
-    /// Finds out who vouches for a chain of certificates.
+    /// Builds the certification path for the server's chain.
     pub judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
-    /// Whether the server has to prove that its certificate is its own.
+    /// Whether to verify the handshake signature, which proves that the server holds its
+    /// certificate's private key.
     pub wants_proof: bool,
     pub offer: Offer,
     pub(super) random: [u8; 32],
     pub(super) session: [u8; 32],
-    /// Each group uses as much as it needs.
+    /// The ephemeral private key. Each group uses as many bytes as it needs.
     pub(super) secret: [u8; 48],
 }
 
 impl Client<'_> {
-    /// `seed` must be random, known to nobody, and never used again.
+    /// Creates a client. `seed` must be secret, random and never reused.
     pub fn new<'n>(
         name: &'n str,
         seed: &[u8; 32],
         now: Wall,
         judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     ) -> Client<'n> {
-        let ([mut random, mut session], mut secret) = ([[0; 32]; 2], [0; 48]);
+        let mut random = [0; 32];
+        let mut session = [0; 32];
+        let mut secret = [0; 48];
         hkdf_expand(Hash::Sha256, seed, b"random", &mut random);
         hkdf_expand(Hash::Sha256, seed, b"session", &mut session);
         hkdf_expand(Hash::Sha256, seed, b"secret", &mut secret);
@@ -143,18 +147,18 @@ impl Client<'_> {
         }
     }
 
-    /// The ClientHello (section 4.1.2), with the client's share of a group. `cookie` is the extension that
-    /// a server wants to see again.
+    /// Encodes the ClientHello (section 4.1.2). `share` is a group and the client's key share for
+    /// it, and `cookie` is the extension to echo from a HelloRetryRequest.
     pub fn hello(&self, share: (usize, &[u8]), cookie: &[u8]) -> Vec<u8> {
         let mut out = vec![CLIENT_HELLO];
         put_sized(&mut out, 3, |out| {
             out.extend([3, 3]);
             out.extend(self.random);
-            // Without it, some middleboxes take this for something else (appendix D.4).
+            // Some middleboxes drop a hello without a session ID (appendix D.4).
             put_sized(out, 1, |out| out.extend(self.session));
             write_codes(out, &self.cipher_suites());
             out.extend([1, 0]);
-            put_sized(out, 2, |out| self.put_extensions(out, share, cookie));
+            put_sized(out, 2, |out| self.write_extensions(out, share, cookie));
         });
         out
     }
@@ -191,44 +195,44 @@ impl Client<'_> {
         codes
     }
 
-    fn put_extensions(&self, out: &mut Vec<u8>, (group, share): (usize, &[u8]), cookie: &[u8]) {
-        let mut put = |kind: usize, fill: &dyn Fn(&mut Vec<u8>)| {
+    fn write_extensions(&self, out: &mut Vec<u8>, (group, share): (usize, &[u8]), cookie: &[u8]) {
+        let mut write_extension = |kind: usize, fill: &dyn Fn(&mut Vec<u8>)| {
             out.extend((kind as u16).to_be_bytes());
             put_sized(out, 2, fill);
         };
         if self.tells_name() {
-            put(SERVER_NAME, &|out| {
+            write_extension(SERVER_NAME, &|out| {
                 put_sized(out, 2, |out| {
                     out.push(0);
                     put_sized(out, 2, |out| out.extend(self.name.as_bytes()));
                 });
             });
         }
-        put(SUPPORTED_GROUPS, &|out| write_codes(out, &self.groups()));
+        write_extension(SUPPORTED_GROUPS, &|out| write_codes(out, &self.groups()));
         // Uncompressed points, for older versions.
-        put(POINT_FORMATS, &|out| out.extend([1, 0]));
-        put(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
-        put(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
+        write_extension(POINT_FORMATS, &|out| out.extend([1, 0]));
+        write_extension(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
+        write_extension(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
         if !cookie.is_empty() {
-            put(COOKIE, &|out| out.extend(cookie));
+            write_extension(COOKIE, &|out| out.extend(cookie));
         }
-        put(KEY_SHARE, &|out| {
+        write_extension(KEY_SHARE, &|out| {
             put_sized(out, 2, |out| {
                 out.extend((group as u16).to_be_bytes());
                 put_sized(out, 2, |out| out.extend(share));
             });
         });
-        put(EXTENDED_MASTER_SECRET, &|_| {});
-        // Renegotiation is safe (RFC 5746), as some older servers want to hear.
-        put(RENEGOTIATION_INFO, &|out| out.push(0));
+        write_extension(EXTENDED_MASTER_SECRET, &|_| {});
+        // Signal secure renegotiation (RFC 5746), which some older servers require.
+        write_extension(RENEGOTIATION_INFO, &|out| out.push(0));
     }
 
-    /// Whether the server hears which host is meant. Addresses are not said.
+    /// Returns whether the hello includes SNI, which is not sent for IP addresses.
     pub fn tells_name(&self) -> bool {
         !self.name.is_empty() && self.name.parse::<IpAddr>().is_err()
     }
 
-    /// This side's share of a group.
+    /// Returns the client's public key share for `group`.
     pub fn share(&self, group: usize) -> io::Result<Vec<u8>> {
         match group {
             X25519 => Ok(x25519_public(self.x25519_secret()).to_vec()),
@@ -238,7 +242,7 @@ impl Client<'_> {
         }
     }
 
-    /// What both sides share; `None` if the server's share can't be used.
+    /// Computes the shared secret. Returns `None` if the server's key share is invalid.
     pub fn shared(&self, group: usize, theirs: &[u8]) -> Option<Vec<u8>> {
         match group {
             X25519 => Some(x25519_shared(self.x25519_secret(), theirs.try_into().ok()?)?.to_vec()),
@@ -258,13 +262,13 @@ fn write_codes(out: &mut Vec<u8>, codes: &[u16]) {
     put_sized(out, 2, |out| out.extend(codes.iter().flat_map(|code| code.to_be_bytes())));
 }
 
-/// A ServerHello (section 4.1.3), also of older versions, or a HelloRetryRequest.
+/// A ServerHello (section 4.1.3) of any TLS version, or a HelloRetryRequest.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ServerHello<'a> {
     pub version: usize,
     pub random: &'a [u8],
     cipher: usize,
-    /// Whether the server knows the extended master secret of TLS 1.2.
+    /// Whether the server supports TLS 1.2's extended master secret (RFC 7627).
     pub is_extended: bool,
     share: &'a [u8],
     pub cookie: &'a [u8],
@@ -279,10 +283,11 @@ impl<'a> ServerHello<'a> {
         let cipher = body.number(2)?;
         body.take(1)?;
         let mut hello = ServerHello { version, random, cipher, ..ServerHello::default() };
-        // Older versions may have none.
+        // Before TLS 1.3, the list of extensions is optional.
         let mut extensions = Bytes(if body.0.is_empty() { &[] } else { body.sized(2)? });
         while !extensions.0.is_empty() {
-            let (kind, content) = (extensions.number(2)?, extensions.sized(2)?);
+            let kind = extensions.number(2)?;
+            let content = extensions.sized(2)?;
             match kind {
                 SUPPORTED_VERSIONS => hello.version = Bytes(content).number(2)?,
                 EXTENDED_MASTER_SECRET => hello.is_extended = true,
@@ -299,13 +304,14 @@ impl<'a> ServerHello<'a> {
         self.random == sha256(b"HelloRetryRequest")
     }
 
-    /// Whether a server that knows a newer version was kept from choosing it (section 4.1.3).
+    /// Returns whether the server's random value signals a version downgrade (section 4.1.3).
     pub fn is_downgraded(&self) -> bool {
         let mark = self.random[24..].strip_prefix(b"DOWNGRD");
         self.version != VERSION_1_3 && mark.is_some_and(|rest| matches!(rest, [0 | 1]))
     }
 
-    /// The group of the share, or the one that the server wants a share of; and the share.
+    /// Returns the selected group and the server's key share, which is empty in a
+    /// HelloRetryRequest.
     pub fn share(&self) -> (usize, &[u8]) {
         let mut share = Bytes(self.share);
         (share.number(2).unwrap_or(X25519), share.sized(2).unwrap_or_default())

@@ -1,20 +1,20 @@
-//! The keys of a connection (section 7), and the encryption of its records (section 5.2), also of those
-//! of TLS 1.2 (RFC 5246, section 6.2.3.3).
+//! The TLS 1.3 key schedule (section 7), and record protection for TLS 1.3 (section 5.2) and TLS
+//! 1.2 (RFC 5246, section 6.2.3.3).
 
 use super::bytes::{clear, put_sized};
 use crate::crypto::{Hash, gcm_open, gcm_seal, hkdf_expand, hmac, open, seal};
 
-/// As long as the hash's digest.
+/// A secret with the length of the cipher suite's digest.
 type Secret = Vec<u8>;
 
 const TAG_LEN: usize = 16;
-/// Each record of AES in TLS 1.2 begins with so many bytes of its nonce.
+/// The length of the explicit nonce that starts each AES-GCM record in TLS 1.2.
 const NONCE_LEN: usize = 8;
 
-/// The type of records with data. Since TLS 1.3, all encrypted records seem to be of this type.
+/// The content type of application data. In TLS 1.3, every encrypted record has this outer type.
 pub const DATA: u8 = 23;
 
-/// Derive-Secret (section 7.1), for a `context` that is a hash already.
+/// Computes Derive-Secret (section 7.1). `context` is the transcript hash, not the messages.
 pub fn derive(hash: Hash, secret: &[u8], label: &str, context: &[u8]) -> Secret {
     let mut derived = vec![0; secret.len()];
     expand(hash, secret, label, context, &mut derived);
@@ -29,7 +29,7 @@ fn expand(hash: Hash, secret: &[u8], label: &str, context: &[u8], out: &mut [u8]
     hkdf_expand(hash, secret, &info, out);
 }
 
-/// The handshake secret, and the master secret that follows.
+/// Derives the handshake secret and the master secret from the key exchange's result.
 pub fn secrets(hash: Hash, shared: &[u8]) -> (Secret, Secret) {
     let empty = hash.digest(b"");
     let zeros = vec![0; empty.len()];
@@ -47,7 +47,7 @@ pub enum Cipher {
 }
 
 impl Cipher {
-    /// The hash that belongs to it.
+    /// Returns the hash function of the cipher suite.
     pub fn hash(self) -> Hash {
         match self {
             Cipher::Aes256Gcm => Hash::Sha384,
@@ -62,7 +62,7 @@ impl Cipher {
         }
     }
 
-    /// How much of the nonce is secret in TLS 1.2.
+    /// Returns the length of the implicit part of the nonce in TLS 1.2.
     pub fn salt_len(self) -> usize {
         match self {
             Cipher::Aes128Gcm | Cipher::Aes256Gcm => 4,
@@ -71,16 +71,17 @@ impl Cipher {
     }
 }
 
-/// Encrypts or decrypts what one side sends.
+/// The record protection state for one direction of a connection.
 #[derive(Debug)]
 pub struct TrafficKeys {
     pub cipher: Cipher,
-    /// What the next keys are made from; empty in TLS 1.2, which keeps its keys.
+    /// The traffic secret from which updated keys are derived. Empty in TLS 1.2, which has no key
+    /// updates.
     secret: Secret,
-    /// AES-128 uses its first half.
+    /// The key, of which AES-128 uses the first half.
     key: [u8; 32],
     iv: [u8; 12],
-    /// Records so far.
+    /// The sequence number of the next record.
     count: u64,
 }
 
@@ -93,7 +94,7 @@ impl TrafficKeys {
         keys
     }
 
-    /// Keys of TLS 1.2.
+    /// Creates keys for TLS 1.2.
     pub fn old(cipher: Cipher, key: &[u8], salt: &[u8]) -> TrafficKeys {
         let mut keys =
             TrafficKeys { cipher, secret: Vec::new(), key: [0; 32], iv: [0; 12], count: 0 };
@@ -106,20 +107,21 @@ impl TrafficKeys {
         self.secret.is_empty()
     }
 
-    /// The keys that follow these (section 7.2).
+    /// Derives the keys to use after a KeyUpdate (section 7.2).
     pub fn next(&self) -> TrafficKeys {
         TrafficKeys::new(self.cipher, derive(self.cipher.hash(), &self.secret, "traffic upd", &[]))
     }
 
-    /// The proof that this side has seen the same handshake (section 4.4.4).
+    /// Computes the `verify_data` of a Finished message (section 4.4.4).
     pub fn finished(&self, transcript: &[u8]) -> Vec<u8> {
         let hash = self.cipher.hash();
         hmac(hash, &derive(hash, &self.secret, "finished", &[]), &hash.digest(transcript))
     }
 
-    /// The next record's number and nonce.
+    /// Returns the next record's sequence number and nonce, and increments the sequence number.
     fn next_nonce(&mut self) -> ([u8; NONCE_LEN], [u8; 12]) {
-        let (count, mut nonce) = (self.count.to_be_bytes(), self.iv);
+        let count = self.count.to_be_bytes();
+        let mut nonce = self.iv;
         for (byte, count) in nonce[4..].iter_mut().zip(count) {
             *byte ^= count;
         }
@@ -131,9 +133,12 @@ impl TrafficKeys {
         let (count, nonce) = self.next_nonce();
         if self.are_old() {
             let mut text = content.to_vec();
-            let tag =
-                self.encrypt(&nonce, &old_header(&count, [kind, 3, 3], text.len()), &mut text);
-            let start = &count[..self.clear_nonce_len()];
+            let tag = self.encrypt(
+                &nonce,
+                &tls12_additional_data(&count, [kind, 3, 3], text.len()),
+                &mut text,
+            );
+            let start = &count[..self.explicit_nonce_len()];
             return clear([kind, 3, 3], &[start, &text, &tag].concat());
         }
         let mut text = [content, &[kind]].concat();
@@ -142,28 +147,31 @@ impl TrafficKeys {
         clear([DATA, 3, 3], &[&text[..], &tag].concat())
     }
 
-    /// The type and content of an encrypted record; `None` if it is not genuine.
+    /// Decrypts a record into its content type and plaintext. Returns `None` if authentication
+    /// fails.
     pub fn open(&mut self, header: &[u8], mut text: Vec<u8>) -> Option<(u8, Vec<u8>)> {
         let (count, mut nonce) = self.next_nonce();
         let tag = text.split_off(text.len().checked_sub(TAG_LEN)?);
         let tag = tag.try_into().expect("a tag");
         if self.are_old() {
-            let mut rest = text.split_off(self.clear_nonce_len().min(text.len()));
+            let mut rest = text.split_off(self.explicit_nonce_len().min(text.len()));
             nonce[12 - text.len()..].copy_from_slice(&text);
             let [kind, major, minor, ..] = *header else { return None };
-            let header = old_header(&count, [kind, major, minor], rest.len());
+            let header = tls12_additional_data(&count, [kind, major, minor], rest.len());
             return self.decrypt(&nonce, &header, &mut rest, &tag).then_some((kind, rest));
         }
-        let is_genuine = header[0] == DATA && self.decrypt(&nonce, header, &mut text, &tag);
-        // The true type follows the content, and zeros may follow that.
-        let end = text.iter().rposition(|byte| *byte != 0).filter(|_| is_genuine)?;
+        if header[0] != DATA || !self.decrypt(&nonce, header, &mut text, &tag) {
+            return None;
+        }
+        // The real content type follows the plaintext, and may be followed by zero padding.
+        let end = text.iter().rposition(|byte| *byte != 0)?;
         let kind = text[end];
         text.truncate(end);
         Some((kind, text))
     }
 
-    /// How much of the nonce stands before each record.
-    fn clear_nonce_len(&self) -> usize {
+    /// Returns the length of the explicit nonce at the start of each record.
+    fn explicit_nonce_len(&self) -> usize {
         if self.are_old() { 12 - self.cipher.salt_len() } else { 0 }
     }
 
@@ -182,7 +190,7 @@ impl TrafficKeys {
     }
 }
 
-/// What a record's tag vouches for beside its content: its number, type, version and length.
-fn old_header(count: &[u8], start: [u8; 3], len: usize) -> Vec<u8> {
+/// Builds a TLS 1.2 record's additional data: its sequence number, type, version and length.
+fn tls12_additional_data(count: &[u8], start: [u8; 3], len: usize) -> Vec<u8> {
     [count, &start, &(len as u16).to_be_bytes()].concat()
 }

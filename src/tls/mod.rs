@@ -1,13 +1,15 @@
-//! A client of TLS 1.3 (RFC 8446) and 1.2, just enough for probing: it talks to a server, and reads what
-//! the server's certificate says. Older versions send the certificate in clear: it is read, and no more.
-//! Section numbers are those of RFC 8446, except where another one is named.
+//! A minimal TLS 1.3 (RFC 8446) and TLS 1.2 client for probes.
 //!
-//! Who vouches for the server's certificate is always found out. But only with [`Client::wants_proof`] does
-//! the server have to prove that the certificate is its own: without that, somebody in between could take its
-//! place, and no secrets belong inside.
+//! It exchanges data with a server and inspects the server's certificate. With older versions it
+//! only reads the certificate, which they send in plaintext. Section numbers refer to RFC 8446
+//! unless another RFC is named.
 //!
-//! Errors are of the kind `Unsupported` where another client might get in. A server is a stranger:
-//! whatever it sends is bounded.
+//! The certificate chain is always evaluated, but the server's handshake signature is verified only
+//! if [`Client::wants_proof`] is set. Without it, a man in the middle could impersonate the server,
+//! so the session must not carry secrets.
+//!
+//! An error has the kind `Unsupported` if another client might have succeeded. The server is
+//! untrusted, so the size of everything it sends is limited.
 
 mod bytes;
 mod der;
@@ -30,12 +32,12 @@ pub use session::TlsSession;
 
 use std::io;
 
-/// The server breaks the rules of TLS, or speaks something else.
+/// Creates an error for a server that violates TLS or speaks another protocol.
 fn bad(text: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
-/// This client lacks what the server wants.
+/// Creates an error for a server that requires a feature that this client does not implement.
 fn unsupported(text: &str) -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, text)
 }

@@ -1,35 +1,36 @@
-//! Names in certificates, and whether an authority's constraints mean them (RFC 5280, section 4.2.1.10).
+//! Names in certificates, and matching them against name constraints (RFC 5280, section 4.2.1.10).
 
 use super::der::{SEQUENCE, only};
 use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
 use crate::crypto::sha256;
 
-// Types of names.
+// GeneralName tags.
 const MAIL_ADDRESS: u8 = 0x81;
 const URI: u8 = 0x86;
 const DIRECTORY_NAME: u8 = 0xa4;
 
 const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
 
-// Types of texts. All others are compared as they are.
+// ASN.1 string tags. Values of other types are compared byte for byte.
 const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
 const WIDE_TEXT: u8 = 30;
 
-/// What tells a certificate from others, by the labels that blackbox_exporter has for it.
+/// Returns the labels with which blackbox_exporter identifies a certificate.
 pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
     let own = X509::read(certificate)?;
     let hosts = own.names().filter(|(kind, _)| *kind == DNS_NAME);
     let hosts = hosts.map(|(_, name)| String::from_utf8_lossy(name).into_owned());
     Some([
         ("fingerprint_sha256", sha256(certificate).map(|byte| format!("{byte:02x}")).concat()),
-        ("issuer", text(own.issuer)),
-        ("subject", text(own.subject)),
+        ("issuer", format_name(own.issuer)),
+        ("subject", format_name(own.subject)),
         ("subjectalternative", hosts.collect::<Vec<_>>().join(",")),
     ])
 }
 
-/// A directory name as `CN=www,O=Example\, Inc.` (RFC 4514), in the order of Go's programs.
-fn text(name: &[u8]) -> String {
+/// Formats a distinguished name such as `CN=www,O=Example\, Inc.` (RFC 4514), with the attributes
+/// in the order that Go uses.
+fn format_name(name: &[u8]) -> String {
     let keys =
         [(5, "SERIALNUMBER"), (3, "CN"), (11, "OU"), (10, "O"), (7, "L"), (8, "ST"), (6, "C")];
     let part = |(number, key): &(u8, &str)| {
@@ -41,7 +42,7 @@ fn text(name: &[u8]) -> String {
     parts.collect::<Vec<_>>().join(",")
 }
 
-/// All names of a certificate, each with its type.
+/// Returns every name in a certificate, with its GeneralName tag.
 pub fn all<'a>(certificate: &X509<'a>) -> impl Iterator<Item = (u8, &'a [u8])> {
     let subject = Some((DIRECTORY_NAME, certificate.subject)).filter(|name| !name.1.is_empty());
     let addresses = attributes(certificate.subject).filter(|(kind, _)| *kind == MAIL_ATTRIBUTE);
@@ -49,17 +50,20 @@ pub fn all<'a>(certificate: &X509<'a>) -> impl Iterator<Item = (u8, &'a [u8])> {
     certificate.names().chain(subject).chain(addresses)
 }
 
-/// Whether a constraint of the same type means this name; `None` if they can't be compared.
+/// Returns whether `name` is within the constraint's subtree, or `None` if they cannot be compared.
 pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
     match kind {
         DNS_NAME if name.starts_with(b".") => None,
         DNS_NAME => Some(is_subdomain(name, tree) || name.eq_ignore_ascii_case(tree)),
         MAIL_ADDRESS => {
-            let (person, host) = split_last(name, b'@')?;
-            // Of the part before the @, upper and lower case differ.
-            let is_person = |whom: &[u8]| whom.is_empty() || whom == person;
+            let (local_part, host) = split_last(name, b'@')?;
+            // The local part is case-sensitive.
+            let matches_local_part =
+                |required: &[u8]| required.is_empty() || required == local_part;
             Some(match split_last(tree, b'@') {
-                Some((whom, domain)) => is_person(whom) && host.eq_ignore_ascii_case(domain),
+                Some((required, domain)) => {
+                    matches_local_part(required) && host.eq_ignore_ascii_case(domain)
+                }
                 None => is_host(host, tree),
             })
         }
@@ -76,24 +80,26 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
             is_address.then(|| is_same && bits.all(|((a, b), mask)| (a ^ b) & mask == 0))
         }
         DIRECTORY_NAME => {
-            let plain = |name| attributes(name).map(|(kind, value)| (kind, plain(value)));
-            let mut name = plain(name);
-            Some(plain(only(tree, SEQUENCE)?).all(|part| name.next() == Some(part)))
+            let normalize = |name| attributes(name).map(|(kind, value)| (kind, normalize(value)));
+            let mut name = normalize(name);
+            Some(normalize(only(tree, SEQUENCE)?).all(|part| name.next() == Some(part)))
         }
         _ => None,
     }
 }
 
-/// Whether a name ends like this. Without a dot in front, the end has to begin with a whole part.
+/// Returns whether `name` is a proper subdomain of `end`, which may start with a dot.
 fn is_subdomain(name: &[u8], end: &[u8]) -> bool {
-    let rest = name.len().checked_sub(end.len()).map(|at| name.split_at(at));
-    rest.is_some_and(|(before, rest)| {
-        let is_whole = end.is_empty() || end.starts_with(b".") || before.ends_with(b".");
-        is_whole && !before.is_empty() && rest.eq_ignore_ascii_case(end)
-    })
+    let Some(prefix_len) = name.len().checked_sub(end.len()) else {
+        return false;
+    };
+    let (prefix, suffix) = name.split_at(prefix_len);
+    let at_label_boundary = end.is_empty() || end.starts_with(b".") || prefix.ends_with(b".");
+    at_label_boundary && !prefix.is_empty() && suffix.eq_ignore_ascii_case(end)
 }
 
-/// A host is meant alone, and hosts below a domain by a dot in front.
+/// Matches a host against a constraint: a leading dot matches subdomains, and anything else only
+/// that exact host.
 fn is_host(host: &[u8], tree: &[u8]) -> bool {
     if tree.starts_with(b".") { is_subdomain(host, tree) } else { host.eq_ignore_ascii_case(tree) }
 }
@@ -103,9 +109,9 @@ fn split_last(text: &[u8], by: u8) -> Option<(&[u8], &[u8])> {
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// A value without what does not matter in a name: the type of a text, upper and lower case, and spaces that
-/// are too many.
-fn plain((kind, value): (u8, &[u8])) -> (u8, Vec<u8>) {
+/// Normalizes an attribute value for comparison, ignoring string type, ASCII case and extra
+/// whitespace.
+fn normalize((kind, value): (u8, &[u8])) -> (u8, Vec<u8>) {
     let letters = value.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
     let text = match kind {
         WIDE_TEXT => String::from_utf16_lossy(&letters.collect::<Vec<u16>>()),
@@ -138,7 +144,7 @@ mod tests {
         ] {
             let name: Vec<Vec<u8>> =
                 parts.iter().map(|(number, value)| part(*number, value)).collect();
-            assert_eq!(text(&name.concat()), expected);
+            assert_eq!(format_name(&name.concat()), expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Records (section 5), and the messages of the handshake that they carry.
+//! The record layer (section 5): reads and decrypts records, and reassembles handshake messages.
 
 use std::io::{self, Read};
 
@@ -8,9 +8,9 @@ use super::keys::{DATA, TrafficKeys};
 use super::refusal::Alert;
 
 const HEADER_LEN: usize = 5;
-/// Longest content of a record: 2^14 bytes, and what encryption may add.
+/// Maximum length of a record's payload: 2^14 bytes plus the encryption overhead.
 const CONTENT_LEN_MAX: usize = (1 << 14) + 256;
-/// Most bytes of messages and of other records that are no data.
+/// Maximum total size of all records other than application data.
 const MESSAGES_LEN_MAX: usize = 64 * 1024;
 
 pub const CHANGE_CIPHER: u8 = 20;
@@ -18,27 +18,29 @@ pub const ALERT: u8 = 21;
 pub const HANDSHAKE: u8 = 22;
 
 pub const CLOSE_NOTIFY: u8 = 0;
-/// Only a warning: the server goes on with a name of its own.
+/// A warning alert, after which the server continues with its default certificate.
 const UNRECOGNIZED_NAME: u8 = 112;
 
-/// What one side sends.
+/// The receiving side of a TLS connection.
 #[derive(Debug, Default)]
 pub struct RecordLayer {
-    /// The beginning of the next record.
+    /// The bytes received so far of the next record.
     raw: Vec<u8>,
-    /// `None` while nothing is encrypted.
+    /// The current keys, or `None` before encryption starts.
     keys: Option<TrafficKeys>,
-    /// What the next change of ciphers brings, in TLS 1.2.
+    /// In TLS 1.2, the keys that the next ChangeCipherSpec activates.
     pub awaited: Option<TrafficKeys>,
-    /// Handshake messages, the last of which may not be whole.
+    /// Buffered handshake messages, the last of which may be incomplete.
     messages: Vec<u8>,
-    /// How much has come that was no data.
+    /// The number of bytes received that were not application data.
     overhead: usize,
 }
 
 impl RecordLayer {
-    /// The next data or message, with its type; `None` at the end. An error in between, such as a
-    /// timeout, loses nothing.
+    /// Returns the next application data or handshake message with its content type, or `None` at
+    /// the end of the stream.
+    ///
+    /// The call can be retried after an I/O error such as a timeout without losing data.
     pub fn next(&mut self, stream: &mut impl Read) -> io::Result<Option<(u8, Vec<u8>)>> {
         loop {
             if let Some(message) = self.message() {
@@ -53,13 +55,13 @@ impl RecordLayer {
                 (ALERT, [1, UNRECOGNIZED_NAME]) => {}
                 (ALERT, [_, alert]) => return Err(Alert(*alert).into()),
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
-                // It says nothing in TLS 1.3.
+                // TLS 1.3 sends this only for middlebox compatibility.
                 (CHANGE_CIPHER, [1]) => {
                     if let Some(keys) = self.awaited.take() {
                         self.change_keys(keys)?;
                     }
                 }
-                // Hides how much is said.
+                // Empty records are allowed, to obscure traffic patterns.
                 (DATA, []) => {}
                 _ => return Err(bad("unexpected TLS record")),
             }
@@ -70,7 +72,7 @@ impl RecordLayer {
         }
     }
 
-    /// Takes the next message, if it is whole.
+    /// Removes and returns the next handshake message if it is complete.
     fn message(&mut self) -> Option<Vec<u8>> {
         let mut rest = Bytes(&self.messages);
         rest.take(1)?;
@@ -79,7 +81,7 @@ impl RecordLayer {
         Some(std::mem::replace(&mut self.messages, rest))
     }
 
-    /// Uses other keys from here on. A message must not reach across.
+    /// Switches to new keys. Fails if a handshake message would span the key change.
     pub fn change_keys(&mut self, keys: TrafficKeys) -> io::Result<()> {
         self.keys = Some(keys);
         if self.messages.is_empty() { Ok(()) } else { Err(bad("TLS message across a key change")) }
@@ -117,7 +119,7 @@ impl RecordLayer {
         }
     }
 
-    /// Reads until there are `len` bytes. Returns whether there are so many.
+    /// Reads until `len` bytes are buffered. Returns `false` if the stream ends first.
     fn fill(&mut self, stream: &mut impl Read, len: usize) -> io::Result<bool> {
         let missing = len.saturating_sub(self.raw.len());
         stream.take(missing as u64).read_to_end(&mut self.raw)?;

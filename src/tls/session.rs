@@ -1,4 +1,4 @@
-//! The handshake (section 4), and the connection that comes of it.
+//! The TLS handshake (section 4) and the session that it establishes.
 
 pub(super) mod old;
 
@@ -22,14 +22,15 @@ const CERTIFICATE_REQUEST: u8 = 13;
 const CERTIFICATE_VERIFY: u8 = 15;
 const FINISHED: u8 = 20;
 const KEY_UPDATE: u8 = 24;
-/// Longest text of a record (section 5.1).
+/// Maximum plaintext length of a record (section 5.1).
 const TEXT_LEN_MAX: usize = 1 << 14;
-/// What the server signs (section 4.4.3).
-const PROVES: &[u8] = b"TLS 1.3, server CertificateVerify";
-/// The hash of a ClientHello, in its place.
+/// The context string in the server's CertificateVerify signature (section 4.4.3).
+const SIGNATURE_CONTEXT: &[u8] = b"TLS 1.3, server CertificateVerify";
+/// The type of the synthetic message that replaces the first ClientHello in the transcript after a
+/// retry.
 const MESSAGE_HASH: u8 = 254;
 
-/// A connection inside TLS. Its methods take the stream, always the same.
+/// An established TLS session. It does not own the stream, so every call must pass the same one.
 #[derive(Debug)]
 pub struct TlsSession {
     reading: RecordLayer,
@@ -40,7 +41,8 @@ pub struct TlsSession {
 }
 
 impl Client<'_> {
-    /// Does the handshake. Also returns what the server has said about itself, as far as it got.
+    /// Runs the handshake. Also returns whatever was learned about the server, even if the
+    /// handshake failed.
     pub fn connect(
         self,
         stream: &mut (impl Read + Write),
@@ -82,7 +84,7 @@ struct Handshake<'c, 's, S> {
     reading: RecordLayer,
     transcript: Vec<u8>,
     seen: Option<Tls>,
-    /// The server's own, until it has proved that.
+    /// The server's leaf certificate, until its handshake signature has been received.
     certificate: Vec<u8>,
     /// The server's request for a client certificate was answered with an empty one.
     withheld_certificate: bool,
@@ -90,7 +92,7 @@ struct Handshake<'c, 's, S> {
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
     fn run(&mut self, hello: Vec<u8>) -> io::Result<TlsSession> {
-        let answer = self.greet(hello)?;
+        let answer = self.exchange_hellos(hello)?;
         let hello = server_hello(&answer)?;
         let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
             return Err(bad("the server chose a version or cipher that was not offered"));
@@ -102,14 +104,14 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if hello.version != VERSION_1_3 {
             let next = self.message()?;
             if next[0] == CERTIFICATE {
-                self.see_certificate(&next, false);
+                self.inspect_certificate(&next, false);
             }
             return match cipher {
                 _ if hello.version != VERSION_1_2 => {
                     Err(unsupported("the server does not support TLS 1.2"))
                 }
                 None => Err(unusable_cipher()),
-                Some(cipher) => self.agree(&hello, cipher),
+                Some(cipher) => self.finish_tls12(&hello, cipher),
             };
         }
         let cipher = cipher.ok_or_else(unusable_cipher)?;
@@ -124,13 +126,13 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let hash = cipher.hash().digest(&self.transcript);
         self.reading.change_keys(keys(&handshake, "s hs traffic", &hash))?;
         let mut writing = keys(&handshake, "c hs traffic", &hash);
-        let mut reply = self.listen(&keys(&handshake, "s hs traffic", &hash))?;
+        let mut reply = self.read_server_flight(&keys(&handshake, "s hs traffic", &hash))?;
         let hash = cipher.hash().digest(&self.transcript);
         self.reading.change_keys(keys(&master, "s ap traffic", &hash))?;
         let may_be_refused = !reply.is_empty();
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
-        // Some middleboxes wait for the first of these records (appendix D.4).
+        // Some middleboxes expect a ChangeCipherSpec record here (appendix D.4).
         let mut records = clear([CHANGE_CIPHER, 3, 3], &[1]);
         records.extend(writing.seal(HANDSHAKE, &reply));
         self.stream.write_all(&records)?;
@@ -141,8 +143,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         })
     }
 
-    /// Sends the hello, and another one if the server asks for that. Returns the server's.
-    fn greet(&mut self, hello: Vec<u8>) -> io::Result<Vec<u8>> {
+    /// Sends the ClientHello, repeating it after a HelloRetryRequest, and returns the ServerHello.
+    fn exchange_hellos(&mut self, hello: Vec<u8>) -> io::Result<Vec<u8>> {
         self.stream.write_all(&clear([HANDSHAKE, 3, 1], &hello))?;
         self.transcript.clone_from(&hello);
         let first = self.message()?;
@@ -168,19 +170,19 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
     }
 
-    /// Reads what the server says until it has finished. Returns the answer to that: an empty
-    /// certificate, if it asks for one.
-    fn listen(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
+    /// Reads the server's messages up to Finished. Returns an empty Certificate message to send if
+    /// the server requested a client certificate, and otherwise no bytes.
+    fn read_server_flight(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
         let mut answer = Vec::new();
         loop {
             let before = self.transcript.len();
             let next = self.message()?;
             match next[0] {
-                CERTIFICATE => self.see_certificate(&next, true),
+                CERTIFICATE => self.inspect_certificate(&next, true),
                 CERTIFICATE_VERIFY => {
                     let hash = keys.cipher.hash().digest(&self.transcript[..before]);
-                    let about = [&[b' '; 64][..], PROVES, &[0], &hash].concat();
-                    self.see_proof(&about, Bytes(&next[4..]), true)?;
+                    let signed = [&[b' '; 64][..], SIGNATURE_CONTEXT, &[0], &hash].concat();
+                    self.verify_signature(&signed, Bytes(&next[4..]), true)?;
                 }
                 CERTIFICATE_REQUEST => {
                     let context = Bytes(&next[4..]).sized(1).unwrap_or_default();
@@ -199,29 +201,36 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         }
     }
 
-    fn see_certificate(&mut self, message: &[u8], is_new: bool) {
-        if let (Some(seen), Some(chain)) = (&mut self.seen, Chain::read(&message[4..], is_new)) {
+    fn inspect_certificate(&mut self, message: &[u8], is_tls13: bool) {
+        if let (Some(seen), Some(chain)) = (&mut self.seen, Chain::read(&message[4..], is_tls13)) {
             let path = (self.client.judge)(&chain);
             seen.certificate = Some(chain.summary(self.client.name, self.client.now, path));
             self.certificate = chain.own().whole.to_vec();
         }
     }
 
-    /// Verifies that the owner of the certificate has signed this, if that is wanted. Since version 1.3 (`is_new`),
-    /// only certificates may be signed in the older way of RSA.
-    fn see_proof(&mut self, about: &[u8], mut proof: Bytes<'_>, is_new: bool) -> io::Result<()> {
+    /// Verifies the server's signature of `signed`, if the client requires it.
+    ///
+    /// TLS 1.3 does not allow RSA PKCS #1 v1.5 for handshake signatures.
+    fn verify_signature(
+        &mut self,
+        signed: &[u8],
+        mut proof: Bytes<'_>,
+        is_tls13: bool,
+    ) -> io::Result<()> {
         let certificate = std::mem::take(&mut self.certificate);
         if !self.client.wants_proof {
             return Ok(());
         }
-        let (code, signature) = (proof.number(2), proof.sized(2).unwrap_or_default());
+        let code = proof.number(2);
+        let signature = proof.sized(2).unwrap_or_default();
         let scheme = SCHEMES.iter().find(|(known, _)| Some(usize::from(*known)) == code);
-        let scheme = scheme.filter(|(_, scheme)| !is_new || !matches!(scheme, Scheme::Pkcs1(_)));
+        let scheme = scheme.filter(|(_, scheme)| !is_tls13 || !matches!(scheme, Scheme::Pkcs1(_)));
         let own = X509::read(&certificate);
-        let is_own = own
+        let is_valid = own
             .zip(scheme)
-            .and_then(|(own, (_, scheme))| own.has_signed(*scheme, about, signature));
-        match is_own {
+            .and_then(|(own, (_, scheme))| own.has_signed(*scheme, signed, signature));
+        match is_valid {
             Some(true) => Ok(()),
             Some(false) => Err(bad("the server does not have the key of its certificate")),
             None => Err(unsupported("the server signs in a way that this client lacks")),
@@ -250,7 +259,9 @@ fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {
 }
 
 impl TlsSession {
-    /// The next data; empty at the end. An error in between, such as a timeout, loses nothing.
+    /// Reads the next application data. Returns an empty vector at the end of the stream.
+    ///
+    /// The call can be retried after an I/O error such as a timeout without losing data.
     pub fn read(&mut self, stream: &mut (impl Read + Write)) -> io::Result<Vec<u8>> {
         loop {
             let mut next = self.reading.next(stream);
@@ -274,7 +285,7 @@ impl TlsSession {
                         self.writing = self.writing.next();
                     }
                 }
-                // Tickets, which are of no use here.
+                // Ignore session tickets, because this client never resumes a session.
                 Some(_) => {}
             }
         }

@@ -1,12 +1,12 @@
-//! Verifies signatures of certificates and of the handshake: finds out which key and which scheme they are of.
+//! Decodes public keys and signature algorithms, and verifies certificate and handshake signatures.
 
 use super::bytes::Bytes;
 use super::der::{BITS, SEQUENCE, only, parts};
 use super::x509::X509;
 use crate::crypto::{Hash, PublicKey, Scheme};
 
-// Identifiers of algorithms (RFC 8017, appendix A.2; RFC 5480; RFC 5758; RFC 8410), without their last number
-// where that tells which.
+// Algorithm OIDs (RFC 8017, appendix A.2; RFC 5480; RFC 5758; RFC 8410). For a family of
+// algorithms, the last arc is omitted.
 const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1];
 const SHA2: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
 const ECDSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3];
@@ -15,10 +15,10 @@ const P256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
 const P384: &[u8] = &[0x2b, 0x81, 4, 0, 0x22];
 const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 
-/// Shorter keys of RSA could be broken by now.
+/// Minimum RSA modulus length that is considered secure.
 const RSA_BYTES_MIN: usize = 2048 / 8;
 
-/// Signatures that a server may choose (section 4.2.3), in order of preference.
+/// The supported signature schemes (section 4.2.3), in order of preference.
 pub const SCHEMES: [(u16, Scheme); 13] = [
     (0x0403, Scheme::Ecdsa(Hash::Sha256)),
     (0x0503, Scheme::Ecdsa(Hash::Sha384)),
@@ -36,12 +36,13 @@ pub const SCHEMES: [(u16, Scheme); 13] = [
 ];
 
 impl X509<'_> {
-    /// Whether this one's key has signed the other certificate; `None` if that can't be told.
+    /// Returns whether this certificate's key signed `other`, or `None` if the algorithm is
+    /// unsupported.
     pub fn has_issued(&self, other: &X509<'_>) -> Option<bool> {
         self.has_signed(scheme(other.algorithm)?, other.signed, other.signature)
     }
 
-    /// Whether its key is long enough to rely on: those on curves are.
+    /// Returns whether the key is long enough to be secure. Only RSA keys can be too short.
     pub fn has_long_key(&self) -> bool {
         match public_key(self.key) {
             Some(PublicKey::Rsa(modulus, _)) => {
@@ -52,15 +53,15 @@ impl X509<'_> {
         }
     }
 
-    /// Whether its key has signed a message; `None` if the key is of an unknown kind.
+    /// Verifies a signature with this certificate's key. Returns `None` if the key is unsupported.
     pub fn has_signed(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> Option<bool> {
         let key = public_key(self.key).filter(PublicKey::is_known)?;
-        let plain = match key {
-            PublicKey::P256(_) => plain(signature, 32),
-            PublicKey::P384(_) => plain(signature, 48),
+        let raw = match key {
+            PublicKey::P256(_) => ecdsa_from_der(signature, 32),
+            PublicKey::P384(_) => ecdsa_from_der(signature, 48),
             _ => Some(signature.to_vec()),
         };
-        Some(plain.is_some_and(|signature| key.has_signed(scheme, message, &signature)))
+        Some(raw.is_some_and(|signature| key.has_signed(scheme, message, &signature)))
     }
 }
 
@@ -76,15 +77,15 @@ fn scheme(algorithm: &[u8]) -> Option<Scheme> {
         return hash(*last, 2).map(Scheme::Ecdsa);
     }
     match id.strip_prefix(RSA) {
-        // The hash is the first parameter, and the length of the salt the third.
+        // RSASSA-PSS: the first parameter is the hash, and the third is the salt length.
         Some([10]) => {
             let parameters = parts.next()?.1;
             let parameter = only(only(parameters, 0xa0)?, SEQUENCE)?;
             let id = self::parts(parameter).next()?.1.strip_prefix(SHA2)?;
             let hash = hash(*id.first()?, 1)?;
             let salt = self::parts(parameters).find(|(kind, _)| *kind == 0xa2)?.1;
-            let is_usual = self::parts(salt).next()?.1 == [hash.digest(b"").len() as u8];
-            is_usual.then_some(Scheme::Pss(hash))
+            let has_standard_salt = self::parts(salt).next()?.1 == [hash.digest(b"").len() as u8];
+            has_standard_salt.then_some(Scheme::Pss(hash))
         }
         Some([last]) => hash(*last, 11).map(Scheme::Pkcs1),
         _ => (id == ED25519).then_some(Scheme::Ed25519),
@@ -108,14 +109,14 @@ fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
     }
 }
 
-/// The two numbers of a signature on a curve, each of so many bytes.
-fn plain(signature: &[u8], len: usize) -> Option<Vec<u8>> {
-    let mut plain = Vec::new();
+/// Converts a DER-encoded ECDSA signature to `r` followed by `s`, each `len` bytes long.
+fn ecdsa_from_der(signature: &[u8], len: usize) -> Option<Vec<u8>> {
+    let mut raw = Vec::new();
     for (_, number) in parts(only(signature, SEQUENCE)?).take(2) {
         let zeros = number.iter().take_while(|byte| **byte == 0).count();
         let digits = &number[zeros..];
-        plain.resize(plain.len() + len.checked_sub(digits.len())?, 0);
-        plain.extend_from_slice(digits);
+        raw.resize(raw.len() + len.checked_sub(digits.len())?, 0);
+        raw.extend_from_slice(digits);
     }
-    Some(plain)
+    Some(raw)
 }

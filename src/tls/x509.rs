@@ -1,4 +1,4 @@
-//! Reads a certificate (X.509, RFC 5280).
+//! X.509 certificate parsing (RFC 5280).
 
 use std::net::IpAddr;
 
@@ -10,7 +10,7 @@ use crate::units::parse_utc;
 const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 
-// Types of names: others are in `names.rs`.
+// The GeneralName tags that identify a server.
 pub const DNS_NAME: u8 = 0x82;
 pub const IP_ADDRESS: u8 = 0x87;
 
@@ -18,11 +18,11 @@ const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 const ORGANISATION: &[u8] = &[0x55, 4, 10];
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
 
-/// A certificate as it was sent.
+/// A parsed certificate, which borrows from its DER encoding.
 #[derive(Debug, Clone, Copy)]
 pub struct X509<'a> {
     pub whole: &'a [u8],
-    /// What its issuer has signed, how, and the signature.
+    /// The `tbsCertificate`, which is the part that the issuer signed.
     pub signed: &'a [u8],
     pub algorithm: &'a [u8],
     pub signature: &'a [u8],
@@ -30,16 +30,16 @@ pub struct X509<'a> {
     pub subject: &'a [u8],
     pub from: Wall,
     pub until: Wall,
-    /// The public key, with its algorithm.
+    /// The `subjectPublicKeyInfo`: the public key and its algorithm.
     pub key: &'a [u8],
-    /// Those have no extensions.
+    /// Whether this is a version 1 certificate, which cannot have extensions.
     pub is_first_version: bool,
     extensions: &'a [u8],
 }
 
 pub struct Extension<'a> {
     pub id: &'a [u8],
-    /// Whoever does not know it has to reject the certificate.
+    /// Whether a client that does not recognise the extension must reject the certificate.
     pub is_critical: bool,
     pub value: &'a [u8],
 }
@@ -50,18 +50,21 @@ impl<'a> X509<'a> {
         let mut rest = Bytes(content);
         let body = next(&mut rest)?.1;
         let signed = &content[..content.len() - rest.0.len()];
-        let (algorithm, signature) = (next(&mut rest)?.1, only(rest.0, BITS)?.strip_prefix(&[0])?);
+        let algorithm = next(&mut rest)?.1;
+        let signature = only(rest.0, BITS)?.strip_prefix(&[0])?;
         let mut parts = parts(body);
-        // A version, which need not be there, stands before the serial number.
+        // Skip the optional version and the serial number.
         let (kind, _) = parts.next()?;
         let inner = parts.nth(usize::from(kind == VERSION))?.1;
         let issuer = parts.next()?.1;
         let mut valid = self::parts(parts.next()?.1).map_while(time);
-        let (from, until) = (valid.next()?, valid.next()?);
-        let (subject, key) = (parts.next()?.1, parts.next()?.1);
+        let from = valid.next()?;
+        let until = valid.next()?;
+        let subject = parts.next()?.1;
+        let key = parts.next()?.1;
         let extensions = parts.find(|(kind, _)| *kind == EXTENSIONS);
         let extensions = extensions.and_then(|(_, list)| only(list, SEQUENCE)).unwrap_or_default();
-        // Only the inner one is signed.
+        // Only the inner algorithm identifier is signed, so the outer one must match it.
         let algorithm = if inner == algorithm { algorithm } else { &[] };
         Some(X509 {
             whole,
@@ -81,7 +84,8 @@ impl<'a> X509<'a> {
     pub fn extensions(&self) -> impl Iterator<Item = Extension<'a>> {
         parts(self.extensions).map_while(|(_, extension)| {
             let mut parts = parts(extension);
-            let (id, mut next) = (parts.next()?.1, parts.next()?);
+            let id = parts.next()?.1;
+            let mut next = parts.next()?;
             let is_critical = next.0 == BOOLEAN && next.1 != [0];
             if next.0 == BOOLEAN {
                 next = parts.next()?;
@@ -94,13 +98,13 @@ impl<'a> X509<'a> {
         self.extensions().find(|extension| extension.id == id).map(|extension| extension.value)
     }
 
-    /// Whom it is for, each with the type of the name.
+    /// Returns the subject alternative names with their tags.
     pub fn names(&self) -> impl Iterator<Item = (u8, &'a [u8])> {
         let list = self.extension(ALTERNATIVE_NAMES).and_then(|value| only(value, SEQUENCE));
         parts(list.unwrap_or_default())
     }
 
-    /// Whether it is for this host, which is a name or an address.
+    /// Returns whether the certificate is valid for `host`, which is a DNS name or an IP address.
     pub fn is_for(&self, host: &str) -> bool {
         let address = host.parse::<IpAddr>().map(|ip| match ip {
             IpAddr::V4(ip) => ip.octets().to_vec(),
@@ -128,12 +132,16 @@ fn time((kind, digits): (u8, &[u8])) -> Option<Wall> {
     };
     let digits = format!("{century}{digits}");
     let part = |at: usize| digits.get(at..at + 2);
-    let (year, month, day) = (digits.get(..4)?, part(4)?, part(6)?);
-    let (hour, minute, second) = (part(8)?, part(10)?, part(12)?);
+    let year = digits.get(..4)?;
+    let month = part(4)?;
+    let day = part(6)?;
+    let hour = part(8)?;
+    let minute = part(10)?;
+    let second = part(12)?;
     parse_utc(&format!("{year}-{month}-{day}T{hour}:{minute}:{second}Z")).ok()
 }
 
-/// The attributes of a directory name: the identifier of each, and its value with its type.
+/// Iterates over a distinguished name's attributes, as an OID and a tagged value.
 pub fn attributes(name: &[u8]) -> impl Iterator<Item = (&[u8], (u8, &[u8]))> {
     let attributes = parts(name).flat_map(|(_, set)| parts(set));
     attributes.filter_map(|(_, attribute)| {
@@ -142,8 +150,8 @@ pub fn attributes(name: &[u8]) -> impl Iterator<Item = (&[u8], (u8, &[u8]))> {
     })
 }
 
-/// Whether a name in a certificate is for this host (RFC 9525, section 6.3): a `*` stands for the
-/// whole first part.
+/// Returns whether a DNS name from a certificate matches `host` (RFC 9525, section 6.3). A wildcard
+/// matches exactly one whole leftmost label.
 pub fn covers(name: &[u8], host: &str) -> bool {
     let host = host.as_bytes();
     match name.strip_prefix(b"*.") {

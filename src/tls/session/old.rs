@@ -1,6 +1,7 @@
-//! The handshake with servers of TLS 1.2 (RFC 5246) after their certificate: a key agreement on a curve
-//! (RFC 8422), and a cipher that also authenticates. Neither compression nor resumption is offered, and
-//! nobody can renegotiate.
+//! The TLS 1.2 handshake (RFC 5246), from the server's certificate onwards.
+//!
+//! Only ECDHE key exchange (RFC 8422) with AEAD ciphers is supported. There is no compression,
+//! resumption or renegotiation.
 
 use std::io::{self, Read, Write};
 
@@ -21,7 +22,7 @@ const MASTER_LEN: usize = 48;
 const FINISHED_LEN: usize = 12;
 
 impl<S: Read + Write> Handshake<'_, '_, S> {
-    pub(super) fn agree(
+    pub(super) fn finish_tls12(
         &mut self,
         hello: &ServerHello<'_>,
         cipher: Cipher,
@@ -51,14 +52,16 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         })
     }
 
-    /// Takes what the server still says in clear. Returns what both sides share, and the answer.
+    /// Reads the server's remaining plaintext messages. Returns the shared secret and the client's
+    /// reply.
     fn exchange(&mut self, randoms: [&[u8]; 2]) -> io::Result<(Vec<u8>, Vec<u8>)> {
         let exchange = self.expect(SERVER_KEY_EXCHANGE)?;
         let damaged = || bad("the server's key exchange is damaged");
         let (group, theirs, proof) = share(&exchange[4..]).ok_or_else(damaged)?;
         let signed = &exchange[4..exchange.len() - proof.0.len()];
-        self.see_proof(&[&randoms.concat(), signed].concat(), proof, false)?;
-        let (mut next, mut answer) = (self.message()?, Vec::new());
+        self.verify_signature(&[&randoms.concat(), signed].concat(), proof, false)?;
+        let mut next = self.message()?;
+        let mut answer = Vec::new();
         if next[0] == CERTIFICATE_REQUEST {
             answer = message(CERTIFICATE, &[0; 3]);
             next = self.message()?;
@@ -83,11 +86,12 @@ fn unexpected() -> io::Error {
     bad("unexpected TLS message")
 }
 
-/// The server's group and share, and its signature of both.
+/// Parses a ServerKeyExchange into the group, the server's key share and its signature.
 fn share(exchange: &[u8]) -> Option<(usize, &[u8], Bytes<'_>)> {
     let mut exchange = Bytes(exchange);
     let kind = exchange.number(1)?;
-    let (group, share) = (exchange.number(2)?, exchange.sized(1)?);
+    let group = exchange.number(2)?;
+    let share = exchange.sized(1)?;
     (kind == NAMED_CURVE).then_some((group, share, exchange))
 }
 
@@ -98,8 +102,8 @@ pub struct MasterSecret {
 }
 
 impl MasterSecret {
-    /// `randoms` are the client's and the server's. If both sides know the extended master secret (RFC 7627),
-    /// all messages so far stand for them.
+    /// Derives the master secret from the client's and the server's random values, or from
+    /// `transcript` if the extended master secret (RFC 7627) was negotiated.
     pub fn new(
         cipher: Cipher,
         shared: &[u8],
@@ -110,37 +114,40 @@ impl MasterSecret {
         let master = match transcript {
             Some(messages) => {
                 let digest = hash.digest(messages);
-                expand(hash, shared, "extended master secret", &digest, MASTER_LEN)
+                prf(hash, shared, "extended master secret", &digest, MASTER_LEN)
             }
-            None => expand(hash, shared, "master secret", &randoms.concat(), MASTER_LEN),
+            None => prf(hash, shared, "master secret", &randoms.concat(), MASTER_LEN),
         };
         MasterSecret { cipher, master }
     }
 
-    /// The keys of the client and of the server (section 6.3).
+    /// Derives the client's and the server's traffic keys (section 6.3).
     pub fn keys(&self, [client, server]: [&[u8]; 2]) -> [TrafficKeys; 2] {
-        let (key_len, iv_len) = (self.cipher.key_len(), self.cipher.salt_len());
+        let key_len = self.cipher.key_len();
+        let iv_len = self.cipher.salt_len();
         let len = 2 * (key_len + iv_len);
         let seed = [server, client].concat();
-        let block = expand(self.cipher.hash(), &self.master, "key expansion", &seed, len);
+        let block = prf(self.cipher.hash(), &self.master, "key expansion", &seed, len);
         let (keys, ivs) = block.split_at(2 * key_len);
         [0, 1].map(|side| {
-            let (key, iv) = (&keys[side * key_len..], &ivs[side * iv_len..]);
+            let key = &keys[side * key_len..];
+            let iv = &ivs[side * iv_len..];
             TrafficKeys::old(self.cipher, &key[..key_len], &iv[..iv_len])
         })
     }
 
-    /// The proof that a side has seen the same handshake (section 7.4.9).
+    /// Computes the `verify_data` of a Finished message (section 7.4.9).
     pub fn finished(&self, label: &str, transcript: &[u8]) -> Vec<u8> {
         let hash = self.cipher.hash();
-        expand(hash, &self.master, label, &hash.digest(transcript), FINISHED_LEN)
+        prf(hash, &self.master, label, &hash.digest(transcript), FINISHED_LEN)
     }
 }
 
 /// The pseudorandom function (section 5).
-fn expand(hash: Hash, secret: &[u8], label: &str, seed: &[u8], len: usize) -> Vec<u8> {
+fn prf(hash: Hash, secret: &[u8], label: &str, seed: &[u8], len: usize) -> Vec<u8> {
     let seed = [label.as_bytes(), seed].concat();
-    let (mut out, mut link) = (Vec::new(), seed.clone());
+    let mut out = Vec::new();
+    let mut link = seed.clone();
     while out.len() < len {
         link = hmac(hash, secret, &link);
         out.extend(hmac(hash, secret, &[&link[..], &seed].concat()));
@@ -160,11 +167,11 @@ mod tests {
         let secret = unhex("9bbe436ba940f017b17652849a71db35").unwrap();
         let seed = unhex("a0ba9f936cda311827a6f796ffd5198c").unwrap();
         let expected = "e3f229ba727be17b8d122620557cd453c2aab21d07c3d495329b52d4e61edb5a6b301791e90d35c9c9a46b4e14baf9af0fa022f7077def17abfd3797c0564bab4fbc91666e9def9b97fce34f796789baa48082d122ee42c5a72e5a5110fff70187347b66";
-        let found = expand(Hash::Sha256, &secret, "test label", &seed, 100);
+        let found = prf(Hash::Sha256, &secret, "test label", &seed, 100);
         assert_eq!(found, unhex(expected).unwrap());
         let counting: Vec<u8> = (0..48).collect();
         let expected = "9a2217b10a525978337ada32414d56d728cd2384bab421efc5236161a2d24cfe50fde82721deae58bb7fe93e23f8875654c44e4a86cf3344d0a1e7e3";
-        let found = expand(Hash::Sha384, &counting, "test label", &counting[..32], 60);
+        let found = prf(Hash::Sha384, &counting, "test label", &counting[..32], 60);
         assert_eq!(found, unhex(expected).unwrap());
     }
 }
