@@ -15,7 +15,7 @@ use super::{
 };
 use crate::alert::AlertRule;
 use crate::influx::ExportRule;
-use crate::model::{Name, Target, Terms, TermsSeen, Want};
+use crate::model::{CheckKind, Name, Target, Terms, TermsSeen, Want};
 use crate::muted::{GROUP, Maintenance};
 use crate::script::PATIENCE;
 
@@ -239,6 +239,7 @@ impl Fleet {
             target.name.clone(),
             target.address.clone(),
             Terms {
+                kind: CheckKind::Tcp,
                 interval,
                 timeout: timeout.min(interval),
                 // Retrying is pointless for a port that is expected to be closed.

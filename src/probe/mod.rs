@@ -130,10 +130,14 @@ impl Probe<'_> {
         let connect_deadline = began.after(connect_timeout(target)).min(deadline);
 
         let endpoint = (&target.address, target.family);
-        let dialled =
+        let mut dialled =
             dial(self.resolver, self.reach, endpoint, connect_deadline, retries, visit::lose);
         if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
             return Err(failure.text.clone());
+        }
+
+        if target.want == Want::Closed {
+            dialled.require_proof_of_closed_port();
         }
 
         let has_host_name = target.address.literal().is_none();

@@ -1,5 +1,7 @@
-//! Extra probes that tell a target's failure from that of the network: who was heard, who may still answer,
-//! and whom to ask.
+//! Extra probes that tell a target's failure from a failure of the agent's own network.
+//!
+//! The schedule tracks which targets responded to their last probe, and how far away they are. When a
+//! target stops responding, it brings forward the probes of a few that did.
 
 use std::time::Duration;
 
@@ -7,64 +9,75 @@ use super::{Job, Schedule};
 use crate::model::Mono;
 use crate::units::Distance;
 
-/// When a target is silent, so many other hosts are probed within this time.
+/// How many targets on other hosts are probed when a target does not respond, and how soon.
 const OTHERS: usize = 3;
 pub(super) const OTHERS_WITHIN: Duration = Duration::from_secs(2);
-/// Least time between two such probes, however many targets are silent.
+/// Minimum time between two such probes, however many targets are unresponsive.
 const OTHERS_APART: Duration = Duration::from_millis(200);
 
 impl Schedule {
-    /// Notes whether anything answered a job. `distance` finds out how far away that is; it is asked for a
-    /// new target, and for one that was silent. `None` if the target says nothing of the network.
+    /// Records whether anything responded to a job, and returns the target's distance, or `None` if
+    /// the target is no evidence about the network.
+    ///
+    /// `find_distance` is only called for a new target, and for one that was unresponsive.
     pub fn note(
         &mut self,
         job: &Job,
-        is_heard: bool,
-        distance: impl FnOnce() -> Distance,
+        has_responded: bool,
+        find_distance: impl FnOnce() -> Distance,
     ) -> Option<Distance> {
         let slot = self.slots[job.place].as_mut()?;
-        let known = slot.distance?;
-        let was_heard = std::mem::replace(&mut slot.is_heard, is_heard);
-        let is_known = was_heard && !job.is_first;
-        let now = if is_known { known } else { distance() };
-        slot.distance = Some(now);
-        self.heard[known as usize] -= usize::from(was_heard);
-        self.heard[now as usize] += usize::from(is_heard);
-        Some(now)
+        let previous = slot.distance?;
+        let was_responsive = std::mem::replace(&mut slot.is_responsive, has_responded);
+        let distance = if was_responsive && !job.is_first { previous } else { find_distance() };
+        slot.distance = Some(distance);
+        self.responsive[previous as usize] -= usize::from(was_responsive);
+        self.responsive[distance as usize] += usize::from(has_responded);
+        Some(distance)
     }
 
-    /// Whether a target at this distance or farther away was heard last, or was not probed yet.
+    /// Returns whether a target at least this far away responded to its last probe, or has had none.
     pub fn may_answer(&self, distance: Distance) -> bool {
-        self.heard[distance as usize..].iter().any(|count| *count > 0)
+        self.responsive[distance as usize..].iter().any(|count| *count > 0)
     }
 
-    /// Has a target probed again now, unless it is anyway.
-    pub fn again(&mut self, place: usize, now: Mono) {
-        let Some(slot) = self.slots[place].as_ref() else { return };
-        let is_later = slot.due.is_some_and(|due| due > now);
-        if is_later && self.ports.take_spare(slot.port, slot.regular, now) {
-            self.put(place, now);
+    /// Brings a target's next probe forward to `at`, if the connection budget of its port allows.
+    pub fn again(&mut self, index: usize, at: Mono) {
+        let Some(slot) = &mut self.slots[index] else {
+            return;
+        };
+        if slot.due.is_none_or(|due| due <= at) {
+            return;
+        }
+        if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
+            slot.has_turn = slot.is_backing_off;
+            self.set_due(index, at);
         }
     }
 
-    /// A target is silent. Has targets on other hosts probed soon, unless they are anyway: if they answer, it
-    /// is not this host's network that fails.
+    /// Brings forward probes of other hosts than the job's, unless they are due soon anyway. If one of
+    /// them responds, the agent's network is not to blame for the job's failure.
     pub fn ask_others(&mut self, job: &Job, now: Mono) {
         let soon = now.after(OTHERS_WITHIN);
-        let is_other = |place: &usize| {
-            let slot = self.slots[*place].as_ref();
-            let slot = slot.filter(|slot| slot.is_heard && slot.distance.is_some());
-            slot.is_some_and(|slot| slot.target.address.host != job.target.address.host)
-        };
-        let places = (job.place + 1..self.slots.len()).chain(0..job.place);
-        let others: Vec<usize> = places.filter(is_other).take(OTHERS).collect();
-        for place in others {
+        let indices = (job.place + 1..self.slots.len()).chain(0..job.place);
+        let witnesses: Vec<usize> =
+            indices.filter(|index| self.is_witness(*index, job)).take(OTHERS).collect();
+        for index in witnesses {
             let at = self.others_at.max(now);
-            let due = self.slots[place].as_ref().and_then(|slot| slot.due);
+            let due = self.slots[index].as_ref().and_then(|slot| slot.due);
             if at < soon && due.is_some_and(|due| due > soon) {
-                self.again(place, at);
+                self.again(index, at);
                 self.others_at = at.after(OTHERS_APART);
             }
         }
+    }
+
+    /// Returns whether a response from this target would show that the network works.
+    fn is_witness(&self, index: usize, job: &Job) -> bool {
+        let Some(slot) = &self.slots[index] else {
+            return false;
+        };
+        let is_other_host = slot.target.address.host != job.target.address.host;
+        is_other_host && slot.is_responsive && slot.distance.is_some()
     }
 }

@@ -1,131 +1,262 @@
-//! Keeps probes below the limits that hosts set for new connections. `ufw limit` rejects whoever connects six
-//! times in 30 seconds, and each further try renews that.
+//! Keeps probes below the rate limits that firewalls put on new connections.
 //!
-//! Pure. Retries and rechecks get what regular probes leave of five connections in that time. Regular probes
-//! keep their interval until a port shows such a limit: it accepts five connections, and not the next.
+//! The model is `ufw limit`, which rejects a client's sixth connection within 30 seconds. A rejected
+//! connection counts twice, so even a rate that is safe on a healthy port can renew a ban forever, and
+//! lock out everybody behind the agent's address. Three rules prevent that:
+//!
+//! - **Budget.** Retries and rechecks only get what the regular probes leave of the limit.
+//! - **Pacing.** If the regular probes alone exceed the limit, and the port accepts five connections
+//!   but not the next ones, they are slowed down to the limit for a while.
+//! - **Backoff.** Targets that keep being refused take turns at one connection per [`BACKOFF`], which
+//!   lets a ban expire. A ban looks like a stopped service, so this applies to both.
+//!
+//! A port that has accepted more than the limit allows is exempt from all three. This module does no
+//! I/O and takes the time as an argument.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use crate::model::Mono;
 
-/// The usual limit: with one connection more within this time, a host rejects it. A second is to spare.
+/// Maximum number of connections that a limited port accepts within [`WINDOW`].
 const CONNECTIONS_MAX: usize = 5;
-pub const WITHIN: Duration = Duration::from_secs(31);
-/// It may also be an outage. That is decided first, and needs so many failures.
-const FAILURES_MIN: u32 = 3;
-/// For so long, a port that has shown a limit gets no more. Each time it does so again, for twice as long.
+/// The period over which a firewall counts connections, plus a second of margin.
+pub(super) const WINDOW: Duration = Duration::from_secs(31);
+/// The time between connections during backoff. Just over half the window, so that each connection
+/// shares it with only one earlier one.
+pub(super) const BACKOFF: Duration = Duration::from_secs(16);
+/// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
+/// at full speed.
+pub(super) const FAILURES_MIN: u32 = 3;
+/// How long a port that is probed faster than the limit must fail before backoff starts. Its short
+/// interval was chosen to measure short outages precisely.
+const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
+/// How long pacing lasts. The time doubles whenever the port shows its limit again.
 const PACED_MIN: Duration = Duration::from_secs(300);
 const PACED_MAX: Duration = Duration::from_secs(86_400);
 
-/// What is known of a port.
+/// How a port responded to a probe's attempt to connect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ConnectOutcome {
+    /// It accepted the connection, or was shut as the target expects.
+    Accepted,
+    Refused,
+    Failed,
+}
+
+/// A port, and the load that all its targets put on it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct PortLoad {
+    /// A hash of host and port.
+    pub id: u64,
+    pub targets: u32,
+    /// The number of regular probes within [`WINDOW`].
+    pub probes: u32,
+}
+
+impl PortLoad {
+    pub fn add_target(&mut self, interval: Duration) {
+        self.targets += 1;
+        self.probes += WINDOW.as_millis().div_ceil(interval.as_millis().max(1)) as u32;
+    }
+
+    /// Returns whether the regular probes alone exceed the limit.
+    fn is_fast(self) -> bool {
+        self.probes as usize > CONNECTIONS_MAX
+    }
+
+    /// Returns whether the regular probes could keep a ban in force, counting twice as they then do.
+    fn can_renew_ban(self) -> bool {
+        2 * self.probes as usize > CONNECTIONS_MAX
+    }
+}
+
+/// The times of the connections within the last [`WINDOW`], oldest first.
+#[derive(Debug, Default)]
+struct Recent(VecDeque<Mono>);
+
+impl Recent {
+    fn add(&mut self, count: usize, now: Mono) {
+        self.expire(now);
+        self.0.extend(std::iter::repeat_n(now, count));
+    }
+
+    fn expire(&mut self, now: Mono) {
+        while self.0.front().is_some_and(|at| now.since(*at) >= WINDOW) {
+            self.0.pop_front();
+        }
+    }
+
+    fn count(&self, now: Mono) -> usize {
+        self.0.len() - self.0.partition_point(|at| now.since(*at) >= WINDOW)
+    }
+
+    /// Returns when one more connection fits within the limit, or `None` if it always does.
+    fn has_capacity_at(&self) -> Option<Mono> {
+        let blocking = self.0.len().checked_sub(CONNECTIONS_MAX)?;
+        Some(self.0[blocking].after(WINDOW))
+    }
+}
+
 #[derive(Debug, Default)]
 struct Port {
-    /// The latest connections beside regular probes.
-    extra: VecDeque<Mono>,
-    /// The latest regular ones, if it is probed often. A host counts twice what it rejects.
-    regular: VecDeque<Mono>,
-    failed_at: Mono,
-    /// How many have failed in a row, and whether so many were accepted before as a limit allows.
+    /// Retries and rechecks.
+    extra: Recent,
+    /// Probes as a firewall counts them: failed ones twice.
+    counted: Recent,
+    last_probe: Mono,
+    last_failure: Mono,
+    /// The number of consecutive failures, and the time of the first.
     failures: u32,
+    failing_since: Mono,
+    /// The current failures began just when the limit was reached.
     seems_limited: bool,
-    /// It has accepted more within that time.
-    is_open: bool,
+    /// The port has accepted more connections than the limit allows.
+    is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
+    /// The earliest time for a connection in backoff that is not reserved yet.
+    next_turn: Mono,
 }
 
-/// The ports that are probed often, or again. A number names each.
+/// The recent connections to each port. A port that is probed slowly and healthy has no entry.
 #[derive(Debug, Default)]
-pub struct Ports(HashMap<u64, Port>);
-
-/// How often a target is probed within the time of a limit.
-pub fn regular(interval: Duration) -> usize {
-    WITHIN.as_millis().div_ceil(interval.as_millis().max(1)) as usize
-}
+pub(super) struct Ports(HashMap<u64, Port>);
 
 impl Ports {
-    /// How many connections beside regular probes a port takes now. There are `regular` ones within the time.
-    pub fn spare(&mut self, port: u64, regular: usize, now: Mono) -> usize {
-        let known = self.0.get_mut(&port);
-        if port == 0 || known.as_ref().is_some_and(|port| port.is_open) {
-            return usize::MAX;
-        }
-        let extra = known.map_or(0, |port| latest(&mut port.extra, now));
-        CONNECTIONS_MAX.saturating_sub(regular + extra)
+    /// Forgets the ports that no target uses any more.
+    pub fn retain(&mut self, is_used: impl Fn(u64) -> bool) {
+        self.0.retain(|id, _| is_used(*id));
     }
 
-    /// Takes one of them, if there is any.
-    pub fn take_spare(&mut self, port: u64, regular: usize, now: Mono) -> bool {
-        let has_spare = self.spare(port, regular, now) > 0;
-        self.spend(port, usize::from(has_spare), now);
-        has_spare
+    /// Returns how many connections the port can take now in addition to its regular probes.
+    pub fn budget(&self, load: PortLoad, now: Mono) -> usize {
+        let extra = match self.0.get(&load.id) {
+            Some(port) if port.is_unlimited => return usize::MAX,
+            Some(port) => port.extra.count(now),
+            None => 0,
+        };
+        CONNECTIONS_MAX.saturating_sub(load.probes as usize + extra)
     }
 
-    /// Notes so many of them.
-    pub fn spend(&mut self, port: u64, count: usize, now: Mono) {
-        if count > 0 && port != 0 {
-            self.0.entry(port).or_default().extra.extend(std::iter::repeat_n(now, count));
-        }
-    }
-
-    /// Whether a port gets no more than such a limit allows.
-    pub fn is_paced(&self, port: u64, now: Mono) -> bool {
-        self.0.get(&port).is_some_and(|port| now < port.paced_until)
-    }
-
-    /// Until when a port is to be left alone, if it is.
-    pub fn rests_until(&mut self, port: u64, now: Mono) -> Option<Mono> {
-        let port = self.0.get_mut(&port).filter(|port| now < port.paced_until)?;
-        let surplus = latest(&mut port.regular, now).checked_sub(CONNECTIONS_MAX)?;
-        Some(port.regular[surplus].after(WITHIN))
-    }
-
-    /// Notes whether a regular probe of a port was accepted. Returns whether it shows a limit.
-    pub fn note(&mut self, port: u64, regular: usize, accepted: bool, now: Mono) -> bool {
-        if port == 0 {
+    /// Takes one connection from the budget. Returns `false` if it is used up.
+    pub fn try_spend(&mut self, load: PortLoad, now: Mono) -> bool {
+        if self.budget(load, now) == 0 {
             return false;
         }
-        if regular <= CONNECTIONS_MAX {
-            // It gets too few to show a limit.
-            if self.0.get_mut(&port).is_some_and(|port| latest(&mut port.extra, now) == 0) {
-                self.0.remove(&port);
-            }
-            // After a start, all ports are here for a while.
-            if self.0.is_empty() {
-                self.0.shrink_to_fit();
-            }
+        self.spend(load, 1, now);
+        true
+    }
+
+    /// Charges `count` connections to the budget.
+    pub fn spend(&mut self, load: PortLoad, count: usize, now: Mono) {
+        if count > 0 {
+            self.0.entry(load.id).or_default().extra.add(count, now);
+        }
+    }
+
+    pub fn is_paced(&self, load: PortLoad, now: Mono) -> bool {
+        self.0.get(&load.id).is_some_and(|port| now < port.paced_until)
+    }
+
+    /// Returns until when pacing forbids connections, if it does now.
+    pub fn paused_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
+        let port = self.0.get(&load.id)?;
+        let until = port.counted.has_capacity_at()?;
+        (now < port.paced_until && now < until).then_some(until)
+    }
+
+    /// Returns whether targets that this port keeps refusing have to back off.
+    pub fn needs_backoff(&self, load: PortLoad, now: Mono) -> bool {
+        let Some(port) = self.0.get(&load.id) else {
+            return false;
+        };
+        if port.is_unlimited || port.failures == 0 || !load.can_renew_ban() {
             return false;
         }
-        let port = self.0.entry(port).or_default();
-        let count = latest(&mut port.regular, now);
-        port.regular.push_back(now);
-        if accepted {
-            let is_steady = port.regular.front().is_some_and(|first| *first > port.failed_at);
-            port.is_open |= is_steady && count >= CONNECTIONS_MAX;
+        !load.is_fast() || now.since(port.failing_since) >= FAST_BACKOFF_AFTER
+    }
+
+    /// Reserves the port's next turn in backoff, and returns its time.
+    pub fn reserve_turn(&mut self, load: PortLoad, now: Mono) -> Mono {
+        let port = self.0.entry(load.id).or_default();
+        let turn = port.next_turn.max(now);
+        port.next_turn = turn.after(BACKOFF);
+        turn
+    }
+
+    /// Returns until when the next connection has to wait, if the port has just recovered.
+    ///
+    /// The refusals before a recovery still count, so returning to full speed at once could start the
+    /// next ban. The wait ends no later than it would in backoff.
+    pub fn recovering_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
+        let port = self.0.get(&load.id)?;
+        if load.is_fast() || port.is_unlimited || port.failures > 0 {
+            return None;
+        }
+        let until = port.counted.has_capacity_at()?.min(port.last_probe.after(BACKOFF));
+        (now < until).then_some(until)
+    }
+
+    /// Returns whether a turn in backoff is reserved for later than `now`.
+    pub fn has_reservations(&self, load: PortLoad, now: Mono) -> bool {
+        self.0.get(&load.id).is_some_and(|port| port.next_turn > now.after(BACKOFF))
+    }
+
+    /// Records a probe's outcome. Returns whether it reveals a limit, so that pacing starts.
+    pub fn record(&mut self, load: PortLoad, outcome: ConnectOutcome, now: Mono) -> bool {
+        if !load.is_fast() && outcome != ConnectOutcome::Refused {
+            self.record_slow(load, now);
+            return false;
+        }
+
+        let port = self.0.entry(load.id).or_default();
+        let earlier = port.counted.count(now);
+        port.last_probe = now;
+        if outcome == ConnectOutcome::Accepted {
+            port.counted.add(1, now);
+            let is_steady = port.counted.0.front().is_some_and(|first| *first > port.last_failure);
+            port.is_unlimited |= is_steady && earlier >= CONNECTIONS_MAX;
             port.failures = 0;
+            port.next_turn = now;
             return false;
         }
-        port.failures += 1;
-        if port.failures == 1 {
-            port.seems_limited = !port.is_open && count >= CONNECTIONS_MAX;
-        }
-        port.regular.push_back(now);
-        port.failed_at = now;
-        let is_sure = port.seems_limited && port.failures == FAILURES_MIN;
-        let shows_limit = is_sure && now >= port.paced_until;
-        if shows_limit {
-            port.paced_for = (port.paced_for * 2).clamp(PACED_MIN, PACED_MAX);
-            port.paced_until = now.after(port.paced_for);
-        }
-        shows_limit
-    }
-}
 
-/// Drops what is older than the time of a limit. Returns how many are left.
-fn latest(times: &mut VecDeque<Mono>, now: Mono) -> usize {
-    while times.front().is_some_and(|at| now.since(*at) >= WITHIN) {
-        times.pop_front();
+        port.counted.add(2, now);
+        port.last_failure = now;
+        port.next_turn = port.next_turn.max(now.after(BACKOFF));
+        port.failures = port.failures.saturating_add(1);
+        if port.failures == 1 {
+            port.failing_since = now;
+            port.seems_limited = load.is_fast() && !port.is_unlimited && earlier >= CONNECTIONS_MAX;
+        }
+        if !port.seems_limited || port.failures != FAILURES_MIN || now < port.paced_until {
+            return false;
+        }
+        port.paced_for = (port.paced_for * 2).clamp(PACED_MIN, PACED_MAX);
+        port.paced_until = now.after(port.paced_for);
+        true
     }
-    times.len()
+
+    /// Records a probe that was not refused, of a port that is probed too slowly to reveal a limit.
+    /// Such a port needs an entry only while a refusal or an extra connection still counts.
+    fn record_slow(&mut self, load: PortLoad, now: Mono) {
+        let Some(port) = self.0.get_mut(&load.id) else {
+            return;
+        };
+        let has_recent_refusal =
+            port.last_failure > Mono(0) && now.since(port.last_failure) < WINDOW;
+        if has_recent_refusal || port.extra.count(now) > 0 {
+            port.counted.add(1, now);
+            port.last_probe = now;
+            port.failures = 0;
+            port.next_turn = now;
+            return;
+        }
+        self.0.remove(&load.id);
+        // Right after a start, every port may have had an entry.
+        if self.0.is_empty() {
+            self.0.shrink_to_fit();
+        }
+    }
 }

@@ -13,7 +13,7 @@ use crate::net::listen;
 use crate::network::{NetworkState, Silence, host_no};
 use crate::proto::Up;
 use crate::record::{Body, Record};
-use crate::schedule::Job;
+use crate::schedule::{ConnectOutcome, Job};
 use crate::text::cut;
 use crate::units::Distance;
 
@@ -155,11 +155,17 @@ impl Prober {
     }
 }
 
-/// Notes whether a port accepted the connection. If it seems to have a limit, the failure says so.
+/// Tells the schedule how the port responded. If that reveals a rate limit, the failure says so.
 pub(super) fn note_port(pool: &mut Probing, job: &Job, sample: &mut Sample, now: Mono) {
-    let accepted = sample.ok() || sample.phases.connect.is_some();
-    let rests = pool.schedule.note_port(job, accepted, sample.tries, now);
-    if let Some(failure) = sample.failure.as_mut().filter(|_| rests) {
+    let outcome = match &sample.failure {
+        Some(failure) if sample.phases.connect.is_none() => match failure.why {
+            Why::Refused => ConnectOutcome::Refused,
+            _ => ConnectOutcome::Failed,
+        },
+        _ => ConnectOutcome::Accepted,
+    };
+    let reveals_limit = pool.schedule.record_connect(job, outcome, sample.tries, now);
+    if let (true, Some(failure)) = (reveals_limit, &mut sample.failure) {
         failure.text.push_str("; it may limit how often a host may connect");
     }
 }
