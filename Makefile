@@ -61,7 +61,7 @@ test: build ## runs all tests that need only Rust; ARGS= selects some
 # Keys and signatures, also as the optimisation of small programs makes them.
 crypto:
 	@mkdir -p target
-	rustc --edition 2024 --test -C opt-level=z -A warnings -o target/crypto src/crypto/mod.rs
+	rustc --edition 2024 --test -C opt-level=z -A warnings -o target/crypto src/base/crypto/mod.rs
 	target/crypto --quiet $(ARGS)
 
 check: ## checks format, lints, docs and the rules of docs/inside/style.md

@@ -1,15 +1,15 @@
-//! The agent's control socket, over which `--status` queries a running agent. See [`local`].
+//! The agent's control socket, over which `--status` queries a running agent. See [`control_socket`].
 
 use std::path::Path;
 use std::sync::Arc;
 
 use super::{Agent, lock};
-use crate::error::{Error, Result};
-use crate::files;
-use crate::json::document;
-use crate::net::local;
-use crate::text;
-use crate::units::{counted, latency_text, size_text};
+use crate::base::error::{Error, Result};
+use crate::base::json::document;
+use crate::base::text;
+use crate::base::units::{counted, latency_text, size_text};
+use crate::net::control_socket;
+use crate::sys::files;
 
 /// The request for full statistics as JSON.
 const JSON: &str = "status --json";
@@ -17,7 +17,7 @@ const JSON: &str = "status --json";
 /// Starts serving the control socket in `dir` in the background.
 pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
     let agent = Arc::clone(agent);
-    local::serve(dir, 1, move |request| match request {
+    control_socket::serve(dir, 1, move |request| match request {
         JSON => Ok(json_line(&agent)),
         _ => Ok(status_text(&agent)),
     })
@@ -26,7 +26,8 @@ pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
 /// Queries the status of the agent that uses `dir`, as human-readable text or one line of JSON.
 pub fn ask_status(dir: &Path, as_json: bool) -> Result<String> {
     let request = if as_json { JSON } else { "status" };
-    let status = local::ASK.on(dir, request.as_bytes())?.ok_or_else(|| not_running(dir))?;
+    let status =
+        control_socket::ASK.on(dir, request.as_bytes())?.ok_or_else(|| not_running(dir))?;
     // The response is untrusted, because anyone who can write to `dir` can replace the socket.
     Ok(text::escape_lines(&String::from_utf8_lossy(&status)))
 }

@@ -7,18 +7,18 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::channel::{self, Me};
-use crate::cli::{self, Args, Fail, Program};
-use crate::clock;
-use crate::error::{Error, ErrorKind, Result};
-use crate::files;
-use crate::invitation::Invitation;
-use crate::key::Key;
+use crate::base::error::{Error, ErrorKind, Result};
+use crate::base::text::encoding;
+use crate::base::units::HostPort;
 use crate::model::Id;
+use crate::model::invitation::Invitation;
+use crate::model::key::Key;
+use crate::net::link::channel::{self, Me};
+use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
-use crate::proto::Role;
-use crate::text::saved;
-use crate::units::HostPort;
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files;
 
 const KEY_FILE: &str = "manager.key";
 const ADDRESS_FILE: &str = "manager.address";
@@ -117,7 +117,7 @@ pub fn joined(dir: &Path) -> Result<Option<Joined>> {
         return Ok(None);
     }
     let text = files::read_bounded(&path, ADDRESS_BYTES_MAX)?;
-    let address = saved::word(&text).parse().map_err(|problem: String| {
+    let address = encoding::word(&text).parse().map_err(|problem: String| {
         Error::new(format!("read {}: {problem}; join again", path.display()))
     })?;
     Ok(Some(Joined { manager: address, key_file: dir.join(KEY_FILE) }))

@@ -3,24 +3,21 @@
 //!
 //! There is no clean shutdown. Everything that a restart needs is on disk.
 
-mod attend;
-mod away;
-pub mod built_in;
-mod check;
+mod active_config;
 mod control;
-mod forks;
-mod in_force;
+pub mod embedded;
+mod http;
 mod join;
-mod managers;
+mod known_managers;
+mod link;
+mod manager_watchdog;
 pub mod options;
-mod outward;
-mod own_runs;
+mod plugin;
 mod prober;
 mod recorder;
-mod sender;
-mod session;
+mod rollbacks;
+mod run_log;
 mod spool;
-mod web;
 
 use std::ffi::OsString;
 use std::fmt;
@@ -29,24 +26,24 @@ use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
-use crate::bell::Bell;
-use crate::cli::{self, Args, Fail, Program};
-use crate::clock;
-use crate::error::Result;
-use crate::files::{self, Owner};
-use crate::key::{Identity, Key};
-use crate::log;
+use crate::base::error::Result;
+use crate::base::units::{Reach, counted};
+use crate::model::key::{Identity, Key};
+use crate::model::record::Body;
 use crate::model::{Id, Name};
-use crate::net::door::{self, Door};
+use crate::net::connection_limiter::{self, Door};
+use crate::net::control_socket;
 use crate::net::listen;
-use crate::net::local;
 use crate::net::resolve::Resolver;
-use crate::record::Body;
-use crate::threads::{Pool, STACK_BYTES, lock};
-use crate::units::{Reach, counted};
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files::{self, Owner};
+use crate::sys::log;
+use crate::sys::notifier::Bell;
+use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
-use in_force::InForce;
-use managers::Managers;
+use active_config::InForce;
+use known_managers::Managers;
 use options::{AgentOptions, PROGRAM};
 use prober::Prober;
 use recorder::Recorder;
@@ -55,20 +52,20 @@ use spool::{RunPart, Spool};
 /// How to join a manager.
 const INVITE: &str = "run tcpmon-manager invite NAME on the manager's host";
 /// Most connections at once, of whatever kind. A manager may have another one when it reconnects.
-const CONNECTIONS_MAX: usize = door::THREADS_MAX + 2 * managers::MANAGERS_MAX;
+const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
 /// The program and its command, for manuals and completions.
-pub const PROGRAMS: &[&Program] = &[&PROGRAM, &check::PROGRAM, &join::PROGRAM];
+pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM];
 
 /// Runs the program with its arguments (without its own name).
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
-    files::begin(&mut args, &[local::ASK]);
-    if let Some(plugin) = check::plugin() {
-        return check::main(&plugin, args);
+    files::begin(&mut args, &[control_socket::ASK]);
+    if let Some(plugin) = plugin::plugin() {
+        return plugin::main(&plugin, args);
     }
     match args.first().and_then(|first| first.to_str()) {
         Some(word @ ("help" | "status")) => args[0] = format!("--{word}").into(),
-        Some("check") => return check::main("tcp", args.split_off(1)),
+        Some("check") => return plugin::main("tcp", args.split_off(1)),
         Some("join") => {
             let run = |dir: &Path| Ok(run(dir, AgentOptions::usual(join::joined(dir)?)?)?);
             return join::main(args.split_off(1), run);
@@ -180,14 +177,14 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         None => cli::print("not listening: dials its managers\n"),
     }
     if let Some(web) = web {
-        let bound = web::start(&agent, web)?;
+        let bound = http::start(&agent, web)?;
         cli::print(&format!("http on {bound}\n"));
     }
     if let Some(rule) = alert {
-        away::start(&agent, resolver.clone(), rule, dir)?;
+        manager_watchdog::start(&agent, resolver.clone(), rule, dir)?;
     }
     for address in managers {
-        outward::start(&agent, resolver.clone(), address)?;
+        crate::agent::link::reconnect::start(&agent, resolver.clone(), address)?;
     }
     let Some(listener) = listener else {
         loop {
@@ -196,7 +193,8 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     };
     let pool = Pool::new("session", STACK_BYTES, CONNECTIONS_MAX);
     let door = Door::of_links(log::line);
-    let handler = move |stream, peer| attend::serve(&agent, &door, stream, peer);
+    let handler =
+        move |stream, peer| crate::agent::link::accept::serve(&agent, &door, stream, peer);
     listen::serve_until(&AtomicBool::new(false), &listener, &pool, handler);
     Ok(())
 }

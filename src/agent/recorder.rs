@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::spool::Spool;
-use crate::clock;
-use crate::files;
+use crate::base::units::HostPort;
+use crate::model::record::Body;
 use crate::model::{Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
-use crate::proto::{TargetNow, Up};
-use crate::record::Body;
-use crate::threads::lock;
-use crate::units::HostPort;
+use crate::net::link::protocol::{TargetNow, Up};
+use crate::sys::clock;
+use crate::sys::files;
+use crate::sys::threads::lock;
 
 /// A wall clock that moves by more than this against the monotonic one has been set.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);

@@ -5,16 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::sender::Sender;
-use super::session::{self, Session};
+use super::link::sender::Sender;
+use super::link::session::{self, Session};
 use super::{Agent, AgentOptions, lock, spool, start};
-use crate::clock;
-use crate::error::Result;
-use crate::journal::Follower;
+use crate::base::error::Result;
 use crate::model::{Epoch, Failure, Mono, Name, Phases, Sample, Target, Why, micros};
+use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
-use crate::proto::{EpochRange, Hello, Status};
-use crate::schedule::Job;
+use crate::probe::schedule::Job;
+use crate::sys::clock;
+use crate::sys::journal::Follower;
 
 pub use super::spool::FLUSH_DEFAULT;
 
@@ -31,7 +31,7 @@ pub type Finding = (Duration, Option<Why>);
 impl SimAgent {
     /// Starts an agent on what is in `dir`, with so much room for its records.
     pub fn start(dir: &Path, name: &Name, spool_limit: u64) -> Result<SimAgent> {
-        crate::files::ensure_dir(dir)?;
+        crate::sys::files::ensure_dir(dir)?;
         let usual = AgentOptions::built_in(name, Duration::ZERO);
         let spool = spool::SpoolOptions { limit: spool_limit, ..usual.spool };
         let options = AgentOptions { is_built_in: false, spool, ..usual };

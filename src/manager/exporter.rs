@@ -11,23 +11,23 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::clock;
-use crate::config::Part;
-use crate::error::{Error, Result};
-use crate::files;
-use crate::http::{self, Failed, Refusals, Retry};
-use crate::influx::ExportRule;
-use crate::json::object_fields;
+use crate::base::error::{Error, Result};
+use crate::base::json::object_fields;
+use crate::base::text::cut;
+use crate::base::units::age_text;
 use crate::manager::shared::Shared;
-use crate::manager::store::clocks::AllClocks;
+use crate::manager::store::clock_correction::AllClocks;
 use crate::manager::store::tail::{Positions, Tail, positions};
+use crate::model::config::Part;
+use crate::model::influx::ExportRule;
+use crate::model::maintenance::Pattern;
+use crate::model::record::Record;
 use crate::model::{Mono, Name, NamesSeen, Wall};
-use crate::muted::Pattern;
-use crate::net::back_off::back_off;
-use crate::record::Record;
-use crate::text::cut;
-use crate::threads::{self, STACK_BYTES, lock};
-use crate::units::age_text;
+use crate::net::backoff::back_off;
+use crate::net::http::{self, Failed, Refusals, Retry};
+use crate::sys::clock;
+use crate::sys::files;
+use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// How often new results are looked for, and how often the place is saved at most.
 const LOOK_EVERY: Duration = Duration::from_secs(2);

@@ -3,14 +3,14 @@
 
 use std::path::{Path, PathBuf, absolute};
 
-use crate::config::{
+use crate::base::error::{Error, Result};
+use crate::base::units::size_text;
+use crate::model::Wall;
+use crate::model::config::{
     Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, parse_fleet, problems_at,
 };
-use crate::error::{Error, Result};
-use crate::files::{self, Deed, Holder, KeyFile, Owner};
-use crate::model::Wall;
-use crate::muted::{Maintenance, Zone};
-use crate::units::size_text;
+use crate::model::maintenance::{Maintenance, Zone};
+use crate::sys::files::{self, Deed, Holder, KeyFile, Owner};
 
 pub const READ: Deed = Deed("@read", |path, _| {
     files::exists(path).then(|| files::read_bounded(path, FLEET_BYTES_MAX)).transpose()
@@ -211,7 +211,7 @@ fn load_zones(windows: &mut [Maintenance], found: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::key::{Key, Rights};
+    use crate::model::key::{Key, Rights};
 
     #[test]
     fn a_fleet_is_checked_with_its_key_files() {

@@ -14,8 +14,8 @@
 //! program  command
 //! ```
 
+pub mod evaluate;
 pub mod fleet_file;
-pub mod judge;
 pub mod silences;
 
 pub mod board;
@@ -24,13 +24,13 @@ pub mod store;
 
 pub mod alerts;
 pub mod collect;
-pub mod core;
 pub mod exporter;
+pub mod runtime;
 pub mod shared;
 
-pub mod past;
+pub mod history;
 
-pub mod show;
+pub mod display;
 mod web;
 
 pub mod command;

@@ -1,5 +1,5 @@
 //! What all workers of a manager share: its identity, data directory and time, the fleet in force,
-//! the board, and events. [`crate::manager::core`] starts the workers.
+//! the board, and events. [`crate::manager::runtime`] starts the workers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -8,26 +8,26 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use crate::agent::built_in::BuiltIn;
-use crate::bell::Bell;
-use crate::channel::{self, Channel, Me};
-use crate::clock;
-use crate::clock::steady::{Reading, Steady};
-use crate::config::{self, Edits, Fleet, KeyRule};
-use crate::error::{Error, Result};
-use crate::files;
-use crate::key::Identity;
+use crate::agent::embedded::BuiltIn;
+use crate::base::error::{Error, Result};
+use crate::base::units::HostPort;
 use crate::manager::board::Board;
 use crate::manager::silences::{Ask, Silences, all_up};
+use crate::manager::store::agent_state;
 use crate::manager::store::history::History;
-use crate::manager::store::state;
+use crate::model::config::{self, Edits, Fleet, KeyRule};
+use crate::model::key::Identity;
+use crate::model::maintenance::Pattern;
 use crate::model::{Id, Mono, Name, Revision, Wall};
-use crate::muted::Pattern;
+use crate::net::link::channel::{self, Channel, Me};
+use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
-use crate::proto::{self, Message, Role};
-use crate::threads::{Pool, STACK_BYTES};
-use crate::units::HostPort;
+use crate::sys::clock;
+use crate::sys::clock::steady::{Reading, Steady};
+use crate::sys::files;
+use crate::sys::notifier::Bell;
+use crate::sys::threads::{Pool, STACK_BYTES};
 
 /// Least room for all histories together. Less would delete nearly everything: somebody has forgotten
 /// the unit.
@@ -110,7 +110,7 @@ impl Shared {
             identity: files::own_identity(data)?,
             instance: Id(clock::random()),
             resolver: Resolver::default(),
-            time: Mutex::new(Steady::new(reading(), state::last_saved(data)?)),
+            time: Mutex::new(Steady::new(reading(), agent_state::last_saved(data)?)),
             events_saved: Mutex::new(board.last_noted()),
             noticed: Mutex::new(board.last_event()),
             board: Mutex::new(board),
@@ -171,7 +171,7 @@ impl Shared {
         channel.refuse("it has only looked for an agent without a manager");
         let beat = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = beat else { return None };
-        let nothing = proto::content_hash(&config::agent_config_json(&[]));
+        let nothing = protocol::content_hash(&config::agent_config_json(&[]));
         let is_free = |is: Revision| is.owner == self.identity.id || is.hash == nothing;
         let is_free = status.revision.is_none_or(is_free);
         is_free.then(|| format!("agent {} {address}", channel.peer.name))

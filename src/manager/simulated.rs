@@ -8,30 +8,30 @@ use std::time::Duration;
 
 pub use crate::manager::collect::link::simulated::SimLink;
 
-use crate::alert::Notification;
-use crate::clock;
-use crate::config::KeyRule;
-use crate::error::{Error, Result};
-use crate::files::simulated as disk;
+use crate::base::error::{Error, Result};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::command::{audit, export};
-use crate::manager::core::Core;
-use crate::manager::judge::health::State;
-use crate::manager::past::report::{self, Report};
-use crate::manager::past::trends::Trends;
-use crate::manager::past::window::Outage;
+use crate::manager::display::json;
+use crate::manager::display::view::tables;
+use crate::manager::evaluate::health::State;
+use crate::manager::history::report::{self, Report};
+use crate::manager::history::trends::Trends;
+use crate::manager::history::window::Outage;
+use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
-use crate::manager::show::json;
-use crate::manager::show::view::tables;
 use crate::manager::silences::Ask;
-use crate::manager::store::clocks::Clocks;
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::web;
+use crate::model::alert::Notification;
+use crate::model::config::KeyRule;
+use crate::model::maintenance::Span;
+use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Mono, Name, Wall};
-use crate::muted::Span;
-use crate::proto::Hello;
-use crate::record::{Body, Record};
-use crate::threads::Task;
+use crate::net::link::protocol::Hello;
+use crate::sys::clock;
+use crate::sys::files::simulated as disk;
+use crate::sys::threads::Task;
 
 const KEEP_EVERY: Duration = Duration::from_secs(2);
 

@@ -1,8 +1,8 @@
 //! The TLS and certificate details that a probe reports.
 
 use super::{TEXT_LEN_MAX, Wall};
-use crate::json::object_fields;
-use crate::words::words;
+use crate::base::json::object_fields;
+use crate::base::keyword::words;
 
 /// The outcome of a TLS handshake. Except for [`Certificate::trust`], these are unverified claims
 /// by the server.

@@ -1,13 +1,19 @@
 //! TCP with deadlines: lines with a limit, connecting, name resolution, accepting connections,
 //! pauses between tries, and who gets a place.
 
-pub mod back_off;
+pub mod backoff;
+pub(crate) mod connection;
+pub mod connection_limiter;
+pub mod connection_slots;
+pub mod control_socket;
+pub mod delivery;
 pub mod dial;
 pub(crate) mod dns;
-pub mod door;
-pub mod line;
+pub mod graceful_close;
+pub mod http;
+pub mod link;
 pub mod listen;
-pub mod local;
 pub mod resolve;
-pub mod slots;
 pub mod stream;
+pub mod tls;
+pub(crate) mod trust_cache;

@@ -5,8 +5,8 @@ use std::net::{IpAddr, Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock;
 use crate::model::Mono;
+use crate::sys::clock;
 
 /// Longest wait for the other side after the last byte was sent, and most reads meanwhile.
 const FINISH_WITHIN: Duration = Duration::from_millis(100);

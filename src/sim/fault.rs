@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::fleet::Fleet;
 use super::host::BEGINS_MS;
-use crate::clock;
-use crate::files::simulated::{self as disk, Failing};
 use crate::model::Mono;
+use crate::sys::clock;
+use crate::sys::files::simulated::{self as disk, Failing};
 
 /// Longest pause between two faults in a storm.
 const REST_MAX_S: u64 = 40;

@@ -13,12 +13,13 @@ use super::host::Host;
 use super::operator::{Operator, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
-use crate::alert::Notification;
-use crate::clock::{self, simulated as time, simulated::Dice};
-use crate::crypto::sha256;
-use crate::files;
+use crate::base::crypto::sha256;
 use crate::manager::simulated::SimManager;
+use crate::model::alert::Notification;
 use crate::model::{Mono, Name, Why};
+use crate::sys::clock;
+use crate::sys::clock::simulated::{self as time, Dice};
+use crate::sys::files;
 
 pub const AGENTS: usize = 3;
 pub const TARGETS: usize = 5;

@@ -7,20 +7,20 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use super::setting;
-use crate::clock::simulated::Dice;
-use crate::config::tests::cases as fleet_cases;
-use crate::config::{KeyRule, parse_agent_config, parse_fleet, parse_modules};
-use crate::files::{self, disk, simulated};
-use crate::http::request::{self, BODY_BYTES_MAX};
-use crate::journal::{Depth, Index, list_segments, walk};
-use crate::json;
+use crate::base::json;
+use crate::base::units::Reach;
 use crate::manager::command::add;
-use crate::net::line::{LineEnd, LineReader};
-use crate::proto::Message;
-use crate::proto::handshake::read_opening;
-use crate::proto::seal::Direction;
-use crate::record::{self, Record};
-use crate::units::Reach;
+use crate::model::config::tests::cases as fleet_cases;
+use crate::model::config::{KeyRule, parse_agent_config, parse_fleet, parse_modules};
+use crate::model::record::{self, Record};
+use crate::net::http::request::{self, BODY_BYTES_MAX};
+use crate::net::link::protocol::Message;
+use crate::net::link::protocol::encryption::Direction;
+use crate::net::link::protocol::handshake::read_opening;
+use crate::sys::clock::simulated::Dice;
+use crate::sys::files::{self, disk, simulated};
+use crate::sys::journal::{Depth, Index, list_segments, walk};
+use crate::sys::line_reader::{LineEnd, LineReader};
 
 /// Cases of each kind, unless the environment says otherwise.
 const CASES: u64 = 6_000;
@@ -197,7 +197,7 @@ fn every_number_in_a_damaged_journal_is_accounted_for() {
         let names = list_segments(dir).unwrap();
         let mut numbers = 0;
         let walked = walk(dir, &names, |found| {
-            use crate::journal::Item::{Hole, Line};
+            use crate::sys::journal::Item::{Hole, Line};
             if let Line(span, _) | Hole(span) = found {
                 numbers += u128::from(span.count());
             }

@@ -4,9 +4,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::clock::{self, simulated as time, simulated::Dice};
-use crate::files::simulated::{self as disk, Failing};
 use crate::model::{Mono, Name};
+use crate::sys::clock;
+use crate::sys::clock::simulated::{self as time, Dice};
+use crate::sys::files::simulated::{self as disk, Failing};
 
 /// Wall time when a run begins, in Unix milliseconds.
 pub const BEGINS_MS: i64 = 1_764_000_000_000;

@@ -7,22 +7,22 @@
 //! learn how it works, begin with the main loop in [`fleet`].
 
 mod check;
-mod edited;
 mod extremes;
 mod fault;
 mod fleet;
+mod fleet_edits;
 pub mod fuzz;
 mod host;
-mod names;
 mod operator;
-mod put_back;
-mod rehearsed;
+mod rehearsal;
+mod resolver;
+mod rollback;
 mod wire;
 
 use std::time::Duration;
 
-use crate::clock::{self, simulated as time};
-use crate::files::simulated as disk;
+use crate::sys::clock::{self, simulated as time};
+use crate::sys::files::simulated as disk;
 use check::Violation;
 use fleet::Fleet;
 

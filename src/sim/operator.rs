@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use super::fleet::{AGENTS, TARGETS};
-use crate::clock::simulated::Dice;
+use crate::base::units::timestamp;
+use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
-use crate::muted::Span;
-use crate::units::timestamp;
+use crate::sys::clock::simulated::Dice;
 
 /// Agents know that it is their own network that fails from as many hosts.
 const HOSTS_MIN: usize = 3;

@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::agent::simulated::SimSession;
-use crate::clock::simulated::Dice;
 use crate::manager::simulated::SimLink;
 use crate::model::{Epoch, Mono};
-use crate::proto::SILENCE_MAX_S;
+use crate::net::link::protocol::SILENCE_MAX_S;
+use crate::sys::clock::simulated::Dice;
 
 /// While so many bytes are under way, a side sends no more.
 const UNDER_WAY_MAX: usize = 128 * 1024;

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use tcpmon::clock;
+use tcpmon::sys::clock;
 
 use crate::load::{Hole, POOL_RATE, Sink, Site, Stretch, bare_loop, bare_pool, fleet};
 use crate::support::{Dir, PATIENCE, Running, arg, until};

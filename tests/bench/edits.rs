@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use tcpmon::clock;
+use tcpmon::base::units::{count_text, utc_text};
 use tcpmon::model::Wall;
-use tcpmon::units::{count_text, utc_text};
+use tcpmon::sys::clock;
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};

@@ -3,12 +3,12 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use tcpmon::channel::{self, Channel, ChannelWriter, Me};
-use tcpmon::clock;
-use tcpmon::key::Identity;
+use tcpmon::model::key::Identity;
+use tcpmon::model::record::{self, Body, SeqSpan};
 use tcpmon::model::{Epoch, Failure, Mono, Name, Phases, Sample, Wall, Why};
-use tcpmon::proto::{EpochRange, Message, Role, Status};
-use tcpmon::record::{self, Body, SeqSpan};
+use tcpmon::net::link::channel::{self, Channel, ChannelWriter, Me};
+use tcpmon::net::link::protocol::{EpochRange, Message, Role, Status};
+use tcpmon::sys::clock;
 
 use crate::support::{PATIENCE, name};
 

@@ -9,9 +9,9 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tcpmon::clock;
-use tcpmon::json::{self, Value};
+use tcpmon::base::json::{self, Value};
 use tcpmon::model::Mono;
+use tcpmon::sys::clock;
 
 use crate::support::{AGENT, Dir, MANAGER, NAME, Running, arg, until};
 

@@ -6,13 +6,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tcpmon::clock;
-use tcpmon::config::{KeyRule, parse_fleet};
-use tcpmon::journal::list_segments;
 use tcpmon::manager::board::Board;
 use tcpmon::manager::silences::Silences;
+use tcpmon::model::config::{KeyRule, parse_fleet};
+use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Epoch, Failure, Name, Sample, Wall, Why};
-use tcpmon::record::{Body, Record};
+use tcpmon::sys::clock;
+use tcpmon::sys::journal::list_segments;
 
 use crate::fake::{self, Fake, Waiting};
 use crate::load::{Sink, Site, fleet};

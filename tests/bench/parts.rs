@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use tcpmon::clock;
-use tcpmon::journal::{Appender, Base, Depth, Index};
+use tcpmon::model::record::{self, Record, SeqSpan};
 use tcpmon::model::{Epoch, Id, NamesSeen, Wall};
-use tcpmon::record::{self, Record, SeqSpan};
+use tcpmon::sys::clock;
+use tcpmon::sys::journal::{Appender, Base, Depth, Index};
 
 use crate::fake;
 use crate::support::{AGENT, Dir, Running, arg, name};

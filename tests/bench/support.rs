@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use tcpmon::clock;
 use tcpmon::model::Name;
+use tcpmon::sys::clock;
 
 pub const AGENT: &str = env!("CARGO_BIN_EXE_tcpmon-agent");
 pub const MANAGER: &str = env!("CARGO_BIN_EXE_tcpmon-manager");

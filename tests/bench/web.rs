@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use tcpmon::clock;
+use tcpmon::sys::clock;
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};

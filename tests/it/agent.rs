@@ -5,11 +5,11 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::Command;
 
-use tcpmon::json;
+use tcpmon::base::json;
+use tcpmon::model::record::{Body, Record};
 use tcpmon::model::{Id, Wall};
-use tcpmon::proto::seal::sealed_len;
-use tcpmon::proto::{Hello, LINE_BYTES_MAX, Message, Role};
-use tcpmon::record::{Body, Record};
+use tcpmon::net::link::protocol::encryption::sealed_len;
+use tcpmon::net::link::protocol::{Hello, LINE_BYTES_MAX, Message, Role};
 
 use super::support::{Peer, Running, manager, program, run, until, verdict};
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
-use tcpmon::config::KeyRule;
 use tcpmon::manager::shared::{ManagerOptions, Shared};
+use tcpmon::model::config::KeyRule;
 
 use super::support::{Finished, Running, Site, program, run, until};
 

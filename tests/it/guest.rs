@@ -4,11 +4,11 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
-use tcpmon::config::agent_config_json;
+use tcpmon::model::config::agent_config_json;
+use tcpmon::model::record::{Body, Record};
+use tcpmon::model::script::Script;
+use tcpmon::model::script::preset::{Preset, mysql_login, mysql_packet};
 use tcpmon::model::{Target, Terms};
-use tcpmon::record::{Body, Record};
-use tcpmon::script::Script;
-use tcpmon::script::preset::{Preset, mysql_login, mysql_packet};
 
 use super::support::{Peer, Running, own_loopback, program, verdict};
 

@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tcpmon::json::{Kind, Value, parse, quote};
+use tcpmon::base::json::{Kind, Value, parse, quote};
 use tempfile::TempDir;
 
 use super::support::{Finished, Running, Sink, own_loopback, program, run};

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use tcpmon::cli::Program;
+use tcpmon::sys::cli::Program;
 use tcpmon::{agent, manager, server};
 
 use crate::support::{program, run};

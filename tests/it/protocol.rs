@@ -11,10 +11,10 @@ use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
-use tcpmon::json::{self, Value};
+use tcpmon::base::json::{self, Value};
 use tcpmon::model::Wall;
-use tcpmon::proto::{Hello, Message, Role, content_hash};
-use tcpmon::record::Record;
+use tcpmon::model::record::Record;
+use tcpmon::net::link::protocol::{Hello, Message, Role, content_hash};
 
 use crate::support::{Peer, Running, manager, program};
 

@@ -8,14 +8,14 @@ use std::fs;
 use std::path::Path;
 use std::sync::Mutex;
 
-use tcpmon::alert::AlertRule;
-use tcpmon::config::{
+use tcpmon::model::alert::AlertRule;
+use tcpmon::model::config::{
     AGENTS_MAX, Defaults, Draft, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
     PageSettings, ProbeModule, TARGETS_MAX, parse_fleet, parse_modules, settings,
 };
-use tcpmon::influx::ExportRule;
-use tcpmon::muted::Maintenance;
-use tcpmon::script::preset;
+use tcpmon::model::influx::ExportRule;
+use tcpmon::model::maintenance::Maintenance;
+use tcpmon::model::script::preset;
 
 fn is_blessed() -> bool {
     std::env::var_os("TCPMON_BLESS").is_some()

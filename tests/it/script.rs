@@ -4,10 +4,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tcpmon::config::agent_config_json;
+use tcpmon::model::config::agent_config_json;
+use tcpmon::model::record::{Body, Record};
+use tcpmon::model::script::preset::Preset;
+use tcpmon::model::script::{Expect, Script, Step};
 use tcpmon::model::{Sample, Target, Terms, Want, Why};
-use tcpmon::record::{Body, Record};
-use tcpmon::script::{Expect, Script, Step, preset::Preset};
 
 use super::support::{Peer, Running, own_loopback, program, verdict};
 

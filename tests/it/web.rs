@@ -11,7 +11,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use tcpmon::json::{self, Kind, Value};
+use tcpmon::base::json::{self, Kind, Value};
 
 use super::reference;
 use super::support::{

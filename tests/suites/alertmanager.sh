@@ -1,7 +1,7 @@
 #!/bin/sh
 # Restarts Alertmanager just after a problem has ended: it still has to tell its receivers of the end
 # Needs: curl python3 prometheus-alertmanager
-# For: src/alert.rs src/deliver src/manager/alerts
+# For: src/model/alert/mod.rs src/net/delivery src/manager/alerts
 # Alertmanager keeps alerts in memory, and on disk only whom it has notified. So the manager repeats an end, after five
 # minutes for the first time. All programs run on loopback, with their own files.
 set -eu

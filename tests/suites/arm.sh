@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs tests and programs on emulated 32-bit ARM, also past the end of 32-bit time in 2038, and programs on MIPS
 # Needs: qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime
-# For: src/clock src/clock.rs src/files src/crypto src/journal
+# For: src/sys/clock src/sys/clock/mod.rs src/sys/files src/base/crypto src/sys/journal
 # The suite `static` tests 64-bit ARM.
 set -eu
 

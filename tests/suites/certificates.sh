@@ -1,7 +1,7 @@
 #!/bin/sh
 # Has OpenSSL judge certificates that are odd in one way each, and compares its verdicts with tcpmon's
 # Needs: openssl
-# For: src/tls
+# For: src/net/tls
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -15,7 +15,7 @@ while IFS='|' read -r case host verdict what; do
     # shellcheck disable=SC2086
     if said=$(openssl verify -purpose sslserver -auth_level 2 -attime 1798761600 $name -no-CApath -no-CAstore \
         -CAfile "$dir/$case.trusted" -untrusted "$dir/$case.sent" "$dir/$case.sent" 2>&1); then found=trusted; else found=refused; fi
-    # `!` marks what is judged otherwise on purpose: see src/tls/rules.rs.
+    # `!` marks what is judged otherwise on purpose: see src/net/tls/path_rules/mod.rs.
     case $verdict in trusted | !invalid) expected=trusted ;; *) expected=refused ;; esac
     [ "$found" = "$expected" ] || {
         wrong=$((wrong + 1))

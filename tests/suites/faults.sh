@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs the programs with full and read-only disks, few file descriptors and few threads
 # Needs: root mounts util-linux mount
-# For: src/agent src/files src/journal src/threads.rs
+# For: src/agent src/sys/files src/sys/journal src/sys/threads.rs
 set -eu
 
 cd "$(dirname "$0")/../.."

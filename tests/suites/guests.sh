@@ -1,7 +1,7 @@
 #!/bin/sh
 # Probes real servers, and shows what stays behind there: counts, bans, errors in logs
 # Needs: root namespaces mounts openssh-server mariadb-server postgresql postfix dovecot-imapd dovecot-pop3d vsftpd redis-server nginx-light apache2 haproxy memcached mosquitto slapd samba smbclient cups-daemon cups-server-common fail2ban busybox curl openssl iproute2 debootstrap
-# For: src/probe src/script src/script.rs src/talk src/talk.rs src/tls
+# For: src/probe src/model/script src/model/script/mod.rs src/probe/tcp/script_runner src/probe/tcp/script_runner/mod.rs src/net/tls
 # ARGS=PROBES is for a quick run. By default, each target is probed 300 times, which takes a quarter of an hour. The
 # servers run with Debian's own settings and log levels, in namespaces with a copy of /etc and /var that is thrown away.
 # MySQL 9 and OpenSSH 10 come from Debian unstable, and stay in a directory beside the programs.

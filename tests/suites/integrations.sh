@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests metrics, probes and exports with Prometheus, blackbox_exporter, check_tcp and two databases
 # Needs: curl openssl python3 prometheus prometheus-blackbox-exporter monitoring-plugins-basic influxdb victoria-metrics
-# For: src/agent/check src/agent/web.rs src/deliver src/manager/exporter.rs src/metrics src/metrics.rs docs/integrations
+# For: src/agent/plugin src/agent/http.rs src/net/delivery src/manager/exporter.rs src/model/metrics src/model/metrics/mod.rs docs/integrations
 # All programs run on loopback, with their own files. promtool checks the metrics, the rules and the example
 # configuration, and Prometheus uses them. blackbox_exporter has to give the same metrics for a probe as the agent, and
 # check_tcp the same results. prometheus.py has a fleet in which things fail.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Loses connection requests: one in three must cause no failure, but all must cause an outage
 # Needs: root namespaces iproute2 nftables
-# For: src/net src/probe src/schedule src/schedule.rs
+# For: src/net src/probe src/probe/schedule src/probe/schedule/mod.rs
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Judges other people's chains of certificates: ARGS=limbo.json, a file of C2SP's x509-limbo
 # Needs: python3
-# For: src/tls
+# For: src/net/tls
 set -eu
 
 cd "$(dirname "$0")/../.."

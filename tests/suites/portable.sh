@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs `cargo check` for macOS, and tests a Windows build under Wine
 # Needs: gcc-mingw-w64-x86-64 wine wine64
-# For: src/clock.rs src/files src/net src/term
+# For: src/sys/clock/mod.rs src/sys/files src/net src/sys/terminal
 # It needs rustup. ARGS= selects tests, as for `cargo test`. Without ARGS, it runs those that differ most from Linux.
 set -eu
 

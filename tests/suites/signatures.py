@@ -1,4 +1,4 @@
-"""Prints random signatures, and whether OpenSSL accepts them: see src/crypto/signature/tests.rs"""
+"""Prints random signatures, and whether OpenSSL accepts them: see src/base/crypto/signature/tests.rs"""
 
 import random
 import sys

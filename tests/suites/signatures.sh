@@ -1,7 +1,7 @@
 #!/bin/sh
 # Verifies thousands of random signatures, right and changed ones, and compares each result with OpenSSL's
 # Needs: python3-cryptography
-# For: src/crypto
+# For: src/base/crypto
 set -eu
 
 cd "$(dirname "$0")/../.."

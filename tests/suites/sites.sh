@@ -1,7 +1,7 @@
 #!/bin/sh
 # Watches eight sites with the same private addresses: no customer may see or hear of another
 # Needs: root namespaces iproute2 python3
-# For: src/config/fleet src/muted.rs src/manager/core src/manager/alerts src/manager/web
+# For: src/model/config/fleet src/model/maintenance/mod.rs src/manager/runtime src/manager/alerts src/manager/web
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Probes TLS servers of OpenSSL and nginx, and sends alerts to four that differ in their certificates
 # Needs: openssl nginx-light python3
-# For: src/deliver src/probe src/tls
+# For: src/net/delivery src/probe src/net/tls
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the long tests: simulated fleets, random input, kills, slow links
-# For: src/agent src/journal src/manager src/sim
+# For: src/agent src/sys/journal src/manager src/sim
 # It simulates SEEDS= runs of MINUTES= minutes each, beginning with SEED=. It tries CASES= inputs of each kind, and
 # kills programs KILLS= times.
 set -eu

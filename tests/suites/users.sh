@@ -1,7 +1,7 @@
 #!/bin/sh
 # Has root, the service's user and a stranger use one manager, and checks that none becomes another
 # Needs: root python3
-# For: src/files src/manager/command
+# For: src/sys/files src/manager/command
 # The service's user owns a data directory that only root can enter from outside, as with DynamicUser= of systemd.
 set -eu
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use super::super::simulated::sample;
 use super::super::spool::{self, Spool};
 use super::*;
-use crate::clock::simulated;
 use crate::model::{Id, Terms, Why};
+use crate::sys::clock::simulated;
 
 impl Prober {
     /// When the next probe is due.
@@ -64,7 +64,7 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
 /// Of two hosts, one is silent, and the other may still answer. Then the agent is killed.
 #[test]
 fn a_result_that_waits_outlives_the_agent() {
-    let (_time, _disk) = (simulated::start(1), crate::files::simulated::start());
+    let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
     let start = || {
         let recorder = recorder(Path::new("/a"));
         let resolver = Resolver::default();

@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use super::RETRY_EVERY;
-use crate::clock;
-use crate::journal::gap_line;
+use crate::model::record::{self, Body, GapWhy, SeqSpan};
 use crate::model::{Mono, Wall};
-use crate::record::{self, Body, GapWhy, SeqSpan};
+use crate::sys::clock;
+use crate::sys::journal::gap_line;
 
 /// Maximum size of one write, and the amount that triggers a write immediately. After a disk
 /// failure, the whole queue might not fit on the disk at once.

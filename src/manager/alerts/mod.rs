@@ -4,6 +4,6 @@
 //! the board ─► what differs from the last message (receiver) ─► saved, then delivered (running)
 //! ```
 
+pub mod dispatcher;
 pub mod receiver;
 pub mod rehearse;
-pub mod running;

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use super::live_row::LiveRow;
 use super::{Board, Condition, Fact, State};
-use crate::alert::{Change, Subject};
-use crate::json::object_fields;
-use crate::manager::judge::certificate::{ending_since, worst};
-use crate::manager::judge::plan::{AgentNo, RowNo, TargetNo};
-use crate::manager::judge::quorum::state_of;
+use crate::base::json::object_fields;
+use crate::manager::evaluate::certificate::{ending_since, worst};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::evaluate::quorum::state_of;
 use crate::manager::silences::Cause;
+use crate::model::alert::{Change, Subject};
 use crate::model::{Certificate, Wall};
 
 /// Longest time for which an outage is held back because it may have another cause.

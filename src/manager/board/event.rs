@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use super::announce::{AnnouncedTarget, Ended, What};
 use super::{Board, Condition, Fact, LinkState, State};
-use crate::alert::Change;
-use crate::json::object_fields;
-use crate::manager::judge::plan::TargetNo;
+use crate::base::json::object_fields;
+use crate::base::text::cut;
+use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::silences::Muted;
+use crate::model::alert::Change;
+use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
-use crate::muted::Span;
-use crate::text::cut;
 
 /// Events kept for the view and for `events_after`.
 pub const EVENTS_MAX: usize = 200;
@@ -267,8 +267,8 @@ impl AnnouncedTarget {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alert::Subject;
-    use crate::json::{self, Field};
+    use crate::base::json::{self, Field};
+    use crate::model::alert::Subject;
 
     #[test]
     fn announced_conditions_and_events_survive_a_restart() {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::{Condition, Fact, LiveAgent};
+use crate::base::text::with_cause;
+use crate::base::units::counted;
 use crate::model::{Id, Wall};
-use crate::text::with_cause;
-use crate::units::counted;
 
 /// If an agent's clock is off by more than this, in milliseconds, that is shown and its times are
 /// corrected.
@@ -37,7 +37,7 @@ pub struct LinkState {
     pub is_outdated: bool,
     /// The agent's own trouble with its spool; empty when there is none.
     pub spool: String,
-    /// As in [`crate::proto::Status`].
+    /// As in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
     /// Since when the manager can't store its results, and why.
     pub unstored: Option<String>,

@@ -5,13 +5,13 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::RECENT_MAX;
-use crate::json::object_fields;
-use crate::manager::judge::health::{State, Streak};
-use crate::manager::judge::row::{RowRecord, RowTimeline, stale_after};
-use crate::manager::judge::timeline::Timeline;
+use crate::base::json::object_fields;
+use crate::manager::evaluate::health::{State, Streak};
+use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
+use crate::manager::evaluate::timeline::Timeline;
+use crate::model::maintenance::Span;
+use crate::model::stats::Brief;
 use crate::model::{Certificate, Name, Sample, Target, Wall, Watched, Why, millis};
-use crate::muted::Span;
-use crate::stats::Brief;
 
 /// Changes kept of a row: enough for the outages in a night's backlog.
 const CHANGES_MAX: usize = 60;

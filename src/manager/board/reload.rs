@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::live_row::LiveRow;
 use super::{AnnouncedTarget, Board, Event, LiveAgent};
-use crate::config::{Fleet, FleetAgent, NameHistory};
-use crate::manager::judge::plan::{AgentNo, Plan, RowNo, TargetNo};
-use crate::manager::judge::verdicts::Verdicts;
+use crate::manager::evaluate::fleet_timelines::Verdicts;
+use crate::manager::evaluate::layout::{AgentNo, Plan, RowNo, TargetNo};
+use crate::model::config::{Fleet, FleetAgent, NameHistory};
+use crate::model::maintenance::Called;
 use crate::model::{self, Name, Wall};
-use crate::muted::Called;
 
 impl Board {
     /// Follows a new fleet file. Agents keep what they know as long as their names stay, targets also under

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Board, Ended, Event, LinkState, LiveAgent, State};
-use crate::manager::judge::certificate::worst;
-use crate::manager::judge::plan::{RowNo, TargetNo};
+use crate::base::text::with_cause;
+use crate::base::units::{HostPort, age_text, count_text, latency_text};
+use crate::manager::evaluate::certificate::worst;
+use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::silences::Cause;
+use crate::model::stats::{Brief, Latest, Share};
 use crate::model::{Certificate, Name, Wall, Why};
-use crate::schedule::FIRST_WITHIN;
-use crate::stats::{Brief, Latest, Share};
-use crate::text::with_cause;
-use crate::units::{HostPort, age_text, count_text, latency_text};
+use crate::probe::schedule::FIRST_WITHIN;
 
 /// An agent that is away for a shorter time may only have started again.
 pub const AWAY_MIN: Duration = Duration::from_secs(10);

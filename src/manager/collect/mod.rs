@@ -1,4 +1,4 @@
 //! From agents to disk: links, and how much is kept.
 
 pub mod link;
-pub mod retain;
+pub mod retention;

@@ -6,20 +6,22 @@
 
 use std::sync::Arc;
 
-use crate::alert::{AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject, Way};
-use crate::cli::{Args, Fail, Program};
-use crate::clock;
-use crate::config::{Fleet, unknown};
-use crate::deliver::deliver;
-use crate::error::{Error, Result};
-use crate::files;
+use crate::base::error::{Error, Result};
+use crate::base::units::latency_text;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data, fleet_path};
-use crate::manager::command::{control, owner};
-use crate::manager::core::Core;
+use crate::manager::command::{control_client, owner};
 use crate::manager::fleet_file;
+use crate::manager::runtime::Core;
+use crate::model::alert::{
+    AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject, Way,
+};
+use crate::model::config::{Fleet, unknown};
 use crate::model::{Name, micros};
+use crate::net::delivery::deliver;
 use crate::net::resolve::Resolver;
-use crate::units::latency_text;
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager alert",
@@ -37,7 +39,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
     };
     // On other platforms the control channel can't wait for a slow response.
     if cfg!(unix) && !args.flag("--config") {
-        if let Some(response) = control::ask(&data(args)?, &["alert", "test", name])? {
+        if let Some(response) = control_client::ask(&data(args)?, &["alert", "test", name])? {
             return Ok(response);
         }
     }

@@ -2,18 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::cli::{Args, Fail};
-use crate::config::{Fleet, KeyRule, Part};
-use crate::error::{Error, Result};
-use crate::files::{self, Owner};
-use crate::http::access;
-use crate::manager::command::control::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
+use crate::base::error::{Error, Result};
+use crate::base::units::{parse_moment, timestamp};
+use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
 use crate::manager::fleet_file::{self, READ};
-use crate::manager::past::report::SINCE_DEFAULT;
+use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
 use crate::manager::store::invitations;
 use crate::model::Wall;
-use crate::units::{parse_moment, timestamp};
+use crate::model::config::{Fleet, KeyRule, Part};
+use crate::net::http::access;
+use crate::sys::cli::{Args, Fail};
+use crate::sys::files::{self, Owner};
 
 /// `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
@@ -87,7 +87,7 @@ pub fn data(args: &Args) -> Result<PathBuf> {
 /// Like [`data`], but fails if the directory doesn't exist because no manager has ever run there.
 pub fn used_data(args: &Args) -> Result<PathBuf, Fail> {
     let data = data(args)?;
-    if data.is_dir() { Ok(data) } else { Err(control::not_running(&data).into()) }
+    if data.is_dir() { Ok(data) } else { Err(control_client::not_running(&data).into()) }
 }
 
 /// Returns the fleet file that was last used with the data directory.
@@ -133,7 +133,7 @@ pub fn fleet_path(args: &Args) -> Result<PathBuf, Fail> {
 pub fn in_use(args: &Args) -> Option<PathBuf> {
     let path = last_fleet_path(args).filter(|path| path.is_file())?;
     let data = data(args).ok()?;
-    match control::ask(&data, &[SUMMARY]) {
+    match control_client::ask(&data, &[SUMMARY]) {
         Ok(None) => None,
         // A manager that fails to answer is still running.
         Ok(Some(_)) | Err(_) => Some(path),
@@ -169,7 +169,7 @@ pub fn own_fleet_path(args: &Args) -> Result<PathBuf, Fail> {
     Err(Fail::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \
          --config{}",
-        control::or_service("")
+        control_client::or_service("")
     )))
 }
 

@@ -6,18 +6,18 @@ use std::fmt::Write as _;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
-use crate::cli::{self, Args, Fail, Program};
-use crate::clock;
-use crate::config::{Fleet, PATTERNS_MAX, Part};
-use crate::error::Result;
+use crate::base::error::Result;
 use crate::manager::command::args::{DATA, SINCE, UNTIL, part, period, used_data};
 use crate::manager::command::watch::push_line;
-use crate::manager::store::clocks::Clocks;
+use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::manager::store::state::AgentState;
+use crate::model::config::{Fleet, PATTERNS_MAX, Part};
+use crate::model::maintenance::Span;
+use crate::model::record::{Body, Record};
 use crate::model::{Name, NamesSeen};
-use crate::muted::Span;
-use crate::record::{Body, Record};
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::clock;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager export",

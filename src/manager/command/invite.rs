@@ -8,19 +8,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::cli::{self, Args, Fail, Program};
-use crate::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
-use crate::error::{Error, Result};
-use crate::files::Deed;
-use crate::invitation::Invitation;
+use crate::base::error::{Error, Result};
+use crate::base::units::{Host, HostPort};
 use crate::manager::command::args::{self, DATA, fleet_path};
-use crate::manager::command::{control, live::AskManager};
-use crate::manager::core::Core;
+use crate::manager::command::control_client;
+use crate::manager::command::live::AskManager;
 use crate::manager::fleet_file;
+use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::model::Name;
+use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
+use crate::model::invitation::Invitation;
 use crate::net::listen;
-use crate::units::{Host, HostPort};
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::files::Deed;
 
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
@@ -56,8 +57,8 @@ pub fn invite(args: &Args) -> Result<String, Fail> {
     let group = args.parsed("--group", str::parse::<Name>)?;
     let data = args::data(args)?;
 
-    let ask = |words: &[&str]| control::must_ask(&data, words);
-    let mut request = vec![control::INVITE, name.as_str()];
+    let ask = |words: &[&str]| control_client::must_ask(&data, words);
+    let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let invitation = ask(&request)?;
     Ok(join(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?)
@@ -81,7 +82,7 @@ pub fn join(
         }
         Ok(())
     })?;
-    ask(&[control::LOAD])?;
+    ask(&[control_client::LOAD])?;
 
     let mut out = format!("tcpmon-agent join '{invitation}'\n");
     if std::io::stdout().is_terminal() {
@@ -109,7 +110,7 @@ pub fn revoke(args: &Args) -> Result<String, Fail> {
         }
     }
 
-    if control::ask(&data, &[control::REVOKE, name.as_str()])?.is_none() {
+    if control_client::ask(&data, &[control_client::REVOKE, name.as_str()])?.is_none() {
         DELETE_KEYS.on(&data, name.as_str().as_bytes())?;
     }
     if let Err(error) = fleet {
@@ -121,7 +122,7 @@ pub fn revoke(args: &Args) -> Result<String, Fail> {
 
     let message =
         fleet_file::change(&path, KeyRule::Waived, |fleet| remove_revoked(fleet, &name, &path))?;
-    control::ask(&data, &[control::LOAD])?;
+    control_client::ask(&data, &[control_client::LOAD])?;
     Ok(message)
 }
 
@@ -201,9 +202,9 @@ fn public_address(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::simulated as time;
-    use crate::files;
     use crate::manager::shared::ManagerOptions;
+    use crate::sys::clock::simulated as time;
+    use crate::sys::files;
 
     #[test]
     fn an_agent_of_the_fleet_stays_in_force_while_another_machine_is_invited() {

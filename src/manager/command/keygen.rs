@@ -4,12 +4,12 @@
 
 use std::path::Path;
 
-use crate::cli::{Args, Fail, Program};
-use crate::error::{Error, Result};
-use crate::files::{self, Deed};
-use crate::key::{self, Key, Rights};
+use crate::base::error::{Error, Result};
+use crate::base::text;
 use crate::model::Name;
-use crate::text;
+use crate::model::key::{self, Key, Rights};
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::files::{self, Deed};
 
 /// Default name of the master key file.
 const MASTER_FILE: &str = "master.key";

@@ -10,12 +10,12 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
-use crate::clock;
-use crate::error::Result;
-use crate::manager::command::control::FRAME;
-use crate::term::{Lines, Screen, size};
-use crate::text;
-use crate::units::clock_text;
+use crate::base::error::Result;
+use crate::base::text;
+use crate::base::units::clock_text;
+use crate::manager::command::control_client::FRAME;
+use crate::sys::clock;
+use crate::sys::terminal::{Lines, Screen, size};
 
 const FRAME_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of frames between two checks of the terminal size.
@@ -108,8 +108,8 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::Error;
-    use crate::term::lines;
+    use crate::base::error::Error;
+    use crate::sys::terminal::lines;
 
     #[test]
     fn input_lines_turn_pages_and_end_the_view() {

@@ -4,10 +4,10 @@
 
 pub mod add;
 pub mod alert;
-mod answers;
 pub mod args;
 pub mod audit;
-pub mod control;
+pub mod control_client;
+mod control_server;
 pub mod export;
 mod invite;
 pub mod keygen;
@@ -16,7 +16,7 @@ pub mod menu;
 mod owner;
 pub mod rehearse;
 pub mod report;
-pub mod run;
+pub mod serve;
 pub mod silence;
 pub mod status;
 pub mod validate;
@@ -25,9 +25,9 @@ mod watch;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use crate::cli::{self, Args, Fail, Program};
-use crate::files;
-use crate::text;
+use crate::base::text;
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::files;
 
 /// Runs a command and returns the text to print on stdout.
 pub type Command = fn(&Args) -> Result<String, Fail>;
@@ -37,8 +37,8 @@ pub type Command = fn(&Args) -> Result<String, Fail>;
 /// The first entry is the menu, which runs when no command is given. Commands that access the data
 /// directory directly are wrapped so that they run as the directory's owner.
 pub const COMMANDS: &[(&Program, Command)] = &[
-    (&run::MENU, run::menu),
-    (&run::SERVE, |args| owner::owned(args, run::serve)),
+    (&serve::MENU, serve::menu),
+    (&serve::SERVE, |args| owner::owned(args, serve::serve)),
     (&watch::PROGRAM, watch::command),
     (&status::PROGRAM, status::command),
     (&report::PROGRAM, |args| owner::owned(args, report::command)),
@@ -70,7 +70,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     };
     let found = COMMANDS.iter().find(|(program, _)| program.command() == name);
     let Some((program, command)) = found else {
-        return cli::run(&run::MENU, Vec::new(), |_| Err(unknown_command(&name)));
+        return cli::run(&serve::MENU, Vec::new(), |_| Err(unknown_command(&name)));
     };
     if !name.is_empty() {
         args.remove(0);
@@ -86,7 +86,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
 fn forward_to_manager(args: &Args) -> Result<String, Fail> {
     let mut request = vec![args.program.command()];
     request.extend(args.words.iter().map(String::as_str));
-    Ok(control::must_ask(&args::data(args)?, &request)?)
+    Ok(control_client::must_ask(&args::data(args)?, &request)?)
 }
 
 /// Builds the error for an unknown command, suggesting a similar name if there is one.

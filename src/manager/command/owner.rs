@@ -4,16 +4,16 @@
 //! belong to root, so commands that modify it keep running as root, and delegate only the
 //! operations in [`DEEDS`] to the owner.
 
-use crate::cli::{Args, Fail};
-use crate::files::{Deed, Owner};
 use crate::manager::command::{args, invite, keygen, rehearse};
 use crate::manager::fleet_file;
-use crate::net::local;
+use crate::net::control_socket;
+use crate::sys::cli::{Args, Fail};
+use crate::sys::files::{Deed, Owner};
 
 /// The operations that a child process can perform for root as another user.
 pub const DEEDS: &[Deed] = &[
-    local::ASK,
-    local::AWAIT,
+    control_socket::ASK,
+    control_socket::AWAIT,
     invite::DELETE_KEYS,
     keygen::WRITE_KEYS,
     rehearse::REHEARSE,

@@ -6,20 +6,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cli::{Args, Fail, Program};
-use crate::clock;
-use crate::config::{Fleet, KeyRule};
-use crate::error::{Error, Result};
-use crate::files::Deed;
-use crate::json::{self, Field, object_fields};
+use crate::base::error::{Error, Result};
+use crate::base::json::{self, Field, object_fields};
+use crate::base::text;
 use crate::manager::alerts::rehearse::run;
 use crate::manager::command::args::{
     CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data, fleet_path, period,
 };
 use crate::manager::fleet_file::{self, whole};
 use crate::model::Wall;
-use crate::muted::Span;
-use crate::text;
+use crate::model::config::{Fleet, KeyRule};
+use crate::model::maintenance::Span;
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files::Deed;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager rehearse",

@@ -1,12 +1,12 @@
 //! `tcpmon-manager report`: the availability and latency of each target over a period.
 
-use crate::cli::{Args, Fail, Program};
-use crate::clock;
-use crate::config::PATTERNS_MAX;
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
-use crate::manager::past::report::run;
+use crate::manager::history::report::run;
 use crate::manager::silences::part;
 use crate::manager::store::invitations;
+use crate::model::config::PATTERNS_MAX;
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::clock;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager report",

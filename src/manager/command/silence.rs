@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use crate::cli::{Args, Program};
-use crate::config::PATTERNS_MAX;
-use crate::error::{Error, Result};
-use crate::json;
+use crate::base::error::{Error, Result};
+use crate::base::json;
+use crate::base::text::table;
+use crate::base::units::{parse_moment, parse_utc, utc_text};
 use crate::manager::command::args::{DATA, JSON};
-use crate::manager::core::Core;
+use crate::manager::runtime::Core;
 use crate::manager::silences::{Ask, LASTING_MAX, Muting, lasting, names, patterns};
 use crate::model::Wall;
-use crate::text::columns;
-use crate::units::{parse_moment, parse_utc, utc_text};
+use crate::model::config::PATTERNS_MAX;
+use crate::sys::cli::{Args, Program};
 
 /// Maximum length of a silence's note, in bytes.
 const NOTE_LEN_MAX: usize = 200;
@@ -114,5 +114,5 @@ fn format_table(entries: &[Muting]) -> String {
             entry.note.clone(),
         ]);
     }
-    columns::table(["TARGETS", "MUTED BY", "FROM", "UNTIL", "NOTE"], &rows)
+    table::table(["TARGETS", "MUTED BY", "FROM", "UNTIL", "NOTE"], &rows)
 }

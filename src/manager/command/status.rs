@@ -3,22 +3,22 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
-use crate::alert::Subject;
-use crate::cli::{Args, Fail, Program};
-use crate::config::{Fleet, settings};
-use crate::error::{Error, Result};
+use crate::base::error::{Error, Result};
+use crate::base::text::table::below;
+use crate::base::units::{age_text, counted, utc_text};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Ended, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::command::control;
-use crate::manager::core::Core;
-use crate::manager::show::json;
-use crate::manager::show::view::{tables, targets_table};
+use crate::manager::command::control_client;
+use crate::manager::display::json;
+use crate::manager::display::view::{tables, targets_table};
+use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::Wall;
-use crate::term;
-use crate::text::columns::below;
-use crate::units::{age_text, counted, utc_text};
+use crate::model::alert::Subject;
+use crate::model::config::{Fleet, settings};
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::terminal;
 
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
@@ -50,14 +50,14 @@ pub const PROGRAM: Program = Program {
 
 /// Forwards the command to the running manager, adding the terminal's width unless one is given.
 pub fn command(args: &Args) -> Result<String, Fail> {
-    let columns = if io::stdout().is_terminal() { term::size().columns } else { usize::MAX };
+    let columns = if io::stdout().is_terminal() { terminal::size().columns } else { usize::MAX };
     let columns_option = format!("--columns={columns}");
     let mut request = vec!["status"];
     if args.get("--columns").is_none() {
         request.push(&columns_option);
     }
     request.extend(args.words.iter().map(String::as_str));
-    Ok(control::must_ask(&args::data(args)?, &request)?)
+    Ok(control_client::must_ask(&args::data(args)?, &request)?)
 }
 
 /// Describes in one line what the manager is monitoring.
@@ -79,7 +79,7 @@ pub fn at_work(core: &Core) -> String {
 /// Returns the menu's summary: the fleet file, agent and target counts, and unhealthy targets.
 pub fn summary(core: &Core) -> String {
     let Some(path) = core.path() else {
-        return format!("No configuration is loaded{}.", control::or_service(""));
+        return format!("No configuration is loaded{}.", control_client::or_service(""));
     };
     let snapshot = core.snapshot(core.now());
     let mut unhealthy = snapshot.listed();

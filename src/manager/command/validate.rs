@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::cli::{Args, Fail, Program};
+use crate::base::units::counted;
 use crate::manager::command::args::{INSECURE, key_rule, own_fleet_path};
 use crate::manager::fleet_file::check;
-use crate::units::counted;
+use crate::sys::cli::{Args, Fail, Program};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager validate",

@@ -9,20 +9,20 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cli::{Args, Fail, Program};
-use crate::clock;
-use crate::config::{Fleet, KeyRule, TARGETS_MAX};
-use crate::error::Result;
-use crate::files::{self, Owner, TempDir};
+use crate::base::error::Result;
+use crate::base::text;
 use crate::manager::command::args::{self, DATA};
-use crate::manager::command::control::FLEET_FILE;
-use crate::manager::command::{add, answers, control, live, owner};
-use crate::manager::core::Core;
+use crate::manager::command::control_client::FLEET_FILE;
+use crate::manager::command::{add, control_client, control_server, live, owner};
+use crate::manager::runtime::Core;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::store::tail::{Tail, positions};
+use crate::model::config::{Fleet, KeyRule, TARGETS_MAX};
 use crate::model::{Epoch, Name, Wall};
-use crate::term::lines;
-use crate::text;
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files::{self, Owner, TempDir};
+use crate::sys::terminal::lines;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Probe interval for targets on the command line. It is short because the user is watching.
@@ -47,7 +47,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
         Some(dir) => dir.path.clone(),
         None => args::data(args)?,
     };
-    control::must_ask(&data, &[control::SUMMARY])?;
+    control_client::must_ask(&data, &[control_client::SUMMARY])?;
 
     if !io::stdout().is_terminal() {
         if Owner::of(&data).is_some() {
@@ -57,7 +57,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
         return Ok(String::new());
     }
 
-    live::run(&answers::asker(None, &data), &lines(io::stdin())?);
+    live::run(&control_server::asker(None, &data), &lines(io::stdin())?);
     if temporary.is_none() {
         return Ok(String::new());
     }
@@ -90,7 +90,7 @@ fn start_temporary_manager(args: &Args) -> Result<TempDir, Fail> {
         key_rule: KeyRule::Required,
         listen: None,
     })?;
-    answers::listen(&core);
+    control_server::listen(&core);
     core.load(&path)?;
     Ok(dir)
 }

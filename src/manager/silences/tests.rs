@@ -14,8 +14,8 @@ impl<'a> Muted<'a> {
         Muted::always(None, &[])
     }
 }
-use crate::config::{KeyRule, parse_fleet};
-use crate::units::parse_utc;
+use crate::base::units::parse_utc;
+use crate::model::config::{KeyRule, parse_fleet};
 
 /// 2026-11-29 is a Sunday.
 const FLEET: &str = r#"{

@@ -7,13 +7,13 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::clock;
-use crate::config::{Contact, Fleet, FleetAgent};
-use crate::error::Result;
-use crate::files;
-use crate::key::Key;
+use crate::base::error::Result;
 use crate::manager::fleet_file;
+use crate::model::config::{Contact, Fleet, FleetAgent};
+use crate::model::key::Key;
 use crate::model::{KeyId, Name, Wall};
+use crate::sys::clock;
+use crate::sys::files;
 
 /// How long an invitation remains valid.
 const VALID_FOR: Duration = Duration::from_secs(86_400);

@@ -1,9 +1,9 @@
 //! The manager's data directory: record histories, per-agent state and invitations.
 
-pub mod clocks;
+pub mod agent_state;
+pub mod clock_correction;
 pub mod history;
 pub mod invitations;
 pub mod replay;
-pub mod runs;
-pub mod state;
+pub mod run_log;
 pub mod tail;

@@ -9,16 +9,16 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::error::Result;
-use crate::files;
-use crate::journal::{Item, Scanner, SegmentName};
-use crate::json::object_fields;
-use crate::manager::store::clocks::Clocks;
+use crate::base::error::Result;
+use crate::base::json::object_fields;
+use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay::{epochs, first_since, histories, last_number};
-use crate::manager::store::runs::{self, Runs};
-use crate::manager::store::state::AgentState;
+use crate::manager::store::run_log::{self, Runs};
+use crate::model::record::SeqSpan;
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::record::SeqSpan;
+use crate::sys::files;
+use crate::sys::journal::{Item, Scanner, SegmentName};
 
 /// Identifies one run of one agent.
 pub type RunId = (Id, Epoch);
@@ -161,7 +161,7 @@ impl Tail {
         if gone.is_empty() {
             return Ok(Vec::new());
         }
-        let (runs, _) = Runs::read(&runs::path(&self.data, id))?;
+        let (runs, _) = Runs::read(&run_log::path(&self.data, id))?;
         self.places.retain(|key, _| !gone.contains_key(key));
         let rest = gone.into_iter().map(|((_, epoch), last)| {
             (epoch, SeqSpan { first: last + 1, seq: runs.get(epoch).deleted.last })
@@ -218,9 +218,9 @@ impl Tail {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::journal::list_segments;
     use crate::manager::store::history::History;
-    use crate::record::{self, Body};
+    use crate::model::record::{self, Body};
+    use crate::sys::journal::list_segments;
 
     const ID: Id = Id(7);
     const E: Epoch = Epoch(0xe);
@@ -337,7 +337,7 @@ mod tests {
             "e:1 e:2 e:3 e:4 e:5 e:6 e:7 e:8 f:1 f:2"
         );
         assert_eq!(all(positions(data, Wall::LAST).unwrap()), "");
-        let dir = crate::manager::store::state::history_dir(data, ID);
+        let dir = crate::manager::store::agent_state::history_dir(data, ID);
         for segment in &list_segments(&dir).unwrap()[..2] {
             std::fs::remove_file(dir.join(&segment.name)).unwrap();
         }
@@ -369,8 +369,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path();
         store(data, E, 1, 3);
-        let segments = list_segments(&crate::manager::store::state::history_dir(data, ID)).unwrap();
-        let path = crate::manager::store::state::history_dir(data, ID).join(&segments[0].name);
+        let segments =
+            list_segments(&crate::manager::store::agent_state::history_dir(data, ID)).unwrap();
+        let path =
+            crate::manager::store::agent_state::history_dir(data, ID).join(&segments[0].name);
         let aside = data.join("aside");
         // The directory lists the segment, but it cannot be opened.
         std::fs::rename(&path, &aside).unwrap();

@@ -5,16 +5,16 @@
 
 use std::time::Duration;
 
-use super::parts::{lasting, seen_by};
-use super::shown::ShownNames;
+use super::components::{lasting, seen_by};
+use super::public_names::ShownNames;
 use super::{Result, View, Web};
-use crate::crypto::sha256;
-use crate::http::reply::{ATOM, Reply};
-use crate::manager::past::window::Outage;
+use crate::base::crypto::sha256;
+use crate::base::text::html;
+use crate::base::units::timestamp;
+use crate::manager::history::window::Outage;
+use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
-use crate::muted::Span;
-use crate::text::html;
-use crate::units::timestamp;
+use crate::net::http::reply::{ATOM, Reply};
 
 /// Maximum age of an outage that counts as recent.
 pub const RECENT: Duration = Duration::from_secs(30 * 86_400);

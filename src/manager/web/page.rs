@@ -11,17 +11,17 @@ use std::time::Duration;
 
 use super::query::Query;
 use super::{Result, View, Web};
-use crate::clock;
-use crate::crypto::sha256;
-use crate::http::access::Grant;
-use crate::http::reply::{HTML, Reply};
-use crate::http::request::Request;
-use crate::http::server::Answer;
-use crate::json::Field;
-use crate::key::base64;
-use crate::manager::show::places::Class;
-use crate::text::html;
-use crate::units::clock_text;
+use crate::base::crypto::sha256;
+use crate::base::json::Field;
+use crate::base::text::html;
+use crate::base::units::clock_text;
+use crate::manager::display::locations::Class;
+use crate::model::key::base64;
+use crate::net::http::access::Grant;
+use crate::net::http::reply::{HTML, Reply};
+use crate::net::http::request::Request;
+use crate::net::http::server::Answer;
+use crate::sys::clock;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");

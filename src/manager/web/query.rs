@@ -2,10 +2,10 @@
 //! link.
 
 use super::{Listed, View};
-use crate::config::FleetTarget;
-use crate::http::request::{Request, encoded};
-use crate::manager::show::places::{Class, class};
-use crate::stats::charts::Series;
+use crate::manager::display::locations::{Class, class};
+use crate::model::config::FleetTarget;
+use crate::model::stats::charts::Series;
+use crate::net::http::request::{Request, encoded};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Query {

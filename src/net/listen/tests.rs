@@ -53,15 +53,15 @@ fn excess_connections_wait_and_a_stop_keeps_open_ones() {
 
 #[test]
 fn handlers_have_enough_stack_for_the_deepest_json() {
-    let half = crate::json::DEPTH_MAX / 2 - 1;
+    let half = crate::base::json::DEPTH_MAX / 2 - 1;
     let (open, close) = ("[{\"a\":".repeat(half), "}]".repeat(half));
     let line = format!("{{\"type\":\"hello\",\"x\":{open}1{close}}}");
     let (sender, results) = mpsc::channel();
     let job = move || {
-        let parsed = crate::json::parse(line.as_bytes()).is_ok();
-        let message = crate::proto::Message::parse(line.as_bytes()).is_ok();
+        let parsed = crate::base::json::parse(line.as_bytes()).is_ok();
+        let message = crate::net::link::protocol::Message::parse(line.as_bytes()).is_ok();
         let config =
-            crate::config::parse_agent_config(line.as_bytes(), &Default::default()).is_ok();
+            crate::model::config::parse_agent_config(line.as_bytes(), &Default::default()).is_ok();
         sender.send((parsed, message, config)).unwrap();
     };
     Pool::new("test", STACK_BYTES, 1).run(job).unwrap();

@@ -131,7 +131,7 @@ impl Fleet {
         }
         let lines = self.truth.lines.get(&(m, epoch));
         let sent = lines.and_then(|lines| lines.get(span.seq as usize));
-        if sent.is_some_and(|sent| sent.contains(&crate::crc32::crc32(line))) {
+        if sent.is_some_and(|sent| sent.contains(&crate::base::crc32::crc32(line))) {
             Ok(())
         } else {
             Err(format!("manager {m}: record {} of epoch {epoch} is not what was sent", span.seq))

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::files;
 use crate::manager::store::replay;
-use crate::manager::store::runs::{self, KnownRun, Runs};
+use crate::manager::store::run_log::{self, KnownRun, Runs};
 use crate::model::Epoch;
+use crate::sys::files;
 
 /// The last number of each epoch that the manager with the directory `data` has stored. It may
 /// have deleted that record since.
@@ -29,7 +29,7 @@ pub fn stored_last(data: &Path) -> Result<BTreeMap<Epoch, u64>, String> {
 
 /// The runs of which the manager has deleted something.
 pub fn deleted(data: &Path) -> impl Iterator<Item = KnownRun> {
-    let ids = runs::agents(data).unwrap_or_default().into_iter();
-    let lists = ids.filter_map(|id| Some(Runs::read(&runs::path(data, id)).ok()?.0));
+    let ids = run_log::agents(data).unwrap_or_default().into_iter();
+    let lists = ids.filter_map(|id| Some(Runs::read(&run_log::path(data, id)).ok()?.0));
     lists.flat_map(|runs| runs.oldest_first()).filter(|run| run.deleted.last > 0)
 }

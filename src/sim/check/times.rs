@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::clock::{self, steady::NEVER_SET};
-use crate::manager::store::clocks::Clocks;
+use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::manager::store::state::AgentState;
+use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Mono, Name, Wall};
-use crate::record::{Body, Record};
+use crate::sys::clock;
+use crate::sys::clock::steady::NEVER_SET;
 
 /// The largest error in milliseconds. Beats may be late, and small offsets are not corrected.
 const OFF_MAX: i64 = 10_000;

@@ -3,10 +3,10 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use tcpmon::key::{Identity, Key};
+use tcpmon::model::key::{Identity, Key};
 use tcpmon::model::{ContentHash, Id, Revision, Wall};
-use tcpmon::proto::handshake::{Opening, Secrets, Side, read_opening};
-use tcpmon::proto::{self, Hello, Message, Offer, Role, Status};
+use tcpmon::net::link::protocol::handshake::{Opening, Secrets, Side, read_opening};
+use tcpmon::net::link::protocol::{self, Hello, Message, Offer, Role, Status};
 
 use super::PATIENCE;
 
@@ -150,7 +150,7 @@ impl Peer {
             owner: manager(owner).id,
             owner_name: format!("m{owner}").parse().unwrap(),
             counter,
-            hash: proto::content_hash(text),
+            hash: protocol::content_hash(text),
         };
         Offer::messages(&revision, take_over, false, text).for_each(|offer| self.say(&offer));
         self.hear(|m| matches!(m, Message::Applied(_) | Message::Rejected { .. }))

@@ -6,8 +6,8 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use tcpmon::model::Wall;
-use tcpmon::proto::Message;
-use tcpmon::record::{Body, Record};
+use tcpmon::model::record::{Body, Record};
+use tcpmon::net::link::protocol::Message;
 
 use super::{setting, wait_until};
 use crate::support::{Peer, Running, Site, is_long, long, own_loopback, program, until};

@@ -1,11 +1,11 @@
 //! Tests the rights in a manager's key. With a key that may only read, a manager gets every result
 //! and changes nothing.
 
-use tcpmon::channel::{self, Channel, Me};
-use tcpmon::key;
+use tcpmon::model::key;
 use tcpmon::model::{Id, Mono, Revision};
+use tcpmon::net::link::channel::{self, Channel, Me};
+use tcpmon::net::link::protocol::{self, Message, Offer, Role};
 use tcpmon::net::resolve::Resolver;
-use tcpmon::proto::{self, Message, Offer, Role};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
 use crate::support::{Site, manager, until};
@@ -116,7 +116,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
         owner: manager(1).id,
         owner_name: "eager".parse().unwrap(),
         counter: 1,
-        hash: proto::content_hash(text),
+        hash: protocol::content_hash(text),
     };
     let offer = Offer::messages(&revision, true, false, text).next().unwrap();
     link.writer.write(offer.line().as_bytes()).unwrap();

@@ -4,9 +4,9 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
-use tcpmon::channel::{self, Me};
 use tcpmon::model::{Id, Wall};
-use tcpmon::proto::{Hello, Message, Role};
+use tcpmon::net::link::channel::{self, Me};
+use tcpmon::net::link::protocol::{Hello, Message, Role};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
 use crate::support::{PATIENCE, Peer, Running, Site, manager, program, run, until};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::alert::Form;
-use crate::config::{KeyRule, parse_fleet};
-use crate::error::Error;
-use crate::json::{self, Field};
+use crate::base::error::Error;
+use crate::base::json::{self, Field};
+use crate::model::alert::Form;
+use crate::model::config::{KeyRule, parse_fleet};
 
 fn name(text: &str) -> Name {
     text.parse().unwrap()

@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, Scope};
 use std::time::Duration;
 
-use crate::config::Fleet;
-use crate::error::Result;
+use crate::base::error::Result;
 use crate::manager::board::LinkState;
-use crate::manager::store::clocks::Clocks;
+use crate::manager::store::agent_state::{AgentState, Away};
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::manager::store::state::{AgentState, Away};
+use crate::model::config::Fleet;
+use crate::model::maintenance::Span;
+use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Name, Wall};
-use crate::muted::Span;
-use crate::record::{Body, Record};
 
 /// A record, and when it came.
 pub struct Came {

@@ -5,11 +5,11 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use super::{Compared, Rehearsal, ToldOutage};
-use crate::json::document;
+use crate::base::json::document;
+use crate::base::text;
+use crate::base::text::table::table;
+use crate::base::units::{counted, latency_text, micros, timestamp};
 use crate::model::{Wall, millis};
-use crate::text;
-use crate::text::columns::table;
-use crate::units::{counted, latency_text, micros, timestamp};
 
 /// Most messages in a text, the latest, and most outages, the longest.
 const LINES_MAX: usize = 20;

@@ -1,7 +1,7 @@
 //! Tests of what a rehearsal tells, and of its text.
 
 use super::*;
-use crate::alert::{AlertEvent, Change, Condition};
+use crate::model::alert::{AlertEvent, Change, Condition};
 
 const MINUTE: u64 = 60_000;
 /// 2026-12-03, 02:00 UTC.

@@ -1,9 +1,9 @@
 //! Events of certificates, and targets with a TLS version that the agent does not support.
 
 use super::*;
-use crate::alert::Subject;
+use crate::model::alert::Subject;
+use crate::model::stats::Latest;
 use crate::model::{Certificate, Flaw, Tls};
-use crate::stats::Latest;
 
 const DAY: u64 = 86_400;
 

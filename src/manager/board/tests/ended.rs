@@ -1,7 +1,7 @@
 //! Outages that are over: which are noted, and when.
 
 use super::*;
-use crate::manager::board::facts::{Facts, Look};
+use crate::manager::board::conditions::{Facts, Look};
 
 impl Play {
     /// An agent connects again. It reports that all targets answer at `second`, then sends older
@@ -48,7 +48,7 @@ impl Play {
         self.settle(second);
         let ended = Look { board: &self.board, now: at(second) }.ended(0);
         let second = |at: Wall| (at.0 - 1_000_000_000) / 1000;
-        let text = |outage: &crate::alert::AlertEvent| {
+        let text = |outage: &crate::model::alert::AlertEvent| {
             let (began, since) = (second(outage.began()), second(outage.is.since));
             format!("{} {began}-{since}", outage.subject.name())
         };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::alert::Subject;
+use crate::model::alert::Subject;
 use crate::model::{Certificate, Tls};
 
 const MINUTE: u64 = 60;

@@ -4,10 +4,10 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::*;
-use crate::config::Settings;
-use crate::manager::judge::health::State;
-use crate::record::Sums;
-use crate::stats::{Latest, Share};
+use crate::manager::evaluate::health::State;
+use crate::model::config::Settings;
+use crate::model::record::Sums;
+use crate::model::stats::{Latest, Share};
 
 /// One agent and one target.
 fn web() -> Play {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::intake::Intake;
 use super::{Link, lock, next_beat};
-use crate::clock;
-use crate::error::{Error, Result};
-use crate::files::simulated as disk;
+use crate::base::error::{Error, Result};
 use crate::model::Mono;
-use crate::proto::Hello;
+use crate::net::link::protocol::Hello;
+use crate::sys::clock;
+use crate::sys::files::simulated as disk;
 
 /// See the module text.
 pub struct SimLink {

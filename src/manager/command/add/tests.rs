@@ -135,7 +135,7 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
 #[test]
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
-    let mut fleet = crate::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let everywhere =
         "\nevery site will probe this target; to use one site, add --group c3 (other sites: c7)";
     for (group, is_named, expected) in [

@@ -5,7 +5,7 @@ use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{
     self, NOW, ONE_SEGMENT, called, ended, files, name, resumed, save,
 };
-use crate::record::GapWhy;
+use crate::model::record::GapWhy;
 
 const ID: Id = Id(7);
 const E: Epoch = Epoch(0xe);
@@ -223,7 +223,7 @@ fn records_of_any_lost_file_are_missing() {
             "the history",
             |d| {
                 two_runs(d);
-                std::fs::remove_dir_all(state::history_dir(d, ID)).unwrap();
+                std::fs::remove_dir_all(agent_state::history_dir(d, ID)).unwrap();
                 made::announced(d, "attic", ID, &[]);
             },
             [9, 0, 0, 9, 0, 0, 0],
@@ -266,7 +266,7 @@ fn a_lost_or_damaged_list_of_runs_is_reported() {
     for damage in [None, Some(""), Some("{}\n")] {
         let data = tempfile::tempdir().unwrap();
         two_runs(data.path());
-        let path = runs::path(data.path(), ID);
+        let path = run_log::path(data.path(), ID);
         std::fs::remove_file(&path).unwrap();
         if let Some(text) = damage {
             std::fs::write(&path, text).unwrap();

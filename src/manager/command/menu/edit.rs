@@ -7,15 +7,15 @@
 use std::io;
 
 use super::{Console, Menu, add_line};
-use crate::alert::{AlertRule, Form, Way};
-use crate::config::{Entry, Fleet, FleetTarget, changed, settings};
-use crate::error::{Error, Result};
-use crate::manager::command::{control, invite, rehearse};
+use crate::base::error::{Error, Result};
+use crate::base::text;
+use crate::base::text::table::table;
+use crate::manager::command::{control_client, invite, rehearse};
 use crate::manager::fleet_file;
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::text;
-use crate::text::columns::table;
+use crate::model::alert::{AlertRule, Form, Way};
+use crate::model::config::{Entry, Fleet, FleetTarget, changed, settings};
 
 /// Rows per page and maximum cell width, chosen so that a page fits an 80x24 terminal.
 const PAGE_ROWS: usize = 18;
@@ -272,7 +272,7 @@ impl Menu<'_> {
             Err(error) if word.parse::<u64>().is_ok() => return Err(error),
             Err(_) => word.parse()?,
         };
-        let invitation = (self.ask)(&[control::INVITE, name.as_str()])?;
+        let invitation = (self.ask)(&[control_client::INVITE, name.as_str()])?;
         invite::join(self.ask, &self.fleet_path(), &name, None, &invitation)
     }
 }

@@ -9,10 +9,10 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::*;
-use crate::key::Key;
-use crate::manager::command::answers;
+use crate::manager::command::control_server;
 use crate::manager::shared::ManagerOptions;
-use crate::term::lines;
+use crate::model::key::Key;
+use crate::sys::terminal::lines;
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/menu")
@@ -37,12 +37,12 @@ fn run_menu(
     found: &str,
     console: &mut Console<'_>,
 ) -> io::Result<()> {
-    let ask = answers::asker(Some(core), core.data());
+    let ask = control_server::asker(Some(core), core.data());
     let state = |words: &[&str]| match words {
         // The built-in agent may be connected by then or not.
-        [control::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),
+        [control_client::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),
         ["status"] => Ok("(results)\n".to_string()),
-        [control::FREE_AGENT, _] => Ok(found.to_string()),
+        [control_client::FREE_AGENT, _] => Ok(found.to_string()),
         _ => ask(words),
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
@@ -152,7 +152,8 @@ fn the_word_add_is_no_part_of_a_name() {
         "1\nDIR/new.json\nadd web=127.0.0.1:1\n\n\n2\nadd db=127.0.0.1:2\nadd nas 127.0.0.1:3\n",
         "",
     );
-    let fleet = crate::config::parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap();
+    let fleet =
+        crate::model::config::parse_fleet(written[0].1.as_bytes(), KeyRule::Waived).unwrap();
     let names: Vec<&str> = fleet.targets.iter().map(|target| target.name.as_str()).collect();
     assert_eq!(names, ["web", "db", "nas"]);
 }

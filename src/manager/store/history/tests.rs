@@ -1,7 +1,7 @@
 //! Writes histories, opens them again, and deletes from them.
 
 use super::*;
-use crate::files::simulated::{self, Failing};
+use crate::sys::files::simulated::{self, Failing};
 
 const E: Epoch = Epoch(0xe);
 const F: Epoch = Epoch(0xf);
@@ -100,12 +100,12 @@ fn a_written_record_is_not_durable_before_the_sync() {
 
 #[test]
 fn records_before_a_gap_survive_a_power_cut() {
-    use crate::clock::simulated::Dice;
+    use crate::sys::clock::simulated::Dice;
     let dir = Path::new("/manager");
     for seed in 1..=20 {
-        let _time = crate::clock::simulated::start(seed);
+        let _time = crate::sys::clock::simulated::start(seed);
         let _disk = files::simulated::start();
-        crate::files::ensure_dir(dir).unwrap();
+        crate::sys::files::ensure_dir(dir).unwrap();
         // The manager wrote these records, and was killed before it synced them.
         let mut history = open(dir);
         for seq in 1..=3 {
@@ -120,10 +120,10 @@ fn records_before_a_gap_survive_a_power_cut() {
         files::simulated::with(|disk| disk.cut_power(dir, &mut Dice::new(seed)));
         assert_eq!(open(dir).cursor(E), 9, "seed {seed}");
         let path = dir.join("history").join(Id(7).to_string());
-        let names = crate::journal::list_segments(&path).unwrap();
+        let names = crate::sys::journal::list_segments(&path).unwrap();
         let mut numbers = Vec::new();
-        let walked = crate::journal::walk(&path, &names, |found| {
-            if let crate::journal::Item::Line(span, _) = found {
+        let walked = crate::sys::journal::walk(&path, &names, |found| {
+            if let crate::sys::journal::Item::Line(span, _) = found {
                 numbers.push((span.first, span.seq));
             }
         });
@@ -256,7 +256,7 @@ fn a_damaged_list_of_runs_is_rebuilt_from_the_history() {
     history.delete_oldest().unwrap();
     let runs = history.runs.clone();
     drop(history);
-    let path = runs::path(dir.path(), Id(7));
+    let path = run_log::path(dir.path(), Id(7));
     for damage in ["", "x"] {
         std::fs::write(&path, damage).unwrap();
         assert_eq!(open(dir.path()).runs, runs);

@@ -4,10 +4,10 @@
 use std::fs;
 
 use super::*;
-use crate::clock::simulated as time;
-use crate::journal::Walked;
 use crate::model::Sample;
-use crate::record::{Body, GapWhy, SeqSpan};
+use crate::model::record::{Body, GapWhy, SeqSpan};
+use crate::sys::clock::simulated as time;
+use crate::sys::journal::Walked;
 use made::{NOW, ONE_SEGMENT, ago, ended, epoch, files, name, resumed};
 
 const ID: Id = Id(7);
@@ -55,7 +55,7 @@ fn records_are_replayed_once_and_in_order() {
 fn a_simulated_disk_is_read_too() {
     let _disk = files::simulated::start();
     let data = Path::new("/data");
-    files::ensure_dir(&state::history_dir(data, ID)).unwrap();
+    files::ensure_dir(&agent_state::history_dir(data, ID)).unwrap();
     let mut e = epoch(data, ID, 1, E, 1);
     e.fill(2);
     assert_eq!(replayed(&e.dir, Wall(0)), [(0xe, 1), (0xe, 2)]);
@@ -233,7 +233,7 @@ fn histories_are_sorted_by_agent_name_then_by_their_latest_records() {
     let found: Vec<_> = found.iter().map(|(n, id, _)| (n.as_str(), id.0)).collect();
     let nameless = ("0000000000000004", 4);
     assert_eq!(found, [nameless, ("attic", 2), ("attic", 1), ("cellar", 3)]);
-    assert_eq!(state::names(data).unwrap(), [name("cellar")]);
+    assert_eq!(agent_state::names(data).unwrap(), [name("cellar")]);
 }
 
 /// Makes data directories for tests. The journal's own writer writes the histories, and tests can
@@ -244,12 +244,12 @@ pub(in crate::manager) mod made {
     use std::time::Duration;
 
     use super::super::{histories, replay};
-    use crate::journal::{Appender, Base, Totals, list_segments};
-    use crate::manager::store::clocks::Clocks;
-    use crate::manager::store::state::{self, AgentState};
+    use crate::manager::store::agent_state::{self, AgentState};
+    use crate::manager::store::clock_correction::Clocks;
+    use crate::model::record::{Body, GapWhy, Record};
     use crate::model::{Epoch, Failure, Id, Name, Phases, Sample, Wall, Why};
-    use crate::proto::EpochRange;
-    use crate::record::{Body, GapWhy, Record};
+    use crate::net::link::protocol::EpochRange;
+    use crate::sys::journal::{Appender, Base, Totals, list_segments};
 
     /// A segment large enough for anything a test writes.
     pub const ONE_SEGMENT: u64 = 1 << 30;
@@ -323,7 +323,7 @@ pub(in crate::manager) mod made {
 
     /// Continues after `base`, in a new segment.
     pub fn resumed(data: &Path, base: Base, segment_bytes: u64) -> Writing {
-        let dir = state::history_dir(data, base.agent);
+        let dir = agent_state::history_dir(data, base.agent);
         fs::create_dir_all(&dir).unwrap();
         Writing {
             appender: Appender::new(&dir, base, segment_bytes),
@@ -411,7 +411,7 @@ pub(in crate::manager) mod made {
 
     /// Saves the agent's name in its history.
     pub fn called(data: &Path, id: Id, text: &str) {
-        let dir = state::history_dir(data, id);
+        let dir = agent_state::history_dir(data, id);
         fs::create_dir_all(&dir).unwrap();
         fs::write(dir.join("agent"), format!("{text}\n")).unwrap();
     }

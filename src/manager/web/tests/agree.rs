@@ -2,14 +2,14 @@
 //! page, beside what really was down.
 
 use super::*;
-use crate::manager::past::report;
-use crate::manager::past::trends::WINDOWS;
+use crate::base::units::timestamp;
+use crate::manager::history::report;
+use crate::manager::history::trends::WINDOWS;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch};
 use crate::model::Id;
-use crate::record::Sums;
-use crate::stats::percent;
-use crate::units::timestamp;
+use crate::model::record::Sums;
+use crate::model::stats::percent;
 
 const DAY: Duration = Duration::from_secs(86_400);
 

@@ -2,7 +2,7 @@
 
 use super::simulated::ask;
 use super::*;
-use crate::manager::show::places::Class;
+use crate::manager::display::locations::Class;
 use crate::manager::store::replay::tests::made::{ONE_SEGMENT, called, epoch, note};
 use crate::model::Id;
 

@@ -4,19 +4,19 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::*;
-use crate::clock::simulated as time;
-use crate::files::{self, simulated as disk};
-use crate::journal::list_segments;
-use crate::key::{Key, Rights};
 use crate::manager::collect::link::store::resume::UNLISTED_MAX;
 use crate::manager::command::audit::{self, AgentAudit};
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::manager::store::history::History;
 use crate::manager::store::replay;
 use crate::manager::store::tail::{Positions, Tail};
+use crate::model::key::{Key, Rights};
+use crate::model::record::{self, Body, SEQ_MAX, SeqSpan};
 use crate::model::{ContentHash, Failure, Id, Phases, Sample, Why};
-use crate::proto::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
-use crate::record::{self, Body, SEQ_MAX, SeqSpan};
+use crate::net::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
+use crate::sys::clock::simulated as time;
+use crate::sys::files::{self, simulated as disk};
+use crate::sys::journal::list_segments;
 
 const DATA: &str = "/manager";
 

@@ -1,14 +1,14 @@
 //! Compares what an agent holds with what is stored here: what is lost, and from where on to send.
 
 use super::{Account, Store, lock};
-use crate::error::Result;
-use crate::journal::SyncTrust;
+use crate::base::error::Result;
 use crate::model::Epoch;
-use crate::proto::{self, Cursor, EpochRange, Message, Status};
-use crate::record::GapWhy;
+use crate::model::record::GapWhy;
+use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
+use crate::sys::journal::SyncTrust;
 
 /// Most runs that are remembered although the last beat had no room for them.
-pub const UNLISTED_MAX: usize = 4 * proto::EPOCHS_MAX;
+pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
     /// Finds records that the agent held before and does not have any more. If they are not stored here,

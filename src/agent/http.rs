@@ -1,0 +1,223 @@
+//! The agent's HTTP server, which runs probes on demand like the TCP modules of `blackbox_exporter`.
+//!
+//! An address that is not a configured target is only probed if `--allow` permits it. The results
+//! of on-demand probes are not recorded.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use super::Agent;
+use crate::base::error::Result;
+use crate::base::units::{HostPort, Reach, parse_seconds};
+use crate::model::config::{MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
+use crate::model::metrics::{self, Exposition, PHASES, of_tls, seconds};
+use crate::model::record::phase_keys;
+use crate::model::{Sample, Target, Terms, Wall, Why};
+use crate::net::http::access::Access;
+use crate::net::http::reply::Reply;
+use crate::net::http::request::{Request, method_not_allowed};
+use crate::net::http::server::{self, Answer};
+use crate::net::resolve::Resolver;
+use crate::net::tls;
+use crate::probe::tcp::{self, Visit};
+use crate::sys::clock;
+use crate::sys::files::{files_max, write_process};
+
+/// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
+/// probe uses one thread and two file descriptors.
+const PROBES_MAX: usize = 2_000;
+/// The timeout if neither the module nor the scraper gives one.
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
+/// The probe ends this much before the scraper's timeout, as with blackbox_exporter.
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(500);
+const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
+
+pub struct WebOptions {
+    pub access: Arc<Access>,
+    pub modules: Vec<ProbeModule>,
+    /// The addresses that may be probed. If `None`, only configured targets may be.
+    pub allowed: Option<Reach>,
+}
+
+struct AgentWeb {
+    agent: Arc<Agent>,
+    options: WebOptions,
+    started: Wall,
+    /// The number of probes in progress.
+    probes: AtomicUsize,
+    probes_max: usize,
+}
+
+/// Starts the HTTP server and returns the address that it is bound to.
+pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
+    let access = Arc::clone(&options.access);
+    let probes_max = files_max().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
+    let web = AgentWeb {
+        agent: Arc::clone(agent),
+        options,
+        started: clock::wall(),
+        probes: AtomicUsize::new(0),
+        probes_max,
+    };
+    server::start(&access, probes_max, move |request| answer(&web, request))
+}
+
+fn answer(web: &AgentWeb, request: &Request) -> Answer {
+    if !request.only_reads() {
+        return method_not_allowed().into();
+    }
+    if request.path == "/healthz" {
+        return Reply::text(200, "ok").into();
+    }
+    if let Err(reply) = web.options.access.grant(request) {
+        return reply.into();
+    }
+    match request.path.as_str() {
+        // A cross-site page can't read the response, but it could still make the agent connect.
+        "/probe" if request.may_come_from_a_page() => {
+            Reply::text(403, "web pages may not start probes: use curl or Prometheus")
+        }
+        "/probe" => {
+            let probed = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
+                handle_probe(web, request)
+            } else {
+                Err(Reply::text(503, &format!("{} other probes are under way", web.probes_max)))
+            };
+            web.probes.fetch_sub(1, Ordering::Relaxed);
+            probed.unwrap_or_else(|refusal| refusal)
+        }
+        "/metrics" => {
+            let mut out = Exposition::default();
+            write_process(&mut out, "tcpmon-agent", web.started);
+            Reply::new(metrics::KIND, out.finish())
+        }
+        _ => {
+            Reply::text(404, "there is /probe?target=HOST:PORT&module=NAME, /metrics, and /healthz")
+        }
+    }
+    .into()
+}
+
+/// Runs the probe that `request` describes and returns its metrics. If the probe can't be run, the
+/// error is the response to send instead.
+fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
+    let text = request.query("target").unwrap_or_default();
+    let address: HostPort = text.parse().map_err(|expected: String| {
+        Reply::text(400, &format!("target: {expected}, found \"{text}\""))
+    })?;
+    let name = request.query("module").filter(|name| !name.is_empty()).unwrap_or(MODULE_DEFAULT);
+    let Some(module) = web.options.modules.iter().find(|module| module.name.as_str() == name)
+    else {
+        return Err(Reply::text(400, &format!("module: unknown module {name}")));
+    };
+
+    let anywhere = Reach::default();
+    let reach = match &web.options.allowed {
+        Some(reach) => reach,
+        None if web.agent.recorder.probes(&address) => &anywhere,
+        None => {
+            let text = format!("{address} is not a target of this agent; --allow permits others");
+            return Err(Reply::text(403, &text));
+        }
+    };
+    let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
+    // A fresh resolver has no cached addresses and does not queue behind other lookups.
+    let resolver = Resolver::default();
+    let (sample, visit) = tcp::once(&resolver, reach, &target, target.retries, clock::mono())
+        .map_err(|text| Reply::text(503, &text))?;
+    let text = metrics_of(&sample, &target, visit.as_ref());
+    if let Some(visit) = visit {
+        visit.as_stranger().leave(target.timeout);
+    }
+    Ok(Reply::new(metrics::KIND, text))
+}
+
+fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
+    let Some(header) = request.header(TIMEOUT_HEADER) else {
+        return Ok(None);
+    };
+    match parse_seconds(header) {
+        Some(timeout) => Ok(Some(timeout)),
+        None => Err(Reply::text(400, "X-Prometheus-Scrape-Timeout-Seconds: expected seconds")),
+    }
+}
+
+/// Returns the shorter of the module's timeout and the scraper's, less a margin for the response.
+fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
+    let asked = asked.filter(|asked| !asked.is_zero());
+    let asked = asked.map(|asked| asked.saturating_sub(TIMEOUT_MARGIN).max(asked / 2));
+    let least = module.into_iter().chain(asked).min();
+    least.unwrap_or(TIMEOUT_DEFAULT).min(MODULE_TIMEOUT_MAX)
+}
+
+fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
+    let terms = Terms {
+        interval: timeout,
+        timeout,
+        family: module.family,
+        want: module.want,
+        script: module.exchange.expand(&address),
+        ..Terms::default()
+    };
+    Target::new(module.name.clone(), address, terms)
+}
+
+/// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.
+fn metrics_of(sample: &Sample, target: &Target, visit: Option<&Visit>) -> String {
+    let mut out = Exposition::default();
+    let addr = sample.addr.as_deref().copied().or(target.address.literal());
+    let why = sample.failure.as_ref().map(|failure| failure.why);
+    let dns = sample.phases.dns.map_or(0.0, seconds);
+    let is_wrong = why == Some(Why::Mismatch);
+    let version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
+    let wrong = "probe_failed_due_to_regex gauge Whether the reply was not the expected one.";
+    for (about, value) in [
+        ("probe_dns_lookup_time_seconds gauge How long the name took to be looked up.", dns),
+        ("probe_duration_seconds gauge How long the probe took to complete.", seconds(sample.us)),
+        (wrong, f64::from(is_wrong)),
+        ("probe_ip_protocol gauge The IP version, 4 or 6; 0 without an address.", version),
+        ("probe_success gauge Whether the probe succeeded.", f64::from(sample.ok())),
+    ] {
+        out.single(about, value);
+    }
+    out.family("probe_tcp_duration_seconds gauge How long each phase took; first_byte and match count from the end of connect or tls.");
+    for (phase, (_, us)) in PHASES.iter().zip(phase_keys(&sample.phases)) {
+        if let Some(us) = us {
+            out.sample(&[("phase", phase)], seconds(us));
+        }
+    }
+    out.family("probe_failure_reason gauge Why the probe failed: 1 for the reason.");
+    for reason in Why::ALL {
+        out.sample(&[("reason", reason.as_str())], f64::from(why == Some(reason)));
+    }
+    out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| of_tls(tls));
+    if let Some(labels) = visit.and_then(|visit| tls::labels(&visit.line.certificate)) {
+        out.family("probe_ssl_last_chain_info gauge The server's own certificate.");
+        out.sample(&labels.each_ref().map(|(name, value)| (*name, &**value)), 1.0);
+    }
+    out.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shorter_timeout_is_used_and_leaves_time_to_answer() {
+        let s = Duration::from_secs_f64;
+        for (module, asked, expected) in [
+            (None, None, 10.0),
+            (Some(5.0), None, 5.0),
+            (None, Some(10.0), 9.5),
+            (Some(5.0), Some(10.0), 5.0),
+            (Some(5.0), Some(2.0), 1.5),
+            (None, Some(0.25), 0.125),
+            (None, Some(0.0), 10.0),
+            (None, Some(900.0), 120.0),
+        ] {
+            assert_eq!(timeout(module.map(s), asked.map(s)), s(expected), "{module:?} {asked:?}");
+        }
+    }
+}

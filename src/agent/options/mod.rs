@@ -1,0 +1,263 @@
+//! Parses the agent's command line and loads the files that it refers to.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf, absolute};
+use std::time::Duration;
+
+use super::join::Joined;
+use super::known_managers::MANAGERS_MAX;
+use super::{http, spool};
+use crate::base::error::{Error, Result};
+use crate::base::units::{HostPort, Reach, duration_text, parse_duration, size_from};
+use crate::model::Name;
+use crate::model::alert::{AlertRule, Form, Way};
+use crate::model::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
+use crate::model::key::Key;
+use crate::net::http::access::{self, Access};
+use crate::net::listen;
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::files::{self, Holder, KeyFile};
+use crate::sys::log;
+
+/// Maximum value of `--flush`, the time for which records are batched before being written.
+const FLUSH_MAX: Duration = Duration::from_secs(10);
+
+pub const PROGRAM: Program = Program {
+    name: "tcpmon-agent",
+    about: "Probes TCP targets on schedule and keeps every result until its managers have it.",
+    usage: &[
+        "tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]",
+        "tcpmon-agent [--listen ADDR] [--key-file FILE] [--data DIR] [options]",
+        "tcpmon-agent --manager HOST:PORT [--key-file FILE] [--data DIR] [options]",
+        "tcpmon-agent --forget NAME [--data DIR]",
+        "tcpmon-agent --status [--json] [--data DIR]",
+        "tcpmon-agent check -H HOST -p PORT [options]",
+    ],
+    opts: &[
+        "--listen ADDR  listen for managers on this IP:PORT; port 0 picks a free one; with \
+         --manager only when given (default: 127.0.0.1:65432)",
+        "--manager HOST:PORT  dial this manager, instead of listening or in addition; may be \
+         repeated; beyond loopback join is simpler (tcpmon-manager invite NAME on its host)",
+        "--key-file FILE  require the manager's key in this file (tcpmon-manager keygen --agent \
+         makes one), and encrypt the link; one file for each manager; may be repeated",
+        "--name NAME  name of this agent; with a key, the name in the key counts (default: the \
+         host's name)",
+        "--data DIR  directory for the configuration and the results (default: the \
+         service's, else ~/.local/state/tcpmon/agent)",
+        "--spool-limit SIZE  disk space for results that managers do not have yet; beyond it \
+         results are summarised, then the oldest dropped and the gap recorded (default: 64MiB)",
+        "--flush D  write and send results together, at most this long after a probe; 0 handles \
+         each at once; at most 10s (default: 50ms)",
+        "--allow CIDR  probe only within this network, such as 10.0.0.0/8 or 2001:db8::/32, \
+         whatever managers say; may be repeated (default: anything)",
+        "--deny CIDR  never probe within this network, even where --allow does; may be repeated",
+        "--alert FILE|URL  run this program, or post to this webhook, when no manager has been \
+         there for 5m, and when one is back; a file with the URL (mode 600) hides it from other users",
+        access::HTTP,
+        access::TOKEN_FILE,
+        "--modules FILE  modules for probes on demand over HTTP: what each sends and expects \
+         (default: tcp_connect alone)",
+        "--insecure  allow links beyond loopback without a key: anyone who connects may read and \
+         configure",
+        "--forget NAME  forget this manager, its results and its configuration, then exit; stop the \
+         agent first",
+        "--status  print the status of the running agent, then exit",
+        "--json  with --status: all figures, as one line of JSON",
+    ],
+    more: "Commands (each with --help):\n  join      join a manager; tcpmon-manager invite NAME on its host prints how\n  check     one probe now, with the options and exit codes of check_tcp",
+    free_max: 0,
+};
+
+pub struct AgentOptions {
+    /// Whether the agent runs inside a manager. See [`super::embedded`].
+    pub is_built_in: bool,
+    /// The address on which to accept managers, or `None` if the agent only dials out.
+    pub listen: Option<SocketAddr>,
+    pub managers: Vec<HostPort>,
+    pub keys: Option<Vec<Key>>,
+    pub name: Name,
+    pub spool: spool::SpoolOptions,
+    /// The addresses that may be probed.
+    pub reach: Reach,
+    pub web: Option<http::WebOptions>,
+    /// The receiver to notify when no manager has been connected for a while.
+    pub alert: Option<AlertRule>,
+}
+
+impl AgentOptions {
+    /// Returns the options of an agent that is started without arguments.
+    pub fn usual(joined: Option<Joined>) -> Result<AgentOptions, Fail> {
+        AgentOptions::read(&cli::parse(&PROGRAM, Vec::new())?, joined)
+    }
+
+    /// Returns the options of the manager's built-in agent.
+    pub fn built_in(name: &Name, sync_plain_every: Duration) -> AgentOptions {
+        let mut defaults = AgentOptions::usual(None).expect("the default options are valid");
+        defaults.spool.sync_plain_every = sync_plain_every.max(defaults.spool.sync_plain_every);
+        AgentOptions { is_built_in: true, listen: None, name: name.clone(), ..defaults }
+    }
+
+    /// Builds the options from `args` and loads the key files. If the agent has joined a manager,
+    /// that manager and its key are added to those on the command line.
+    pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, Fail> {
+        let mut managers = manager_addresses(args)?;
+        managers.extend(joined.as_ref().map(|joined| joined.manager.clone()));
+        let listen = if managers.is_empty() {
+            Some(args.value("--listen", listen::address)?)
+        } else {
+            args.parsed("--listen", listen::address)?
+        };
+        let mut key_files: Vec<PathBuf> = args.all("--key-file").map(PathBuf::from).collect();
+        key_files.extend(joined.map(|joined| joined.key_file));
+        check_exposure(!key_files.is_empty(), args.flag("--insecure"), listen, &managers)?;
+        let keys = read_keys(key_files)?;
+
+        let name_in_key = keys.iter().flatten().find_map(|key| key.agent.clone());
+        let name = args.parsed("--name", str::parse)?.or(name_in_key);
+        let name = name.unwrap_or_else(|| files::host_name("agent"));
+        Ok(AgentOptions {
+            is_built_in: false,
+            listen,
+            managers,
+            keys,
+            alert: args.parsed("--alert", |text| parse_alert(&name, text))?,
+            name,
+            spool: spool::SpoolOptions {
+                limit: args.value("--spool-limit", |text| size_from(spool::LIMIT_MIN, text))?,
+                flush: args.value("--flush", |text| flush_within(FLUSH_MAX, text))?,
+                sync_plain_every: spool::SYNC_PLAIN_EVERY,
+            },
+            reach: Reach::parse(args.all("--allow"), args.all("--deny"))?,
+            web: read_web(args)?,
+        })
+    }
+}
+
+/// Parses `--alert`: an executable, a webhook URL, or a file that contains such a URL. The payload
+/// format of a webhook is inferred from its URL.
+fn parse_alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
+    let path = absolute(text).ok().filter(|path| files::is_program(path));
+    let way = if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
+        Way::Run(vec![path])
+    } else {
+        let url = if text.contains("://") {
+            text.parse()?
+        } else {
+            files::read_url(text.as_ref()).map_err(|error| {
+                format!("expected a program that can be run, or a URL ({error})")
+            })?
+        };
+        let body = Form::of(&url);
+        body.check(&url)?;
+        Way::Webhook { url, body }
+    };
+    Ok(AlertRule { name: agent.clone(), way, ..AlertRule::default() })
+}
+
+/// Reads the options of the HTTP server. Returns `None` without `--http`.
+fn read_web(args: &Args) -> Result<Option<http::WebOptions>, Fail> {
+    let file = args.get("--modules");
+    let Some(access) = Access::read(args)? else {
+        return match file {
+            Some(_) => Err(Fail::Usage("--modules: goes with --http".into())),
+            None => Ok(None),
+        };
+    };
+    let mut modules = match file {
+        Some(path) => read_modules(path)?,
+        None => Vec::new(),
+    };
+    if modules.iter().all(|m| m.name.as_str() != MODULE_DEFAULT) {
+        let name = MODULE_DEFAULT.parse().expect("the default module's name is valid");
+        modules.push(ProbeModule { name, ..ProbeModule::default() });
+    }
+    let allowed = match args.get("--allow") {
+        Some(_) => Some(Reach::parse(args.all("--allow"), args.all("--deny"))?),
+        None => None,
+    };
+    Ok(Some(http::WebOptions { access, modules, allowed }))
+}
+
+const EXAMPLE: &str =
+    r#"modules are JSON, such as { "modules": [ { "name": "ssh_banner", "script": "ssh" } ] }"#;
+
+fn read_modules(path: &str) -> Result<Vec<ProbeModule>> {
+    let bytes = files::read_bounded(Path::new(path), MODULES_BYTES_MAX)?;
+    config::parse_modules(&bytes).map_err(|problems| {
+        let lines = problems.iter().map(|problem| format!("{path}:{problem}"));
+        Error::new(lines.chain([EXAMPLE.to_string()]).collect::<Vec<_>>().join("\n"))
+    })
+}
+
+fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
+    let mut managers: Vec<HostPort> = Vec::new();
+    for text in args.all("--manager") {
+        let address =
+            text.parse().map_err(|expected: String| cli::wrong("--manager", &expected, text))?;
+        if managers.contains(&address) {
+            return Err(Fail::Usage(format!("--manager {address}: given twice")));
+        }
+        managers.push(address);
+    }
+    if managers.len() > MANAGERS_MAX {
+        Err(Fail::Usage(format!("--manager: at most {MANAGERS_MAX} are possible")))
+    } else {
+        Ok(managers)
+    }
+}
+
+/// Reads all keys in `files`. Returns `None` if there are none.
+fn read_keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
+    let mut keys = Vec::new();
+    for path in files {
+        keys.extend(KeyFile::open(path, Holder::Agent)?.reread().0);
+    }
+    Ok(if keys.is_empty() { None } else { Some(keys) })
+}
+
+/// Requires a key for any connection on a non-loopback address, unless `--insecure` is given.
+fn check_exposure(
+    keyed: bool,
+    insecure: bool,
+    listen: Option<SocketAddr>,
+    managers: &[HostPort],
+) -> Result<(), Fail> {
+    if keyed && insecure {
+        let text = "--insecure: this agent has a key, and never connects without it";
+        return Err(Fail::Usage(text.into()));
+    }
+    if keyed {
+        return Ok(());
+    }
+
+    let (option, exposed) = if let Some(addr) = listen.filter(|addr| !addr.ip().is_loopback()) {
+        ("--listen", addr.to_string())
+    } else if let Some(manager) = managers.iter().find(|manager| !manager.is_loopback()) {
+        ("--manager", manager.to_string())
+    } else {
+        return Ok(());
+    };
+    if insecure {
+        log::line(format_args!(
+            "--insecure: anyone who can reach or pose as {exposed} may read and configure this agent"
+        ));
+        return Ok(());
+    }
+    Err(Fail::Usage(format!(
+        "{option} {exposed}: beyond loopback a link needs a key, since anyone could read and configure this agent: run tcpmon-manager invite NAME on the manager's host to join it, or give --key-file or --insecure"
+    )))
+}
+
+/// Parses the value of `--flush`: `0`, or a duration of at most `max`.
+pub fn flush_within(max: Duration, text: &str) -> Result<Duration, String> {
+    match text {
+        "0" => Ok(Duration::ZERO),
+        _ => match parse_duration(text)? {
+            d if d > max => Err(format!("expected at most {}", duration_text(max))),
+            d => Ok(d),
+        },
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests;

@@ -1,0 +1,277 @@
+//! The probe behind `check`, which connects and evaluates the response with the same rules and
+//! timing as `check_tcp`.
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::arguments::{Check, PluginState};
+use crate::base::text::cut;
+use crate::base::units::{HostPort, duration_text};
+use crate::model::script::KEPT_BYTES_MAX;
+use crate::model::{Certificate, Failure, Flaw, Mono, Tls, Wall, Why};
+use crate::net::tls::Offer;
+use crate::probe::tcp::script_runner::quoted;
+use crate::probe::tcp::{Call, broken};
+use crate::sys::clock;
+
+/// How long to wait for more data once the server has started to respond.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time limit for the graceful close. It is short because it delays the plugin's output.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The response is evaluated after each chunk of this many bytes.
+const CHUNK_BYTES: usize = 1024;
+/// Maximum number of bytes of a string to quote in an error message.
+const SHOWN_BYTES_MAX: usize = 80;
+
+/// The result of the probe.
+#[derive(Debug, Default)]
+pub struct Probed {
+    /// The response time, excluding any `--delay`.
+    pub took: Duration,
+    pub tls: Option<Tls>,
+    /// An address that was tried first but did not respond quickly.
+    pub slow: Option<SocketAddr>,
+    /// `None` on success. `--refuse` applies to [`Why::Refused`], and `--mismatch` to [`Why::Mismatch`].
+    pub failure: Option<Failure>,
+    /// The `--verbose` trace, one step per line. Empty without that option.
+    pub steps: String,
+}
+
+/// A timestamped log of the probe's steps. `text` is `None` unless `--verbose` is set.
+struct Trace {
+    start: Mono,
+    text: Option<String>,
+}
+
+impl Trace {
+    fn add(&mut self, step: fmt::Arguments) {
+        let spent = clock::mono().since(self.start).as_secs_f64();
+        if let Some(text) = &mut self.text {
+            // An unescaped `|` would be taken as the start of the performance data.
+            text.push_str(&format!("{spent:.6} s: {step}\n").replace('|', "\\x7c"));
+        }
+    }
+}
+
+/// Runs the probe and closes the connection gracefully.
+pub fn ask(check: &Check) -> Probed {
+    let start = clock::mono();
+    let until = start.after(check.timeout);
+    let mut steps = Trace { start, text: check.is_verbose.then(String::new) };
+    let mut result = Probed::default();
+    let to = endpoint_text(check);
+    steps.add(format_args!("connect to {to}"));
+    match connect(check, until) {
+        Err(failure) => result.failure = Some(failure),
+        Ok(mut call) => {
+            let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
+            steps.add(format_args!("connected{ip}"));
+            let mut outcome = exchange(check, &mut call, until, &mut result, &mut steps);
+            if call.line.is_offer_refused {
+                steps.add(format_args!("TLS was refused; connect again and offer all ciphers"));
+                if let Ok(second) = connect(check, until) {
+                    call = second;
+                    call.line.offer = Offer::Full;
+                    outcome = exchange(check, &mut call, until, &mut result, &mut steps);
+                }
+            }
+            result.failure = outcome.err().map(|Failure { why, text }| Failure {
+                why,
+                text: format!("talk to {to}: {text}"),
+            });
+            let now = clock::mono();
+            result.took = now.since(start).saturating_sub(call.paused);
+            result.slow = call.slow;
+            call.leave_within(until.since(now).min(CLOSE_TIMEOUT));
+            steps.add(format_args!("closed"));
+        }
+    }
+    if let Some(failure) = &result.failure {
+        steps.add(format_args!("{}", failure.text));
+    }
+    result.steps = steps.text.unwrap_or_default();
+    result
+}
+
+/// Formats the server's address for messages.
+fn endpoint_text(check: &Check) -> String {
+    match (check.host.starts_with('/'), check.host.contains(':')) {
+        (true, _) => check.host.to_string(),
+        (_, true) => format!("[{}]:{}", check.host, check.port),
+        _ => format!("{}:{}", check.host, check.port),
+    }
+}
+
+fn connect(check: &Check, until: Mono) -> Result<Call, Failure> {
+    if check.host.starts_with('/') {
+        return Call::connect_local(check.host, until);
+    }
+    let port = u16::try_from(check.port).ok().filter(|port| *port > 0).ok_or_else(|| {
+        let cause = if check.port == 0 { "-p PORT is missing" } else { "there is no such port" };
+        Failure { why: Why::Refused, text: format!("connect to {}: {cause}", endpoint_text(check)) }
+    })?;
+    Call::connect(&HostPort { host: check.host.into(), port }, check.family, until)
+}
+
+/// Performs the TLS handshake, if any, then sends the request and checks the response.
+fn exchange(
+    check: &Check,
+    call: &mut Call,
+    until: Mono,
+    result: &mut Probed,
+    steps: &mut Trace,
+) -> Result<(), Failure> {
+    call.line.stream.deadline = until;
+    if let Some(name) = &check.tls {
+        let (tls, handshake) = call.line.begin(name, false);
+        if let Some(tls) = &tls {
+            steps.add(format_args!("{} with {}", tls.version, tls.cipher));
+            if let Some(trust) = tls.certificate.as_ref().and_then(|certificate| certificate.trust)
+            {
+                steps.add(format_args!("its certificate {}", trust.about()));
+            }
+        }
+        result.tls = tls;
+        if !should_exchange(check, result, handshake)? {
+            return Ok(());
+        }
+    }
+    if let Some(text) = &check.send {
+        send(call, text, steps);
+    }
+    if !check.delay.is_zero() {
+        clock::sleep(check.delay.min(until.since(clock::mono())));
+        call.paused += check.delay;
+        steps.add(format_args!("waited"));
+        if clock::mono() >= until {
+            return Err(Failure { why: Why::Timeout, text: timeout_message(check) });
+        }
+    }
+
+    let outcome =
+        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, steps) };
+    let may_quit = outcome.as_ref().err().is_none_or(|failure| failure.why == Why::Mismatch);
+    if let Some(text) = &check.quit {
+        // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
+        if may_quit && !call.line.leave.knows_better() {
+            send(call, text, steps);
+            call.line.leave.fall_silent();
+        }
+    }
+    outcome
+}
+
+/// Returns whether to exchange data after the TLS handshake. That is skipped if the certificate
+/// already fails the check, or if the handshake is unsupported but only the certificate was needed.
+fn should_exchange(
+    check: &Check,
+    result: &Probed,
+    handshake: io::Result<()>,
+) -> Result<bool, Failure> {
+    let failure = handshake.map_err(|error| broken("TLS", &error)).err();
+    let has_certificate = result.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
+    let is_bad =
+        has_certificate && validity(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
+    let is_enough =
+        is_bad || has_certificate && check.send.is_none() && check.wanted.texts.is_empty();
+    match failure {
+        // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
+        Some(failure) if failure.why != Why::Unsupported => {
+            Err(Failure { why: Why::Closed, ..failure })
+        }
+        Some(failure) if !is_enough => Err(failure),
+        failure => Ok(failure.is_none() && !is_bad),
+    }
+}
+
+/// Sends `text`. A write error is only traced, because it will show up as a missing response.
+fn send(call: &mut Call, text: &[u8], steps: &mut Trace) {
+    let outcome = call.line.send(text).err().map(|error| format!(": {error}"));
+    let outcome = outcome.unwrap_or_default();
+    steps.add(format_args!("sent {}{outcome}", quoted(text, KEPT_BYTES_MAX)));
+}
+
+/// Reads until the response matches or can no longer match.
+fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Result<(), Failure> {
+    let mut response = Vec::new();
+    loop {
+        let idle_deadline =
+            if response.is_empty() { until } else { clock::mono().after(IDLE_TIMEOUT) };
+        call.line.stream.deadline = until.min(idle_deadline);
+        let received = match call.line.hear() {
+            Ok(received) if !received.is_empty() => received,
+            end => {
+                let failure = end_of_response(check, &response, end.err());
+                steps.add(format_args!("nothing more came"));
+                return Err(failure);
+            }
+        };
+        steps.add(format_args!("heard {}", quoted(&received, KEPT_BYTES_MAX)));
+        for part in received.chunks(CHUNK_BYTES) {
+            let is_first = response.is_empty();
+            response.extend_from_slice(part);
+            let verdict = match response.len() {
+                // At `--maxbytes` the content is not examined, and only a first chunk passes.
+                len if check.bytes_max > 0 && len >= check.bytes_max => Some(is_first),
+                len => check.wanted.judge(&response).or((len >= KEPT_BYTES_MAX).then_some(false)),
+            };
+            match verdict {
+                Some(true) => {
+                    steps.add(format_args!("that is enough"));
+                    return Ok(());
+                }
+                Some(false) => return Err(unexpected(check, &response, Why::Mismatch, "")),
+                None => {}
+            }
+        }
+    }
+}
+
+/// Returns the failure for a response that ended without a match. `error` is `None` at EOF.
+fn end_of_response(check: &Check, response: &[u8], error: Option<io::Error>) -> Failure {
+    let (why, cause) = match error.map(|error| broken("read", &error)) {
+        None => (Why::Closed, "the connection closed".to_string()),
+        Some(failure) if failure.why == Why::Timeout => (Why::Timeout, timeout_message(check)),
+        Some(failure) => (Why::Closed, failure.text),
+    };
+    unexpected(check, response, why, &cause)
+}
+
+fn timeout_message(check: &Check) -> String {
+    format!("got nothing within {}", duration_text(check.timeout))
+}
+
+/// Returns a mismatch or, if nothing was received, a failure with the given reason and cause.
+fn unexpected(check: &Check, response: &[u8], why: Why, cause: &str) -> Failure {
+    let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
+    let texts: Vec<String> = texts.collect();
+    let wanted = texts.join(if check.wanted.all { " and " } else { " or " });
+    let (why, found) = match (response, check.is_jailed) {
+        ([], _) => (why, cause.to_string()),
+        (_, true) => (Why::Mismatch, "got another answer".to_string()),
+        _ => (Why::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX))),
+    };
+    Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
+}
+
+/// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the output.
+pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
+    let Some((warning, critical)) = check.days else {
+        return (PluginState::Ok, String::new());
+    };
+    let Some(Certificate { until, flaw, .. }) = tls.and_then(|tls| tls.certificate.as_ref()) else {
+        return (PluginState::Unknown, ", its certificate can't be read".to_string());
+    };
+    let left = until.since(now).as_secs() / 86_400;
+    let state = match left {
+        0 => PluginState::Critical,
+        _ if left > warning => PluginState::Ok,
+        _ if left > critical => PluginState::Warning,
+        _ => PluginState::Critical,
+    };
+    let expired = flaw.filter(|flaw| *flaw == Flaw::Expired);
+    let ends = expired.map_or(format!("ends in {left} days"), |flaw| flaw.about().to_string());
+    (state, format!(", its certificate {ends}"))
+}

@@ -1,0 +1,189 @@
+//! Detects and handles runs that were restored from a snapshot.
+//!
+//! When a virtual machine is restored together with its memory, the agent continues its run and
+//! reuses sequence numbers under which a manager already has different records. The agent detects
+//! this by comparing checksums, and [`ForkSearch`] finds the last record that both sides share. The
+//! records after it are sent to that manager under a new epoch, called a [`Fork`].
+//!
+//! A fork only relabels records for one manager: their numbers, lines and files stay the same. A
+//! manager that invents differences therefore harms nobody else.
+
+use super::spool::{RunPart, Spool};
+use crate::model::Epoch;
+use crate::model::record;
+use crate::net::link::protocol::{EpochRange, Fork};
+use crate::sys::journal::Follower;
+
+/// Follows forks back to the epoch of the original run, which names the spool's files.
+///
+/// In `forks`, each fork must come after its parent.
+pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
+    let mut run = epoch;
+    for fork in forks.iter().rev() {
+        if fork.epoch == run {
+            run = fork.of;
+        }
+    }
+    run
+}
+
+/// Splits a run at its forks, and returns the parts, oldest first.
+///
+/// With records 1 to 9 and a fork after 4, the run's own epoch has 1 to 4, and the fork has 5 to 9.
+/// An empty part ends directly before it starts, for example 5 to 4.
+pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
+    let mut begins = vec![(0, run.range.epoch)];
+    let own = forks.iter().filter(|fork| run_of(forks, fork.of) == run.range.epoch);
+    begins.extend(own.map(|fork| (fork.after, fork.epoch)));
+    // If two parts start at the same number, the stable sort keeps the newer fork last, so that it
+    // gets the records.
+    begins.sort_by_key(|(after, _)| *after);
+
+    let mut parts = Vec::with_capacity(begins.len());
+    for (index, &(after, epoch)) in begins.iter().enumerate() {
+        let end = begins.get(index + 1).map_or(u64::MAX, |(next_after, _)| *next_after);
+        let last = run.range.last.clamp(after, end);
+        let first = run.range.first.clamp(after + 1, last + 1);
+        parts.push(RunPart { range: EpochRange { epoch, first, last }, ..run });
+    }
+    parts
+}
+
+/// A binary search for the last record that the agent and a manager have in common.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ForkSearch {
+    /// The last record that is known to be the same on both sides.
+    pub same: u64,
+    /// The first record that is known to differ, or that only one side has.
+    differs: u64,
+    /// Whether the two sides are known to have diverged.
+    pub is_forked: bool,
+}
+
+impl ForkSearch {
+    /// Starts a search in `range`, the agent's records, against a manager that has records up to
+    /// `seq`.
+    ///
+    /// Records that the manager has `acknowledged` to this process are known to be the same. If the
+    /// manager has more of the current run than the agent, that alone proves a fork.
+    pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
+        let last = seq.min(range.last);
+        let same = acknowledged.max(range.first - 1).min(last);
+        ForkSearch { same, differs: last + 1, is_forked: is_current && seq > range.last }
+    }
+
+    /// Narrows the search with both sides' checksums of record `seq`.
+    ///
+    /// A missing checksum proves no fork, because the record may have been summarised or damaged.
+    pub fn compare(&mut self, seq: u64, ours: Option<String>, theirs: Option<String>) {
+        if seq <= self.same || seq >= self.differs {
+            return;
+        }
+        let are_known = ours.is_some() && theirs.is_some();
+        self.is_forked |= are_known && ours != theirs;
+        let is_same = if are_known { ours == theirs } else { !self.is_forked };
+        if is_same { self.same = seq } else { self.differs = seq }
+    }
+
+    /// Returns the record to compare next, or `None` if the search is finished.
+    pub fn next(&self) -> Option<u64> {
+        let last = self.differs - 1;
+        if self.same >= last {
+            return None;
+        }
+        // Forks are rare, and one comparison of the last record rules them out.
+        Some(if self.is_forked { self.same.midpoint(self.differs) } else { last })
+    }
+}
+
+/// Returns the checksum of record `seq` of `run`, if the spool still has the record.
+pub fn checksum(spool: &Spool, run: Epoch, seq: u64) -> Option<String> {
+    let mut follower = Follower::new(run, seq);
+    let mut line = Vec::new();
+    spool.read(&mut follower, seq, 1, &mut line).ok()?;
+    record::checksum_of(line.trim_ascii_end(), seq)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RUN: Epoch = Epoch(1);
+
+    fn fork(epoch: u64, of: u64, after: u64) -> Fork {
+        Fork { epoch: Epoch(epoch), of: Epoch(of), after }
+    }
+
+    #[test]
+    fn a_run_is_divided_where_its_forks_begin() {
+        let forks = [fork(2, 1, 10), fork(7, 6, 3), fork(3, 2, 20), fork(4, 2, 15), fork(5, 3, 20)];
+        for (first, last, expected) in [
+            (1, 30, vec![(1, 1, 10), (2, 11, 15), (4, 16, 20), (3, 21, 20), (5, 21, 30)]),
+            (13, 17, vec![(1, 11, 10), (2, 13, 15), (4, 16, 17), (3, 21, 20), (5, 21, 20)]),
+            (1, 5, vec![(1, 1, 5), (2, 11, 10), (4, 16, 15), (3, 21, 20), (5, 21, 20)]),
+        ] {
+            let run = RunPart { order: 9, range: EpochRange { epoch: RUN, first, last } };
+            let parts = parts(&forks, run).into_iter();
+            let parts = parts.map(|part| (part.range.epoch.0, part.range.first, part.range.last));
+            assert_eq!(parts.collect::<Vec<_>>(), expected, "{first}..={last}");
+        }
+        assert_eq!((run_of(&forks, Epoch(5)), run_of(&forks, Epoch(7))), (RUN, Epoch(6)));
+    }
+
+    /// Searches with a manager that has `seq` records and all checksums, except `unknown` ones. Up
+    /// to `same`, they are those of the agent, which has `last`. Returns the last record that both
+    /// have if there is a fork, and how many questions that took.
+    fn search(
+        (seq, last, same): (u64, u64, u64),
+        acknowledged: u64,
+        is_current: bool,
+        unknown: impl Fn(u64) -> bool,
+    ) -> (Option<u64>, u32) {
+        let range = EpochRange { epoch: RUN, first: 1, last };
+        let mut search = ForkSearch::new(&range, seq, acknowledged, is_current);
+        let sum = |n: u64, side: &str| {
+            let text = if n <= same { n.to_string() } else { format!("{n} {side}") };
+            Some(text).filter(|_| !unknown(n))
+        };
+        let mut questions = 0;
+        while let Some(n) = search.next() {
+            search.compare(n, sum(n, "a"), sum(n, "m"));
+            questions += 1;
+        }
+        (Some(search.same).filter(|_| search.is_forked), questions)
+    }
+
+    #[test]
+    fn the_last_record_that_both_have_is_found_exactly() {
+        for last in 1..40 {
+            for seq in 0..40 {
+                for same in 0..=seq.min(last) {
+                    let is_forked = same < seq;
+                    for acknowledged in 0..=same {
+                        let (found, questions) =
+                            search((seq, last, same), acknowledged, true, |_| false);
+                        assert_eq!(found, Some(same).filter(|_| is_forked), "{seq} {last}");
+                        assert!(questions <= 7, "{questions}");
+                    }
+                }
+            }
+        }
+        // A long backlog takes few questions, too.
+        assert_eq!(
+            search((9_000_000, 8_000_000, 7_654_321), 5, true, |_| false).0,
+            Some(7_654_321)
+        );
+    }
+
+    #[test]
+    fn only_records_that_differ_prove_another_past() {
+        // After a power cut, a manager may have more of an earlier run.
+        assert_eq!(search((9, 5, 5), 0, false, |_| false), (None, 1));
+        assert_eq!(search((9, 5, 4), 0, false, |_| false).0, Some(4));
+        // The records may have been summarised since.
+        assert_eq!(search((9, 20, 9), 0, true, |_| true), (None, 1));
+        assert_eq!(search((9, 20, 9), 9, true, |_| false), (None, 0));
+        // What can't be compared is sent again.
+        assert_eq!(search((9, 5, 5), 2, true, |n| n > 3).0, Some(3));
+    }
+}

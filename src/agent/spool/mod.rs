@@ -1,0 +1,428 @@
+//! The spool: the agent's on-disk buffer of records that not every manager has yet.
+//!
+//! Each start of the agent begins a run with a random epoch, in which records are numbered without
+//! holes. A record passes through four stages. [`Spool::push`] numbers it and adds it to the
+//! in-memory queue, so probing never waits for the disk. The writer thread appends it to a
+//! segment file, after which it may be sent. The sync thread makes it durable, and only then does
+//! it leave the queue, because a failed sync requires writing it again to a new segment. Finally,
+//! its segment is deleted once every manager has acknowledged it.
+//!
+//! Writing and syncing are separate threads because an fsync can take seconds. Successful results
+//! are synced less often than other records, to spare flash storage.
+//!
+//! While the disk fails, records stay in the queue and are sent from there. If the queue overflows,
+//! a gap record accounts for the dropped numbers. The `room` module enforces the size limit and
+//! deals with a full disk.
+
+mod queue;
+mod size_limit;
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Condvar, Mutex};
+use std::time::Duration;
+
+use queue::{QUEUE_MAX, Queue, span_of};
+use size_limit::Room;
+
+use super::run_log::OwnRuns;
+use crate::base::error::{Error, Result};
+use crate::model::record::{Body, GapWhy};
+use crate::model::{Epoch, Id, Mono, Wall};
+use crate::net::link::protocol::EpochRange;
+use crate::sys::clock;
+use crate::sys::files;
+use crate::sys::journal::{Appender, Base, Depth, Follower, Index, SyncJob, UnderWay, gap_of};
+use crate::sys::log;
+use crate::sys::notifier::Bell;
+use crate::sys::threads::{self, STACK_BYTES, lock};
+
+/// Default for the maximum delay between creating a record and writing it.
+pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
+/// Maximum delay between writing a record and starting its sync.
+pub const SYNC_EVERY: Duration = Duration::from_secs(1);
+/// Default for the longer sync delay of successful results. Each sync writes about 8 KiB, which
+/// wears out flash storage.
+pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
+/// With this many unsynced bytes, [`SYNC_EVERY`] also applies to successful results.
+const PLAIN_BYTES_MAX: usize = 64 * 1024;
+/// Delay between attempts to write to a failing disk.
+pub const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// Minimum spool limit, in bytes.
+pub const LIMIT_MIN: u64 = 256 * 1024;
+
+/// The size limit and timing of a spool.
+pub struct SpoolOptions {
+    /// Maximum size of all segments, in bytes.
+    pub limit: u64,
+    /// Maximum delay between creating a record and writing it.
+    pub flush: Duration,
+    /// Maximum delay between writing a successful result and starting its sync.
+    pub sync_plain_every: Duration,
+}
+
+/// The agent's buffer of records. See the module documentation.
+pub struct Spool {
+    queue: Mutex<Queue>,
+    /// Wakes the writer thread.
+    wake_writer: Condvar,
+    /// Wakes the sync thread.
+    wake_syncer: Condvar,
+    index: Mutex<Index>,
+    appender: Mutex<Appender>,
+    runs: Mutex<OwnRuns>,
+    room: Mutex<Room>,
+    /// Notifies the senders of new records. The agent also uses it for anything else that is to be
+    /// sent.
+    pub bell: Arc<Bell>,
+    /// The data directory.
+    pub data: PathBuf,
+    /// The epoch of the current run.
+    pub epoch: Epoch,
+    /// The rank of the current run among the agent's runs.
+    pub order: u64,
+    options: SpoolOptions,
+    #[cfg(test)]
+    threads: Mutex<tests::Threads>,
+}
+
+/// A run, or the part of it between two forks: its rank, and the records that can be sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RunPart {
+    pub order: u64,
+    /// Empty if the records are gone.
+    pub range: EpochRange,
+}
+
+impl RunPart {
+    fn new(order: u64, epoch: Epoch, first: u64, last: u64) -> RunPart {
+        RunPart { order, range: EpochRange { epoch, first, last } }
+    }
+}
+
+impl Spool {
+    /// Opens the spool in the data directory, begins a new run, and starts the writer and sync
+    /// threads.
+    pub fn open(data: &Path, agent: Id, options: SpoolOptions) -> Result<Arc<Spool>> {
+        let dir = &data.join("spool");
+        files::ensure_dir(dir)?;
+        files::remove_leftovers(dir);
+        let (mut index, mut notes) = Index::open(dir, Depth::Everything)?;
+        if size_limit::recover(data, &index) {
+            (index, notes) = Index::open(dir, Depth::Everything)?;
+        }
+        for note in notes {
+            log::line(format_args!("spool: {note}"));
+        }
+        let mut runs = OwnRuns::open(data)?;
+        for held in index.epochs() {
+            runs.reached(held.epoch, held.order, held.last());
+        }
+        let order = index.next_order().max(runs.next_order());
+        let base = Base::new(agent, Epoch(clock::random()), order);
+        let room = Room::new(data, options.limit);
+        room.reserve();
+        let appender = Appender::new(dir, base, room.segment_bytes);
+        let spool = Arc::new(Spool {
+            queue: Mutex::default(),
+            wake_writer: Condvar::new(),
+            wake_syncer: Condvar::new(),
+            index: Mutex::new(index),
+            appender: Mutex::new(appender),
+            runs: Mutex::new(runs),
+            room: Mutex::new(room),
+            bell: Arc::default(),
+            data: data.to_path_buf(),
+            epoch: base.epoch,
+            order: base.order,
+            options,
+            #[cfg(test)]
+            threads: Mutex::default(),
+        });
+
+        let writing = Arc::clone(&spool);
+        let syncing = Arc::clone(&spool);
+        threads::start("spool", STACK_BYTES, move || writing.run_writer())?;
+        threads::start("sync", STACK_BYTES, move || syncing.run_syncs())?;
+        Ok(spool)
+    }
+
+    /// Queues a record and returns its sequence number. Never waits for the disk.
+    pub fn push(&self, at: Wall, body: &Body) -> u64 {
+        let (seq, is_due) = lock(&self.queue).push(at, body);
+        if is_due {
+            self.wake_writer.notify_one();
+        }
+        seq
+    }
+
+    /// Returns the sequence number of the latest record.
+    pub fn last(&self) -> u64 {
+        lock(&self.queue).last
+    }
+
+    /// Returns all known runs, oldest first, including those whose records are gone. The current
+    /// run is last.
+    pub fn runs(&self) -> Vec<RunPart> {
+        let ready = lock(&self.queue).ready();
+        let mut all: Vec<RunPart> = lock(&self.index)
+            .epochs()
+            .map(|held| RunPart::new(held.order, held.epoch, held.first(), held.last()))
+            .collect();
+
+        let runs = lock(&self.runs);
+        let others = runs.all.iter().filter(|run| run.epoch != self.epoch);
+        for ended in others {
+            match find_run(&all, ended.order, ended.epoch) {
+                Ok(index) => all[index].range.last = all[index].range.last.max(ended.last),
+                Err(index) => {
+                    let empty = RunPart::new(ended.order, ended.epoch, ended.last + 1, ended.last);
+                    all.insert(index, empty);
+                }
+            }
+        }
+        drop(runs);
+
+        let first = match find_run(&all, self.order, self.epoch) {
+            Ok(index) => all.remove(index).range.first,
+            Err(_) => 1,
+        };
+        all.push(RunPart::new(self.order, self.epoch, first.min(ready + 1), ready));
+        all
+    }
+
+    /// Appends about `bytes` of record lines up to number `until` to `out`, from the files or the
+    /// queue. Records that are gone become a gap.
+    pub fn read(
+        &self,
+        follower: &mut Follower,
+        until: u64,
+        bytes: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let now = clock::wall();
+        let initial_len = out.len();
+        let (written, durable) = if follower.epoch == self.epoch {
+            let queue = lock(&self.queue);
+            (queue.written, queue.durable)
+        } else {
+            (u64::MAX, u64::MAX)
+        };
+        follower.read(&self.index, until.min(written), bytes, now, out)?;
+        if out.len() > initial_len || follower.next > until {
+            return Ok(());
+        }
+        if follower.next <= durable {
+            // If other segments of the run remain, another program has removed a file.
+            let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
+            let why = if has_segments { GapWhy::Vanished } else { GapWhy::Deleted };
+            follower.give_up(until.min(durable), why, now, out);
+        } else {
+            let queue = lock(&self.queue);
+            // If the record has been written meanwhile, the next call reads it from the file.
+            if follower.next > queue.written {
+                follower.read_lines(queue.lines.as_bytes(), until, bytes, now, out);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the disk space used by the segments, in bytes.
+    pub fn bytes(&self) -> u64 {
+        lock(&self.index).bytes()
+    }
+
+    /// Returns the disk error, if writes are failing. A disk that only refuses new files is
+    /// detected within a minute.
+    pub fn trouble(&self) -> Option<String> {
+        let queue = lock(&self.queue);
+        queue.trouble.as_ref().or(queue.unsaved.as_ref()).cloned()
+    }
+
+    /// Returns the number of records dropped since the start because the queue was full.
+    pub fn dropped(&self) -> u64 {
+        lock(&self.queue).dropped
+    }
+
+    /// Sets the ranges of `epoch` that are in flight to managers, which must not be summarised.
+    pub fn note_under_way(&self, epoch: Epoch, under_way: Vec<UnderWay>) {
+        lock(&self.runs).note_under_way(epoch, under_way);
+    }
+
+    /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.
+    pub fn delete_through(&self, epoch: Epoch, through: u64) {
+        if epoch == self.epoch {
+            lock(&self.queue).drop_through(through);
+        }
+        let mut index = lock(&self.index);
+        let removed = index.remove_through(epoch, through, Some(self.epoch));
+        if let Err(error) = removed {
+            log::line(format_args!("spool: {error}"));
+        }
+    }
+
+    /// Blocks until the deadline that `due` computes. The deadline is recomputed whenever `wakes`
+    /// is notified.
+    fn wait(&self, wakes: &Condvar, due: impl Fn(&Queue) -> Option<Mono>) {
+        let mut queue = lock(&self.queue);
+        loop {
+            queue = match due(&queue).map(|at| at.since(clock::mono())) {
+                Some(Duration::ZERO) => return,
+                Some(left) => wakes.wait_timeout(queue, left).expect("spool state").0,
+                None => wakes.wait(queue).expect("spool state"),
+            };
+        }
+    }
+
+    /// The writer thread's main loop.
+    fn run_writer(&self) {
+        loop {
+            self.wait(&self.wake_writer, |queue| queue.write_at(self.options.flush));
+            self.write();
+        }
+    }
+
+    /// Writes one batch of queued records and schedules its sync.
+    fn write(&self) {
+        let mut appender = lock(&self.appender);
+        let (lines, is_urgent) = lock(&self.queue).take_part(appender.taken.last);
+        match self.append(&mut appender, &lines) {
+            Ok(()) => self.schedule_sync(&appender, is_urgent),
+            Err(error) => self.handle_disk_error(&mut appender, &error),
+        }
+    }
+
+    fn append(&self, appender: &mut Appender, lines: &str) -> Result<()> {
+        if lines.is_empty() {
+            return Ok(());
+        }
+        if appender.begins_segment() {
+            files::check_own(&self.data, appender.durable.agent)?;
+        }
+        for line in lines.split_inclusive('\n') {
+            let span = span_of(line);
+            appender.add(line, span, gap_of(span, line.as_bytes()));
+        }
+        let written = appender.write()?;
+        let mut index = lock(&self.index);
+        if let Some(segment) = written.fresh {
+            index.add(segment);
+        }
+        index.grow(&appender.taken, written.bytes);
+        drop(index);
+        lock(&self.queue).written = appender.taken.last;
+        self.bell.ring();
+        Ok(())
+    }
+
+    /// Schedules a sync for the records written so far, unless an earlier one is scheduled.
+    fn schedule_sync(&self, appender: &Appender, is_urgent: bool) {
+        let mut queue = lock(&self.queue);
+        // The first sync is immediate, because it also saves where the earlier runs ended.
+        let is_first = queue.durable == 0;
+        let is_pressing = is_first || queue.trouble.is_some() || queue.count > QUEUE_MAX / 2;
+        let pause = match appender.unsynced_bytes {
+            0 => return,
+            _ if is_pressing || appender.has_full() => Duration::ZERO,
+            bytes if is_urgent || bytes >= PLAIN_BYTES_MAX => SYNC_EVERY,
+            _ => self.options.sync_plain_every,
+        };
+        let at = clock::mono().after(pause);
+        if queue.sync_at.is_none_or(|known| at < known) {
+            queue.sync_at = Some(at);
+            self.wake_syncer.notify_one();
+        }
+    }
+
+    /// The sync thread's main loop.
+    fn run_syncs(&self) {
+        loop {
+            self.wait(&self.wake_syncer, |queue| queue.sync_at);
+            if let Some(job) = self.begin_sync() {
+                let _ = job.run();
+                self.end_sync(&job);
+            }
+        }
+    }
+
+    fn begin_sync(&self) -> Option<Arc<SyncJob>> {
+        let mut appender = lock(&self.appender);
+        lock(&self.queue).sync_at = None;
+        appender.begin_sync()
+    }
+
+    /// Applies the result of a sync, then does the slow housekeeping that must not delay the
+    /// writer.
+    fn end_sync(&self, job: &Arc<SyncJob>) {
+        let mut appender = lock(&self.appender);
+        match appender.end_sync(job) {
+            Ok(true) => {}
+            // A write has failed meanwhile, so the synced segments were abandoned.
+            Ok(false) => return,
+            Err(error) => return self.handle_disk_error(&mut appender, &error),
+        }
+        drop(appender);
+        let last = job.end.last;
+        let mut queue = lock(&self.queue);
+        queue.durable = last;
+        queue.drop_through(last);
+        if queue.trouble.take().is_some() {
+            log::line("spool: writing again");
+            self.bell.ring();
+        }
+        drop(queue);
+        self.wake_writer.notify_one();
+        // Save the run's end first, because nothing else records it once its files are deleted.
+        self.save_run_end(last);
+        if job.has_fresh {
+            lock(&self.room).reserve();
+        }
+        self.keep_within_limit(last);
+    }
+
+    /// Records the last durable number of this run, and saves the list of runs if that is due.
+    fn save_run_end(&self, last: u64) {
+        let mut runs = lock(&self.runs);
+        runs.reached(self.epoch, self.order, last);
+        if !runs.take_save_due(clock::mono()) {
+            return;
+        }
+        let (path, kept) = runs.file();
+        drop(runs);
+        let kept = files::keep(&path, &kept);
+        if kept.is_err() {
+            lock(&self.runs).note_unsaved();
+        }
+        let unsaved = kept.err().map(|error| error.to_string());
+        let mut queue = lock(&self.queue);
+        if let (Some(error), None) = (&unsaved, &queue.unsaved) {
+            log::line(format_args!("spool: {error}"));
+        }
+        queue.unsaved = unsaved;
+    }
+
+    /// Handles a failed write or sync. All records that are not durable are written again later.
+    fn handle_disk_error(&self, appender: &mut Appender, error: &Error) {
+        appender.give_up();
+        let mut queue = lock(&self.queue);
+        queue.write_again();
+        if queue.trouble.is_none() {
+            log::line(format_args!(
+                "spool: {error}; records wait in memory, and managers get them from there"
+            ));
+        }
+        queue.trouble = Some(error.to_string());
+        drop(queue);
+        self.bell.ring();
+        if error.is_of_full_disk() {
+            self.make_way(&appender.durable);
+        }
+    }
+}
+
+/// Binary-searches runs that are sorted by rank and epoch.
+fn find_run(runs: &[RunPart], order: u64, epoch: Epoch) -> std::result::Result<usize, usize> {
+    runs.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,284 @@
+//! Enforces the spool's size limit, and keeps records safe while the disk is full.
+//!
+//! Above the limit, the oldest successful results are compacted into summaries. If that is not
+//! enough, the oldest segments are dropped.
+//!
+//! If other programs fill the disk, the stored records stay, and new ones wait in memory. So that
+//! these survive a restart, a summary of them is periodically written over a **reserve**: a file
+//! that was allocated while there was space. The next start turns the reserve into a segment. Only
+//! if even the summary doesn't fit are older records sacrificed.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::queue::{QUEUE_MAX, following};
+use super::{Spool, UnderWay, lock};
+use crate::base::error::{Error, Result};
+use crate::model::Mono;
+use crate::sys::clock;
+use crate::sys::files::{self, disk};
+use crate::sys::journal::{
+    Base, EpochIndex, Index, Segment, Totals, base_of, shrink, summary, thin,
+};
+use crate::sys::log;
+
+/// The number of segments that make up the limit, within the size bounds below. A summary has
+/// statistics for each target, so longer segments compact better.
+pub(super) const SEGMENTS_PER_LIMIT: u64 = 8;
+pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
+const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// The number of reserves. Each run that ends on a full disk uses up one.
+const RESERVES: usize = 4;
+/// Maximum size of a reserve. Below it, a reserve is a quarter of a segment.
+const RESERVE_BYTES_MAX: usize = 128 * 1024;
+/// Minimum delay between writes to a reserve. To spare flash storage, the delay is also at least
+/// one second per 2 KB written.
+const RESERVE_EVERY: Duration = Duration::from_secs(5);
+/// A summary is appended to the preceding summary file up to this size, because every file occupies
+/// whole blocks.
+const MERGED_BYTES_MAX: usize = 32 * 1024;
+/// Minimum delay between sacrifices of old records on a full disk, because other programs may take
+/// the freed space.
+const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
+/// Terminates the text in a reserve. It makes readers skip the rest of the partly overwritten line.
+const END: &str = "{\"base\":";
+
+/// The spool's size limits and reserves.
+pub(super) struct Room {
+    data: PathBuf,
+    /// Maximum size of all segments, in bytes.
+    limit: u64,
+    /// The size at which a segment is closed.
+    pub segment_bytes: u64,
+    /// The reserve that this run writes to, once it has needed one.
+    own_reserve: Option<PathBuf>,
+    next_reserve_write: Mono,
+    next_sacrifice: Mono,
+}
+
+fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
+    (1..=RESERVES).map(|number| data.join(format!("reserve.{number}")))
+}
+
+/// Turns the records that earlier runs left only in a reserve into segments, and erases the other
+/// used reserves. Returns whether it added a segment, in which case `index` is out of date.
+pub(super) fn recover(data: &Path, index: &Index) -> bool {
+    let mut recovered = false;
+    for path in reserves(data) {
+        if let Some(base) = base_of_unique_records(&path, index) {
+            let target = index.dir.join(base.file_name());
+            recovered |= disk::rename(&path, &target).is_ok();
+        } else if !is_blank(&path) {
+            erase(&path);
+        }
+    }
+    recovered
+}
+
+/// Returns the base line of a reserve if the reserve reaches beyond the segments of its run.
+fn base_of_unique_records(path: &Path, index: &Index) -> Option<Base> {
+    let base = base_of(path).ok()?;
+    let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
+    let last_stored = index.epoch(base.epoch).map_or(0, EpochIndex::last);
+    (end.last > last_stored).then_some(base)
+}
+
+/// Returns whether a reserve exists and contains no records.
+fn is_blank(path: &Path) -> bool {
+    files::read_bounded(path, 2 * RESERVE_BYTES_MAX)
+        .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
+}
+
+/// Overwrites a whole reserve with filler. If that fails, the reserve boundaries out of use until the
+/// next start.
+///
+/// Record lines don't name their run. Any line left behind the end of a later, shorter summary
+/// would therefore pass for a record of the later run.
+fn erase(path: &Path) {
+    let Some(stamp) = files::stamp(path) else {
+        return;
+    };
+    let len = stamp.bytes.min(2 * RESERVE_BYTES_MAX as u64) as usize;
+    let _ = disk::overwrite(path, &files::placeholder(len).as_bytes()[..len]);
+}
+
+impl Room {
+    /// Computes the limits for a spool in `data`. On a small disk, the limit is lower than
+    /// `allowed`.
+    pub fn new(data: &Path, allowed: u64) -> Room {
+        let limit = files::room_in(data, allowed);
+        let segment_bytes =
+            (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
+        Room {
+            data: data.into(),
+            limit,
+            segment_bytes,
+            own_reserve: None,
+            next_reserve_write: Mono(0),
+            next_sacrifice: Mono(0),
+        }
+    }
+
+    /// Creates the missing reserves, as far as there is space.
+    pub fn reserve(&self) {
+        // Earlier versions used a single reserve with this name.
+        let _ = files::remove(&self.data.join("reserve"));
+        let missing = reserves(&self.data).filter(|path| !files::exists(path));
+        for path in missing {
+            let bytes = (self.segment_bytes as usize / 4).min(RESERVE_BYTES_MAX);
+            if files::replace(&path, files::placeholder(bytes).as_bytes()).is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Overwrites this run's reserve with `text`. Returns false if there is no usable reserve, or
+    /// if it is too small.
+    fn write(&mut self, text: &str) -> bool {
+        if !self.own_reserve.as_deref().is_some_and(files::exists) {
+            self.own_reserve = reserves(&self.data).find(|path| is_blank(path));
+        }
+        let Some(path) = &self.own_reserve else {
+            return false;
+        };
+        disk::overwrite(path, format!("{text}{END}").as_bytes()).is_ok()
+    }
+}
+
+fn log_error(error: &Error) {
+    log::line(format_args!("spool: {error}"));
+}
+
+impl Spool {
+    /// Saves the queued records as far as a full disk allows. `durable` is the end of the records
+    /// on disk.
+    pub(super) fn make_way(&self, durable: &Base) {
+        let mut room = lock(&self.room);
+        let now = clock::mono();
+        if now < room.next_reserve_write {
+            return;
+        }
+        let has_space = self.save_queue_to_reserve(&mut room, durable);
+        if has_space || now < room.next_sacrifice {
+            return;
+        }
+
+        room.next_sacrifice = now.after(SACRIFICE_EVERY);
+        if let Err(error) = self.free_space(durable.last, 0) {
+            log_error(&error);
+        }
+    }
+
+    /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
+    /// summary also replaces the queued records. Returns whether both have space left.
+    fn save_queue_to_reserve(&self, room: &mut Room, durable: &Base) -> bool {
+        let (lines, last) = {
+            let queue = lock(&self.queue);
+            (following(durable.last, &queue.lines), queue.last)
+        };
+        if lines.is_empty() {
+            return true;
+        }
+        let began = clock::mono();
+        let base = Base { totals: Totals::default(), ..*durable };
+        let under_way = lock(&self.runs).under_way(self.epoch);
+        let text = summary(&base, lines.as_bytes(), &under_way);
+        let fits = room.write(&text);
+        let took = clock::mono().since(began);
+        let delay = Duration::from_millis(text.len() as u64 / 2).max(RESERVE_EVERY).max(took * 20);
+        room.next_reserve_write = began.after(delay);
+        let mut queue = lock(&self.queue);
+        if queue.count > QUEUE_MAX / 2 {
+            queue.summarise(last, &text[base.line().len()..]);
+        }
+        fits && queue.count <= QUEUE_MAX / 2
+    }
+
+    /// Frees space until the spool is within its limit. `durable` is the current run's last durable
+    /// record.
+    pub(super) fn keep_within_limit(&self, durable: u64) {
+        // The lock keeps the writer from freeing space at the same time.
+        let room = lock(&self.room);
+        loop {
+            match self.free_space(durable, room.limit) {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => return log_error(&error),
+            }
+        }
+    }
+
+    /// Appends a segment's summary to the preceding summary file and deletes the segment. Returns
+    /// false if there is no such file.
+    ///
+    /// Until the segment is deleted, its records exist twice, and readers skip the duplicates.
+    fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
+        let Base { epoch, last, .. } = segment.base;
+        let before = lock(&self.index).locate(epoch, last).cloned();
+        let Some(before) = before.filter(|b| b.base.thinned && b.last == last) else {
+            return Ok(false);
+        };
+        let mut joined = files::read_bounded(&before.path, MERGED_BYTES_MAX)?;
+        joined.extend_from_slice(text.as_bytes());
+        files::replace(&before.path, &joined)?;
+        lock(&self.index).note_joined(&before.path, segment, joined.len())
+    }
+
+    /// Takes one step towards `limit`, and returns whether another step may be needed.
+    ///
+    /// A step summarises the oldest uncompacted segment or, if there is none, drops the oldest
+    /// segment. The segment that is being written is left alone.
+    fn free_space(&self, durable: u64, limit: u64) -> Result<bool> {
+        let mut index = lock(&self.index);
+        if index.bytes() <= limit {
+            return Ok(false);
+        }
+        match index.oldest_whole(Some(self.epoch)).cloned() {
+            None => self.drop_oldest(&mut index),
+            // The segment is not fully durable, so it has to wait for the next sync.
+            Some(current) if current.base.epoch == self.epoch && current.last > durable => {
+                Ok(false)
+            }
+            Some(segment) => {
+                // After a failed sync, segments can overlap. No summary may cross another segment's
+                // boundary.
+                let edges = index.edges_in(&segment);
+                // Summarising is slow, so release the index first.
+                drop(index);
+                self.summarise(&segment, edges)?;
+                Ok(true)
+            }
+        }
+    }
+
+    /// Drops the oldest segment, and returns whether there was one to drop.
+    fn drop_oldest(&self, index: &mut Index) -> Result<bool> {
+        let Some(dropped) = index.drop_oldest(self.epoch)? else { return Ok(false) };
+        let count = dropped.last - dropped.base.last;
+        let run = dropped.base.epoch;
+        if count > 0 && index.epoch(run).is_none() {
+            log::line(format_args!(
+                "spool: no room for run {run}: its last {count} records are dropped, too"
+            ));
+        }
+        Ok(true)
+    }
+
+    /// Replaces a segment with its summary. No summary crosses `edges`, the boundaries of other
+    /// segments, or includes records that are in flight to a manager.
+    fn summarise(&self, segment: &Segment, edges: Vec<UnderWay>) -> Result<()> {
+        let mut boundaries = edges;
+        boundaries.extend(lock(&self.runs).under_way(segment.base.epoch));
+        // Don't keep the results around isolated failures, because they take space.
+        let text = thin(segment, &boundaries, 0);
+        if let Some(text) = &text {
+            if self.merge_summary(segment, text).unwrap_or(false) {
+                return Ok(());
+            }
+            shrink(&segment.path, text)?;
+        }
+        // A segment that can't be read or doesn't shrink still counts as compacted, so that it is
+        // dropped sooner. After a write error it doesn't, and the next successful sync tries again.
+        lock(&self.index).note_thinned(segment, text.as_deref())
+    }
+}

@@ -1,0 +1,339 @@
+//! Typed serialization for protocol messages and small state files.
+//!
+//! Types implement [`Field`]. [`Value::field`] reads a field of an object, and [`Object::field`]
+//! writes one.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use super::{Kind, Member, Object, Value, array, string};
+
+/// A type that can be serialized to and deserialized from JSON.
+pub trait Field: Sized {
+    /// Deserializes a value. An error states what was expected and what was found.
+    fn read(value: &Value<'_>) -> Result<Self, String>;
+
+    /// Appends the value's JSON to `out`.
+    fn write(&self, out: &mut String);
+
+    fn json(&self) -> String {
+        let mut out = String::new();
+        self.write(&mut out);
+        out
+    }
+
+    /// Returns the value to use when the key is missing, or `None` if the key is required.
+    fn absent() -> Option<Self> {
+        None
+    }
+
+    /// Returns whether the key should be omitted when this value is serialized.
+    fn is_absent(&self) -> bool {
+        false
+    }
+
+    /// Returns the quantity that [`at_most`] limits: a number's value, a string's length in bytes
+    /// or a list's number of items.
+    fn size(&self) -> u64 {
+        0
+    }
+}
+
+/// Returns `value` if its [`Field::size`] is at most `max`, and otherwise an error that names `key`.
+pub fn at_most<T: Field>(key: &str, value: T, max: u64) -> Result<T, String> {
+    check_size(key, value.size(), max)?;
+    Ok(value)
+}
+
+/// The non-generic part of [`at_most`], which is compiled only once.
+fn check_size(key: &str, size: u64, max: u64) -> Result<(), String> {
+    if size > max {
+        return Err(format!("{key} is beyond its limit: {size}, at most {max}"));
+    }
+    Ok(())
+}
+
+impl Value<'_> {
+    /// Deserializes the member `key` of this object. An error names the key.
+    pub fn field<T: Field>(&self, key: &str) -> Result<T, String> {
+        read_field(self.get(key), key)
+    }
+
+    fn expected<T>(&self, found: Option<T>, expected: &str) -> Result<T, String> {
+        found.ok_or_else(|| format!("expected {expected}, found {}", self.brief()))
+    }
+}
+
+fn read_field<T: Field>(value: Option<Value<'_>>, key: &str) -> Result<T, String> {
+    match value {
+        Some(value) => T::read(&value).map_err(|text| field_error(key, &text)),
+        None => T::absent().ok_or_else(|| field_error(key, "")),
+    }
+}
+
+/// Formats an error about the field `key`. An empty `text` means that the field is missing.
+fn field_error(key: &str, text: &str) -> String {
+    if text.is_empty() { format!("{key} is missing") } else { format!("{key}: {text}") }
+}
+
+/// Like [`Value::field`], but searches members that have already been collected.
+pub fn field_of<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
+    let member = members.iter().rfind(|member| member.key == key);
+    read_field(member.map(|member| member.value), key)
+}
+
+impl Object<'_> {
+    /// Writes a field, unless the value is absent.
+    pub fn field(&mut self, key: &str, value: &impl Field) -> &mut Self {
+        if !value.is_absent() {
+            value.write(self.key(key));
+        }
+        self
+    }
+
+    /// Writes all fields of `object`, which must serialize as a non-empty object, into this one.
+    pub fn fields_of(&mut self, object: &impl Field) -> &mut Self {
+        let json = object.json();
+        self.next().push_str(&json[1..json.len() - 1]);
+        self
+    }
+
+    /// Writes a field, with `null` for `None`.
+    pub fn or_null(&mut self, key: &str, value: Option<impl Field>) -> &mut Self {
+        match value {
+            Some(value) => self.field(key, &value),
+            None => self.raw(key, "null"),
+        }
+    }
+
+    /// Writes an array with one object per item. `write` fills in each object.
+    pub fn objects<T>(
+        &mut self,
+        key: &str,
+        items: impl IntoIterator<Item = T>,
+        mut write: impl FnMut(&mut Object<'_>, T),
+    ) -> &mut Self {
+        array(self.key(key), items, |out, item| super::object(out, |object| write(object, item)));
+        self
+    }
+}
+
+/// Serializes an object as a complete document with a trailing newline.
+pub fn document(fill: impl FnOnce(&mut Object<'_>)) -> String {
+    let mut out = String::new();
+    super::object(&mut out, fill);
+    out + "\n"
+}
+
+impl Field for u64 {
+    fn read(value: &Value<'_>) -> Result<u64, String> {
+        value.expected(value.u64(), "a whole number")
+    }
+
+    fn write(&self, out: &mut String) {
+        super::writer::push_fmt(out, format_args!("{self}"));
+    }
+
+    fn size(&self) -> u64 {
+        *self
+    }
+}
+
+impl Field for bool {
+    fn read(value: &Value<'_>) -> Result<bool, String> {
+        value.expected(value.bool(), "true or false")
+    }
+
+    fn write(&self, out: &mut String) {
+        out.push_str(if *self { "true" } else { "false" });
+    }
+}
+
+impl Field for String {
+    fn read(value: &Value<'_>) -> Result<String, String> {
+        value.expected(value.str(), "a text").map(Cow::into_owned)
+    }
+
+    fn write(&self, out: &mut String) {
+        string(out, self);
+    }
+
+    fn size(&self) -> u64 {
+        self.len() as u64
+    }
+}
+
+impl<T: Field> Field for Vec<T> {
+    fn read(value: &Value<'_>) -> Result<Vec<T>, String> {
+        value.expected(value.array(), "a list")?.iter().map(T::read).collect()
+    }
+
+    fn write(&self, out: &mut String) {
+        array(out, self, |out, item| item.write(out));
+    }
+
+    fn size(&self) -> u64 {
+        self.len() as u64
+    }
+}
+
+/// Missing elements are read as 0 and extra ones are ignored, because other releases may write a
+/// different number of them.
+impl<const COUNT: usize> Field for [u64; COUNT] {
+    fn read(value: &Value<'_>) -> Result<[u64; COUNT], String> {
+        let mut numbers = Vec::read(value)?.into_iter();
+        Ok([(); COUNT].map(|()| numbers.next().unwrap_or_default()))
+    }
+
+    fn write(&self, out: &mut String) {
+        self.to_vec().write(out);
+    }
+}
+
+impl<T: Field> Field for Arc<T> {
+    fn read(value: &Value<'_>) -> Result<Arc<T>, String> {
+        T::read(value).map(Arc::new)
+    }
+
+    fn write(&self, out: &mut String) {
+        T::write(self, out);
+    }
+}
+
+impl<T: Field> Field for Option<T> {
+    fn read(value: &Value<'_>) -> Result<Option<T>, String> {
+        match value.kind() {
+            Kind::Null => Ok(None),
+            _ => T::read(value).map(Some),
+        }
+    }
+
+    fn write(&self, out: &mut String) {
+        if let Some(value) = self {
+            value.write(out);
+        }
+    }
+
+    fn absent() -> Option<Option<T>> {
+        Some(None)
+    }
+
+    fn is_absent(&self) -> bool {
+        self.is_none()
+    }
+
+    fn size(&self) -> u64 {
+        self.as_ref().map_or(0, T::size)
+    }
+}
+
+impl Field for i64 {
+    fn read(value: &Value<'_>) -> Result<i64, String> {
+        let number = match value.kind() {
+            Kind::Number(text) => text.parse().ok(),
+            _ => None,
+        };
+        value.expected(number, "a whole number")
+    }
+
+    fn write(&self, out: &mut String) {
+        out.push_str(&self.to_string());
+    }
+}
+
+/// A pair is serialized as an array of two elements.
+impl<A: Field, B: Field> Field for (A, B) {
+    fn read(value: &Value<'_>) -> Result<Self, String> {
+        match value.array().as_deref() {
+            Some([a, b]) => Ok((A::read(a)?, B::read(b)?)),
+            _ => value.expected(None, "a pair"),
+        }
+    }
+
+    fn write(&self, out: &mut String) {
+        write_pair(out, (&self.0, &self.1));
+    }
+}
+
+fn write_pair(out: &mut String, (a, b): (&impl Field, &impl Field)) {
+    out.push('[');
+    a.write(out);
+    out.push(',');
+    b.write(out);
+    out.push(']');
+}
+
+/// A map is serialized as an array of `[key, value]` pairs.
+impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
+    fn read(value: &Value<'_>) -> Result<BTreeMap<K, V>, String> {
+        Vec::read(value).map(BTreeMap::from_iter)
+    }
+
+    fn write(&self, out: &mut String) {
+        array(out, self, write_pair);
+    }
+}
+
+/// Implements [`Field`] for a struct, as an object whose keys are the names of its fields.
+///
+/// | Syntax | Meaning |
+/// |---|---|
+/// | `seq <= SEQ_MAX` | Reading fails if the field's [`Field::size`] exceeds the limit. |
+/// | `more or false` | The field has this default, and is omitted when it equals the default. |
+/// | `; up` | Fields after the semicolon are not serialized, and are read as `Default::default()`. |
+macro_rules! object_fields {
+    (
+        $type:ty: $($name:ident $(<= $max:ident)? $(or $default:expr)?),*
+        $(; $($skipped:ident),*)?
+    ) => {
+        impl $crate::base::json::Field for $type {
+            fn read(value: &$crate::base::json::Value<'_>) -> std::result::Result<$type, String> {
+                let members = value.object().unwrap_or_default();
+                Ok(Self {
+                    $($name: {
+                        let value = $crate::base::json::field_of(&members, stringify!($name))?;
+                        $(let value = $crate::base::json::at_most(stringify!($name), value, $max as u64)?;)?
+                        $(let value = Option::unwrap_or(value, $default);)?
+                        value
+                    },)*
+                    $($($skipped: Default::default(),)*)?
+                })
+            }
+
+            fn write(&self, out: &mut String) {
+                $crate::base::json::object(out, |o| {
+                    $($(if self.$name != $default)? {
+                        o.field(stringify!($name), &self.$name);
+                    })*
+                });
+            }
+        }
+    };
+}
+
+pub(crate) use object_fields;
+
+/// Implements [`Field`] for types that are serialized as strings, using `Display` and `FromStr`.
+macro_rules! text_fields {
+    ($($type:ty),*) => {$(
+        impl $crate::base::json::Field for $type {
+            fn read(value: &$crate::base::json::Value<'_>) -> std::result::Result<$type, String> {
+                $crate::base::json::read_text(value)
+            }
+
+            fn write(&self, out: &mut String) {
+                $crate::base::json::string(out, &self.to_string());
+            }
+        }
+    )*};
+}
+
+pub(crate) use text_fields;
+
+/// Deserializes a JSON string with `FromStr`.
+pub fn read_text<T: FromStr<Err = String>>(value: &Value<'_>) -> Result<T, String> {
+    let text = value.expected(value.str(), "a text")?;
+    text.parse().map_err(|expected| format!("{expected}, found {}", value.brief()))
+}

@@ -1,0 +1,135 @@
+//! Writes compact, single-line JSON into a `String`, with keys in the order given.
+//!
+//! The output is valid as long as no key is repeated and [`Object::raw`] is given valid JSON. In
+//! strings, only quotes, backslashes and the characters for which [`disturbs`] is true are escaped
+//! (RFC 8259, section 7).
+
+use std::fmt::Write;
+
+use crate::base::text::disturbs;
+
+/// A writer for the members of a JSON object.
+#[derive(Debug)]
+pub struct Object<'a> {
+    out: &'a mut String,
+    empty: bool,
+}
+
+/// Appends an object whose members are written by `fill`.
+pub fn object(out: &mut String, fill: impl FnOnce(&mut Object<'_>)) {
+    out.push('{');
+    fill(&mut Object { out, empty: true });
+    out.push('}');
+}
+
+/// Appends an array, calling `write` to serialize each item.
+pub fn array<T>(
+    out: &mut String,
+    items: impl IntoIterator<Item = T>,
+    mut write: impl FnMut(&mut String, T),
+) {
+    out.push('[');
+    for (index, item) in items.into_iter().enumerate() {
+        if index > 0 {
+            out.push(',');
+        }
+        write(out, item);
+    }
+    out.push(']');
+}
+
+/// Appends `s` as a JSON string.
+pub fn string(out: &mut String, s: &str) {
+    out.push('"');
+    let is_plain = |b: u8| (b' '..0x7f).contains(&b) && !matches!(b, b'"' | b'\\');
+    if s.bytes().all(is_plain) {
+        out.push_str(s);
+    } else {
+        s.chars().for_each(|char| push_char(out, char));
+    }
+    out.push('"');
+}
+
+/// Returns `s` as a JSON string.
+pub fn quote(s: &str) -> String {
+    let mut out = String::with_capacity(s.len() + 2);
+    string(&mut out, s);
+    out
+}
+
+fn push_char(out: &mut String, char: char) {
+    match char {
+        '"' => out.push_str("\\\""),
+        '\\' => out.push_str("\\\\"),
+        '\n' => out.push_str("\\n"),
+        '\r' => out.push_str("\\r"),
+        '\t' => out.push_str("\\t"),
+        // These characters are all below U+10000, so no surrogate pair is needed.
+        _ if disturbs(char) => push_fmt(out, format_args!("\\u{:04x}", u32::from(char))),
+        _ => out.push(char),
+    }
+}
+
+/// Appends the shortest text that parses back to `value`, or `null` if the value is not finite.
+fn push_f64(out: &mut String, value: f64) {
+    let plain = value == 0.0 || (1e-5..1e16).contains(&value.abs());
+    if !value.is_finite() {
+        out.push_str("null");
+    } else if plain {
+        push_fmt(out, format_args!("{value}"));
+    } else {
+        push_fmt(out, format_args!("{value:e}"));
+    }
+}
+
+pub(super) fn push_fmt(out: &mut String, args: std::fmt::Arguments<'_>) {
+    // Writing to a String cannot fail.
+    let _ = out.write_fmt(args);
+}
+
+impl Object<'_> {
+    pub fn str(&mut self, key: &str, value: &str) -> &mut Self {
+        string(self.key(key), value);
+        self
+    }
+
+    pub fn u64(&mut self, key: &str, value: u64) -> &mut Self {
+        push_fmt(self.key(key), format_args!("{value}"));
+        self
+    }
+
+    /// Writes a number, or `null` for NaN and infinity, which JSON cannot represent.
+    pub fn f64(&mut self, key: &str, value: f64) -> &mut Self {
+        push_f64(self.key(key), value);
+        self
+    }
+
+    pub fn object(&mut self, key: &str, fill: impl FnOnce(&mut Object<'_>)) -> &mut Self {
+        object(self.key(key), fill);
+        self
+    }
+
+    /// Writes a value that is already serialized. The caller must ensure that it is valid JSON.
+    pub fn raw(&mut self, key: &str, json: &str) -> &mut Self {
+        self.key(key).push_str(json);
+        self
+    }
+
+    pub(super) fn key(&mut self, key: &str) -> &mut String {
+        let out = self.next();
+        string(out, key);
+        out.push(':');
+        out
+    }
+
+    /// Starts a new member, writing a comma unless it is the first.
+    pub(super) fn next(&mut self) -> &mut String {
+        if !std::mem::take(&mut self.empty) {
+            self.out.push(',');
+        }
+        self.out
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,60 @@
+//! Enums whose variants are represented by keywords in files, on command lines and on the wire.
+
+/// Declares an enum with a keyword per variant, and derives its parsing, formatting and JSON form.
+///
+/// ```text
+/// words! {
+///     /// The kind of program that sent a message.
+///     pub enum Role {
+///         Agent = "agent",
+///         Manager = "manager",
+///     }
+/// }
+/// ```
+macro_rules! words {
+    ($(#[$about:meta])* pub enum $name:ident { $($(#[$meta:meta])* $value:ident = $word:literal,)* }) => {
+        $(#[$about])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum $name { $($(#[$meta])* $value,)* }
+
+        impl $name {
+            /// All variants, in declaration order.
+            pub const ALL: [$name; [$($word),*].len()] = [$($name::$value),*];
+
+            pub fn as_str(self) -> &'static str {
+                match self { $($name::$value => $word,)* }
+            }
+
+            pub fn from_word(word: &str) -> Option<$name> {
+                $name::ALL.into_iter().find(|value| value.as_str() == word)
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+
+        $crate::base::json::text_fields!($name);
+
+        impl std::str::FromStr for $name {
+            type Err = String;
+
+            fn from_str(word: &str) -> std::result::Result<$name, String> {
+                $name::from_word(word).ok_or_else(|| $crate::base::keyword::expected(&[$($word),*]))
+            }
+        }
+    };
+}
+
+pub(crate) use words;
+
+/// Formats an error that lists the valid keywords: `expected "a", "b" or "c"`.
+pub fn expected(words: &[&str]) -> String {
+    let words: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
+    let [first @ .., last] = &words[..] else {
+        return "expected nothing".to_string();
+    };
+    format!("expected {} or {last}", first.join(", "))
+}

@@ -1,0 +1,10 @@
+//! Building blocks that know nothing about monitoring: errors, text, units, JSON, checksums and
+//! cryptography. This layer depends on no other.
+
+pub mod crc32;
+pub mod crypto;
+pub mod error;
+pub mod json;
+pub mod keyword;
+pub mod text;
+pub mod units;

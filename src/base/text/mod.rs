@@ -1,0 +1,149 @@
+//! Text utilities: escaping, truncation, padding and spelling suggestions.
+//!
+//! Untrusted text must be escaped before it reaches a terminal, a log or HTML, so that it cannot
+//! move the cursor, change colours, start a new line or reverse the text direction. The JSON writer
+//! escapes the same characters in JSON's own syntax.
+
+pub mod encoding;
+pub mod table;
+
+use std::borrow::{Borrow, Cow};
+
+/// Maximum length in bytes of a word for which [`nearest`] suggests a spelling.
+const HINT_LEN_MAX: usize = 40;
+
+/// Quotation marks and invisible characters that often surround pasted text.
+pub const QUOTES: &[char] = &['"', '\'', '“', '”', '„', '‘', '’', '\u{200b}'];
+
+/// Replaces each character for which [`disturbs`] is true with `\xHH` or `\u{HHHH}`.
+///
+/// Backslashes are not escaped, so the result is for display only and cannot be unescaped.
+pub fn escape(text: &str) -> Cow<'_, str> {
+    if text.contains(disturbs) { text.chars().map(escape_char).collect() } else { text.into() }
+}
+
+fn escape_char(char: char) -> String {
+    if !disturbs(char) {
+        return char.to_string();
+    }
+    match u32::from(char) {
+        code @ 0..=0xff => format!("\\x{code:02x}"),
+        code => format!("\\u{{{code:04x}}}"),
+    }
+}
+
+/// Like [`escape`], but preserves newlines.
+pub fn escape_lines(text: &str) -> String {
+    text.split('\n').map(escape).collect::<Vec<_>>().join("\n")
+}
+
+/// Sanitizes a frame of the live view that another process rendered.
+///
+/// Newlines and the sequences that set colours, move the cursor home or erase text are preserved.
+/// All other control characters are escaped.
+pub fn tame(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let mut out = escape_lines(parts.next().unwrap_or_default());
+    for part in parts {
+        let command = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        let is_allowed = command.starts_with('m') || part.starts_with(['H', 'J', 'K']);
+        out += if is_allowed { "\x1b[" } else { "\\x1b[" };
+        out += &escape_lines(part);
+    }
+    out
+}
+
+/// Returns whether a character controls a terminal or editor instead of being displayed.
+///
+/// This covers control characters, bidirectional formatting, line and paragraph separators, and the
+/// byte order mark.
+pub fn disturbs(char: char) -> bool {
+    let is_mark = matches!(char, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{feff}');
+    let changes_layout = matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    char.is_control() || is_mark || changes_layout
+}
+
+/// Escapes `text` for use in HTML or XML content and attributes, after applying [`escape`].
+pub fn html(text: &str) -> String {
+    let text = escape(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    text.replace('"', "&quot;").replace('\'', "&#39;")
+}
+
+/// Returns the display width of escaped text, assuming one column per character.
+pub fn width(text: &str) -> usize {
+    text.chars().count()
+}
+
+/// Pads escaped text with spaces, or truncates it with an ellipsis, to exactly `columns` columns.
+pub fn fit(text: &str, columns: usize) -> String {
+    if width(text) <= columns {
+        return format!("{text:columns$}");
+    }
+    let start: String = text.chars().take(columns.saturating_sub(1)).collect();
+    if columns == 0 { start } else { start + "…" }
+}
+
+/// Returns the candidate that `word` is most likely a misspelling of, if any is close enough.
+pub fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let distance_max = if word.len() > 4 { 2 } else { 1 };
+    let word = word.to_ascii_lowercase();
+    let (candidate, distance) = candidates
+        .filter(|candidate| word.len().max(candidate.len()) <= HINT_LEN_MAX)
+        .map(|candidate| (candidate, edit_distance(&word, &candidate.to_ascii_lowercase())))
+        .min_by_key(|(_, distance)| *distance)?;
+    (distance <= distance_max).then_some(candidate)
+}
+
+/// Returns the Levenshtein distance between `a` and `b`, counted in bytes.
+fn edit_distance(a: &str, b: &str) -> usize {
+    let mut row: Vec<usize> = (0..=b.len()).collect();
+    for (i, x) in a.bytes().enumerate() {
+        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
+        for (j, y) in b.bytes().enumerate() {
+            let changed = diagonal + usize::from(x != y);
+            diagonal = row[j + 1];
+            row[j + 1] = changed.min(row[j] + 1).min(diagonal + 1);
+        }
+    }
+    row[b.len()]
+}
+
+/// Truncates `text` to at most `max` bytes, at a character boundary.
+pub fn cut(text: &str, max: usize) -> &str {
+    (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+}
+
+/// Replaces each word for which `replacement` returns `Some`.
+///
+/// Words may contain `.`, `_` and `-`, so that a host or target name counts as one word.
+pub fn replace_words(text: &str, replacement: impl Fn(&str) -> Option<&'static str>) -> String {
+    let mut out = String::new();
+    for piece in text.split_inclusive(is_word_separator) {
+        let (word, separator) =
+            piece.split_at(piece.rfind(is_word_separator).unwrap_or(piece.len()));
+        out += replacement(word).unwrap_or(word);
+        out += separator;
+    }
+    out
+}
+
+fn is_word_separator(char: char) -> bool {
+    !char.is_ascii_alphanumeric() && !matches!(char, '.' | '_' | '-')
+}
+
+/// Lists up to `max` names and counts the rest: `a, b and 3 more`.
+pub fn listed<S: Borrow<str>>(names: &[S], max: usize) -> String {
+    let shown = names[..names.len().min(max)].join(", ");
+    match names.len().saturating_sub(max) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// Appends a colon and `cause` to `message`, unless `cause` is empty.
+pub fn with_cause(message: &str, cause: &str) -> String {
+    if cause.is_empty() { message.to_string() } else { format!("{message}: {cause}") }
+}
+
+#[cfg(test)]
+mod tests;

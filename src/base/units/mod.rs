@@ -1,0 +1,408 @@
+//! Parsing and formatting of durations, sizes, timestamps, counts and network addresses.
+//!
+//! A parsed value formats back to text that parses to an equal value. The abbreviated formats for
+//! tables document how they round. All times of day are in UTC.
+
+mod address;
+mod address_scope;
+mod cidr;
+mod punycode;
+mod url;
+
+use std::time::Duration;
+
+use crate::base::json::{Field, Value};
+
+pub use address::{Family, Host, HostPort, is_host};
+pub use address_scope::Distance;
+pub use cidr::{Cidr, Reach};
+pub use punycode::{HOST_LEN_MAX, dns_name};
+pub use url::{HttpUrl, URL_LEN_MAX};
+
+/// A wall-clock time, in milliseconds since the Unix epoch. It jumps when the host's clock is set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Wall(pub u64);
+
+impl Wall {
+    /// The latest valid time: the end of the year 9999, because timestamps have four-digit years.
+    pub const LAST: Wall = Wall(253_402_300_799_999);
+
+    pub fn after(self, d: Duration) -> Wall {
+        Wall(self.0.saturating_add(millis(d)))
+    }
+
+    pub fn before(self, d: Duration) -> Wall {
+        Wall(self.0.saturating_sub(millis(d)))
+    }
+
+    /// Returns this time shifted by a signed number of milliseconds.
+    pub fn moved(self, by_ms: i64) -> Wall {
+        Wall(self.0.saturating_add_signed(by_ms))
+    }
+
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than this time.
+    pub fn since(self, earlier: Wall) -> Duration {
+        Duration::from_millis(self.0.saturating_sub(earlier.0))
+    }
+}
+
+impl Field for Wall {
+    fn read(value: &Value<'_>) -> Result<Wall, String> {
+        match u64::read(value).map(Wall)? {
+            at if at <= Wall::LAST => Ok(at),
+            Wall(ms) => Err(format!("{ms} is no time that can be written")),
+        }
+    }
+
+    fn write(&self, out: &mut String) {
+        self.0.write(out);
+    }
+}
+
+/// A monotonic time, in microseconds since the process started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Mono(pub u64);
+
+impl Mono {
+    pub fn after(self, d: Duration) -> Mono {
+        Mono(self.0.saturating_add(micros(d)))
+    }
+
+    pub fn since(self, earlier: Mono) -> Duration {
+        Duration::from_micros(self.0.saturating_sub(earlier.0))
+    }
+}
+
+/// Converts a duration to whole milliseconds, saturating at `u64::MAX`.
+pub fn millis(d: Duration) -> u64 {
+    u64::try_from(d.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Converts a duration to whole microseconds, saturating at `u64::MAX`.
+pub fn micros(d: Duration) -> u64 {
+    u64::try_from(d.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Duration units and their lengths in milliseconds, largest first.
+const DURATION_UNITS: [(&str, u64); 5] =
+    [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// Size units and their lengths in bytes, largest first.
+const SIZE_UNITS: [(&str, u64); 4] =
+    [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
+
+const DAY_S: u64 = 86_400;
+
+const DATE_LEN: usize = "YYYY-MM-DD".len();
+const DATE_TIME_LEN: usize = "YYYY-MM-DDTHH:MM:SS".len();
+
+/// The characters that can start a timestamp's zone: `Z`, `UTC` or an offset.
+const ZONE_STARTS: [char; 5] = ['Z', 'z', 'U', '+', '-'];
+
+/// Parses a duration such as `250ms`, `10s` or `1h30m`.
+///
+/// The numbers must be integers. The units `d`, `h`, `m`, `s` and `ms` must appear in that order,
+/// each at most once.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    parse_duration_ms(text)
+        .map(Duration::from_millis)
+        .ok_or_else(|| "expected a duration such as \"10s\"".to_string())
+}
+
+fn parse_duration_ms(text: &str) -> Option<u64> {
+    let mut total: u64 = 0;
+    let mut units = DURATION_UNITS.iter();
+    let mut rest = text;
+    loop {
+        let (number, after) = split_number(rest)?;
+        let unit_len = after.bytes().take_while(u8::is_ascii_lowercase).count();
+        let (unit, next) = after.split_at(unit_len);
+        // `find` consumes the iterator, which enforces the order of the units.
+        let (_, unit_ms) = units.find(|(name, _)| *name == unit)?;
+        total = total.checked_add(number.checked_mul(*unit_ms)?)?;
+        if next.is_empty() {
+            return Some(total);
+        }
+        rest = next;
+    }
+}
+
+/// Splits `text` into its leading integer and the remainder.
+fn split_number(text: &str) -> Option<(u64, &str)> {
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    let (number, rest) = text.split_at(digits);
+    Some((number.parse().ok()?, rest))
+}
+
+/// Parses a duration that may contain spaces and spelled-out units, such as `1 hour` or `90 min`.
+pub fn spoken_duration(text: &str) -> Result<Duration, String> {
+    let mut short = text.replace(' ', "");
+    if let Some(weeks) = short.trim_end_matches('s').strip_suffix("week") {
+        return parse_duration(&format!("{weeks}d")).map(|days| days.saturating_mul(7));
+    }
+    for unit in ["day", "hour", "minute", "min", "second", "sec"] {
+        short = short.replace(&format!("{unit}s"), unit).replace(unit, &unit[..1]);
+    }
+    parse_duration(&short)
+}
+
+/// Parses a decimal number of seconds such as `0.2` or `2e-1`, truncated to microseconds.
+pub fn parse_seconds(text: &str) -> Option<Duration> {
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let number = number.strip_prefix('+').unwrap_or(number);
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits = [whole, fraction].concat();
+    if digits.is_empty() || digits.bytes().any(|b| !b.is_ascii_digit()) {
+        return None;
+    }
+    // Move the decimal point to the microseconds position by truncating the digits or padding them
+    // with zeros. A shift of more than 20 places would overflow `u64` anyway.
+    let places = exponent.parse::<i32>().ok()?.saturating_add(whole.len() as i32 + 6);
+    let places = places.clamp(0, whole.len() as i32 + 20) as usize;
+    let us = format!("0{digits:0<places$.places$}").parse().unwrap_or(u64::MAX);
+    Some(Duration::from_micros(us))
+}
+
+/// Formats a duration for [`parse_duration`], truncated to milliseconds: `1h30m`, `1s500ms`, `0s`.
+pub fn duration_text(d: Duration) -> String {
+    let mut rest = millis(d);
+    if rest == 0 {
+        return "0s".to_string();
+    }
+    let mut out = String::new();
+    for (unit, unit_ms) in DURATION_UNITS {
+        let number = rest / unit_ms;
+        if number > 0 {
+            out += &format!("{number}{unit}");
+        }
+        rest %= unit_ms;
+    }
+    out
+}
+
+/// Parses a size such as `512B`, `64KiB` or `1GiB`, which must be at least `min` bytes.
+///
+/// A number without a unit is a number of bytes.
+pub fn size_from(min: u64, text: &str) -> Result<u64, String> {
+    match parse_bytes(text) {
+        None => Err("expected a size such as \"64MiB\"".to_string()),
+        Some(bytes) if bytes < min => Err(format!("expected at least {}", size_text(min))),
+        Some(bytes) => Ok(bytes),
+    }
+}
+
+fn parse_bytes(text: &str) -> Option<u64> {
+    let (number, unit) = split_number(text)?;
+    if unit.is_empty() {
+        return Some(number);
+    }
+    let (_, unit_bytes) = SIZE_UNITS.iter().find(|(name, _)| *name == unit)?;
+    number.checked_mul(*unit_bytes)
+}
+
+/// Formats a size in the largest unit that divides it exactly: `64KiB`, `1025B`, `0B`.
+pub fn size_text(bytes: u64) -> String {
+    for (unit, unit_bytes) in SIZE_UNITS {
+        if bytes > 0 && bytes % unit_bytes == 0 {
+            return format!("{}{unit}", bytes / unit_bytes);
+        }
+    }
+    "0B".to_string()
+}
+
+/// Formats an RFC 3339 timestamp in UTC with milliseconds: `2026-11-24T20:01:02.345Z`.
+pub fn timestamp(at: Wall) -> String {
+    let (year, month, day) = civil(at.0 / 1000 / DAY_S);
+    let ms = at.0 % 1000;
+    format!("{year:04}-{month:02}-{day:02}T{}.{ms:03}Z", clock_text(at))
+}
+
+/// Parses a point in time as a user would type it.
+///
+/// Accepts a duration before `now` (`24h`, `2 days ago`), a relative day (`yesterday`, `today
+/// 08:00`), or any timestamp that tcpmon prints (`2026-12-01`, `2026-12-01T22:00Z`, `2026-12-01
+/// 22:00:30 UTC`). A time without an offset such as `+01:00` is taken as UTC.
+pub fn parse_moment(text: &str, now: Wall) -> Result<Wall, String> {
+    let text = text.trim();
+    if let Ok(ago) = spoken_duration(text.trim_end_matches("ago")) {
+        return Ok(now.before(ago));
+    }
+    let absolute = expand_relative_day(text, now);
+    parse_timestamp(absolute.as_deref().unwrap_or(text)).ok_or_else(|| {
+        "expected a duration back from now such as \"24h\", or a time in UTC such as \"2026-12-01T22:00Z\""
+            .to_string()
+    })
+}
+
+/// Replaces `today` or `yesterday` with the date. Returns `None` if `text` has neither.
+fn expand_relative_day(text: &str, now: Wall) -> Option<String> {
+    let (day, time) = match text.split_once(' ').unwrap_or((text, "00:00")) {
+        (time, day @ ("today" | "yesterday")) => (day, time),
+        parts => parts,
+    };
+    let at = if day.eq_ignore_ascii_case("today") {
+        now
+    } else if day.eq_ignore_ascii_case("yesterday") {
+        now.before(Duration::from_secs(DAY_S))
+    } else {
+        return None;
+    };
+    let date = &timestamp(at)[..DATE_LEN];
+    // Pad `8:00` to `08:00`.
+    Some(format!("{date} {time:0>5}"))
+}
+
+/// Parses a date, or a date and time with an explicit `Z` or offset.
+///
+/// A time without a zone is rejected, because a user who schedules something may mean local time.
+pub fn parse_utc(text: &str) -> Result<Wall, String> {
+    let time = text.get(DATE_LEN + 1..).unwrap_or_default();
+    let is_unambiguous = time.is_empty() || time.contains(ZONE_STARTS);
+    match parse_timestamp(text) {
+        Some(at) if is_unambiguous => Ok(at),
+        _ => Err("expected a time in UTC such as \"2026-12-01T22:00Z\"".to_string()),
+    }
+}
+
+/// Formats a time for [`parse_utc`], such as `2026-12-01T22:00Z`. Seconds are included only if they
+/// are not zero, and milliseconds are dropped.
+pub fn utc_text(at: Wall) -> String {
+    let text = &timestamp(at)[..DATE_TIME_LEN];
+    text.strip_suffix(":00").unwrap_or(text).to_string() + "Z"
+}
+
+/// Parses a date with an optional time and zone. Fractions of a second are dropped.
+fn parse_timestamp(text: &str) -> Option<Wall> {
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
+    let time = time.trim();
+    let (time, zone) = time.split_at(time.find(ZONE_STARTS).unwrap_or(time.len()));
+    let time = time.trim_end();
+    let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
+    fraction.parse::<u64>().ok()?;
+
+    let seconds = if time.len() == "HH:MM".len() { ":00" } else { "" };
+    let local = parse_date_time(&format!("{date}T{time}{seconds}"))?;
+    Some(local.moved(-parse_zone_offset_ms(zone)?))
+}
+
+/// Parses exactly the format `YYYY-MM-DDTHH:MM:SS`.
+fn parse_date_time(text: &str) -> Option<Wall> {
+    let two_digits = |index: usize| text.get(index..index + 2)?.parse::<u64>().ok();
+    let year = two_digits(0)? * 100 + two_digits(2)?;
+    let days = days_until(year as i64, two_digits(5)? as i64, two_digits(8)? as i64);
+    let minutes = (u64::try_from(days).ok()? * 24 + two_digits(11)?) * 60 + two_digits(14)?;
+    let at = Wall(minutes * 60_000 + two_digits(17)? * 1000);
+
+    // The round trip rejects wrong separators and out-of-range fields, such as February 30.
+    (timestamp(at)[..DATE_TIME_LEN] == *text).then_some(at)
+}
+
+/// Parses a zone such as `Z`, `UTC`, `+01:00` or `-05` into milliseconds ahead of UTC.
+fn parse_zone_offset_ms(zone: &str) -> Option<i64> {
+    if matches!(zone, "" | "Z" | "z" | "UTC") {
+        return Some(0);
+    }
+    let (sign, offset) = zone.split_at(1);
+    let offset = offset.replace(':', "");
+    let (hours, minutes) = offset.split_at_checked(2)?;
+    let minutes = if minutes.is_empty() { "00" } else { minutes };
+    let offset_ms = parse_timestamp(&format!("1970-01-01T{hours}:{minutes}"))?.0 as i64;
+    match sign {
+        "+" => Some(offset_ms),
+        "-" => Some(-offset_ms),
+        _ => None,
+    }
+}
+
+const MONTHS: [&str; 12] =
+    ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+/// Formats an HTTP date (RFC 9110, section 5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.
+pub fn http_date(at: Wall) -> String {
+    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
+    let days = at.0 / 1000 / DAY_S;
+    let (year, month, day) = civil(days);
+    let weekday = DAYS[days as usize % 7];
+    let month = MONTHS[month as usize - 1];
+    format!("{weekday}, {day:02} {month} {year:04} {} GMT", clock_text(at))
+}
+
+/// Parses an HTTP date, ignoring case.
+pub fn parse_http_date(text: &str) -> Option<Wall> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let [_, day, month, year, time, _] = words[..] else { return None };
+    let month = MONTHS.iter().position(|name| name.eq_ignore_ascii_case(month))? + 1;
+    parse_utc(&format!("{year}-{month:02}-{day}T{time}Z")).ok()
+}
+
+/// Formats the time of day in UTC: `20:01:02`.
+pub fn clock_text(at: Wall) -> String {
+    let s = at.0 / 1000 % DAY_S;
+    format!("{:02}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
+}
+
+/// Returns the number of days from 1970-01-01 to the given date.
+pub fn days_until(year: i64, month: i64, day: i64) -> i64 {
+    // Start the year in March, so that the leap day is its last day.
+    let (years, months) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
+    let leap_days = years / 4 - years / 100 + years / 400;
+    years * 365 + leap_days + (153 * months + 2) / 5 + day - 1 - 719_468
+}
+
+/// Converts a number of days since 1970-01-01 to a year, month and day.
+///
+/// The calculation uses the 400-year eras after which the Gregorian calendar repeats.
+pub fn civil(days: u64) -> (u64, u64, u64) {
+    // Move the epoch from 1970-01-01 to 0000-03-01.
+    let days = days + 719_468;
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
+    let leap_days = day_of_era / 1460 - day_of_era / 36_524 + day_of_era / 146_096;
+    let year_of_era = (day_of_era - leap_days) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let month_from_march = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
+    let month = (month_from_march + 2) % 12 + 1;
+    let year = era * 400 + year_of_era + u64::from(month <= 2);
+    (year, month, day)
+}
+
+/// Formats a latency in at most six characters: `850µs`, `1.2ms`, `12ms`, `3.0s`, `45s`, `17m`.
+pub fn latency_text(us: u64) -> String {
+    let ms = us as f64 / 1e3;
+    match us {
+        0..1_000 => format!("{us}µs"),
+        1_000..10_000 => format!("{ms:.1}ms"),
+        10_000..1_000_000 => format!("{ms:.0}ms"),
+        1_000_000..10_000_000 => format!("{:.1}s", ms / 1e3),
+        _ => age_text(Duration::from_micros(us)),
+    }
+}
+
+/// Formats an age, rounded down to its largest unit: `4s`, `12m`, `3h`, `5d`.
+///
+/// The age is capped at 9999 days, so the result has at most five characters.
+pub fn age_text(age: Duration) -> String {
+    match age.as_secs() {
+        s @ 0..60 => format!("{s}s"),
+        s @ 60..3_600 => format!("{}m", s / 60),
+        s @ 3_600..DAY_S => format!("{}h", s / 3_600),
+        s => format!("{}d", (s / DAY_S).min(9_999)),
+    }
+}
+
+/// Formats a count with thousands separators: `1,234`.
+pub fn count_text(n: u64) -> String {
+    let digits = n.to_string();
+    let parts = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
+    parts.collect::<Vec<_>>().join(",")
+}
+
+/// Formats a count followed by a singular or plural noun: `1 agent`, `2,000 agents`.
+pub fn counted(n: usize, noun: &str) -> String {
+    let s = if n == 1 { "" } else { "s" };
+    format!("{} {noun}{s}", count_text(n as u64))
+}
+
+#[cfg(test)]
+mod tests;

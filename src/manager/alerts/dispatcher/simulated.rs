@@ -1,0 +1,110 @@
+//! The receivers without threads, taken a step at a time.
+
+use super::*;
+use crate::base::error::Error;
+use crate::manager::board::Board;
+use crate::manager::shared::ManagerOptions;
+use crate::model::alert::{AlertEvent, Change, Form, On, Way};
+use crate::net::http::Retry;
+use crate::sys::files::simulated as disk;
+
+impl Receivers {
+    /// Does what the receivers' threads would do now, until one waits for a slow disk. Returns when
+    /// they would look again.
+    pub fn turn_all(
+        &self,
+        manager: &Shared,
+        send: &mut dyn FnMut(&Notification) -> std::result::Result<(), String>,
+    ) -> Mono {
+        let turns = self.running().into_values().map(|running| {
+            loop {
+                let until =
+                    running.turn(manager, |_, message| Ok(send(message).map_err(Error::from)?));
+                if let Some(until) = until.or(disk::is_awaited().then(clock::mono)) {
+                    return until;
+                }
+            }
+        });
+        turns.min().unwrap_or(clock::mono().after(REST))
+    }
+}
+
+fn rule(name: &str, url: &str) -> AlertRule {
+    AlertRule {
+        comment: None,
+        name: name.parse().unwrap(),
+        on: On::ALL.to_vec(),
+        targets: vec!["*".parse().unwrap()],
+        way: Way::Webhook { url: url.parse().unwrap(), body: Form::Json },
+        timeout: Duration::from_secs(30),
+        repeat: None,
+        group_wait: Duration::ZERO,
+    }
+}
+
+fn manager() -> Arc<Shared> {
+    let data = PathBuf::from("/m");
+    files::ensure_dir(&data.join("alerts")).unwrap();
+    Arc::new(Shared::load(ManagerOptions::of_test(&data)).unwrap())
+}
+
+/// A restart that has forgotten an outage would give its number to another.
+#[test]
+fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
+    let (_time, _disk) = (clock::simulated::start(1), disk::start());
+    let manager = manager();
+    let running =
+        Running::start(&manager, rule("ops", "http://127.0.0.1:9/"), Part::default()).unwrap();
+    manager.notice("something new".to_string());
+    lock(&running.receiver).move_times(0);
+    // The first turn writes the receiver's file. The manager may be killed after it.
+    running.turn(&manager, |_, _| Ok(()));
+    assert!(files::exists(&running.path));
+    assert!(files::exists(&manager.data().join("events.json")));
+}
+
+/// Also over a restart. What comes of a new URL is told anew.
+#[test]
+fn others_hear_once_that_a_receiver_refuses_everything() {
+    let (_time, _disk) = (clock::simulated::start(1), disk::start());
+    let (manager, mut board, mut told) = (manager(), Board::default(), Vec::new());
+    let web = "web".parse().unwrap();
+    let change = Change::outage(web, Wall(1), Wall(2));
+    let event =
+        AlertEvent { change, address: None, why: None, text: String::new(), agents: Vec::new() };
+    let (id, at, name) = ("1".to_string(), manager.now(), manager.options.name.clone());
+    let alert = "chat".parse().unwrap();
+    let waits =
+        Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event] };
+    let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
+    files::keep_surely(&manager.data().join("alerts/chat.json"), &kept).unwrap();
+    let refused =
+        ["alert chat reaches nobody: gone: it refuses everything for good, and needs another URL"];
+    for (url, expected) in [
+        ("http://127.0.0.1:9/gone", &refused[..]),
+        // The manager starts again.
+        ("http://127.0.0.1:9/gone", &[]),
+        ("http://127.0.0.1:9/", &["alert chat works again"]),
+    ] {
+        let receivers = Receivers::default();
+        let alerts = vec![rule("chat", url), rule("ops", "http://127.0.0.1:9/")];
+        receivers.set_rules(&manager, &Fleet { alerts, ..Fleet::default() }).unwrap();
+        for _ in 0..5 {
+            board.receivers = receivers.facts();
+            receivers.observe(&name, &Look { board: &board, now: manager.now() });
+            for running in receivers.running().into_values() {
+                let mut send = |rule: &AlertRule, message: &Notification| {
+                    let Way::Webhook { url, .. } = &rule.way else { unreachable!() };
+                    if url.target.ends_with("gone") {
+                        return Err(Failed { error: Error::new("gone"), next: Retry::Nothing });
+                    }
+                    let is_other = rule.name.as_str() == "ops";
+                    told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));
+                    Ok(())
+                };
+                while running.turn(&manager, &mut send).is_none() {}
+            }
+        }
+        assert_eq!(std::mem::take(&mut told), expected, "{url}");
+    }
+}

@@ -1,0 +1,460 @@
+//! `tcpmon-manager add` and `remove`: edit the targets in the fleet file.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::slice::from_ref;
+
+use crate::base::error::{Context, Error, Result};
+use crate::base::text::{cut, encoding, listed};
+use crate::base::units::{HostPort, counted, size_text};
+use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
+use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE};
+use crate::manager::fleet_file::{self, whole};
+use crate::model::Name;
+use crate::model::config::{
+    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Lack, Service, TARGETS_MAX, name_of,
+    quoted, rows,
+};
+use crate::model::maintenance::{Pattern, means};
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::files;
+
+/// Maximum length, in bytes, of a name component that is derived from free text.
+const NAME_PART_MAX: usize = 50;
+/// Space-separated entries, each a non-ASCII letter followed by its ASCII transliteration.
+const TRANSLITERATIONS: &str = "äae öoe üue ÄAe ÖOe ÜUe ßss æae øoe åa àa áa âa ãa çc čc èe ée êe ëe ìi íi îi łl ñn òo óo ôo õo šs ùu úu ûu ýy žz";
+/// Maximum number of problems that an error lists.
+const PROBLEMS_MAX: usize = 10;
+/// Maximum number of names that a message lists.
+const LISTED_NAMES_MAX: usize = 8;
+
+pub const ADD: Program = Program {
+    name: "tcpmon-manager add",
+    about: "Adds targets to the fleet file.",
+    usage: &[
+        "tcpmon-manager add NAME=HOST:PORT... [--group NAME] [--config FILE] [--data DIR]",
+        "tcpmon-manager add - <LIST",
+    ],
+    opts: &["--group NAME  add the targets to this group", CONFIG_IN_USE, DATA],
+    more: "\
+Without NAME=, a target is named HOST-PORT. A URL such as
+https://www.example.org/health also selects the protocol to check. The fleet
+file is created if it is missing, and existing targets are left unchanged.
+A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
+without a TCP port are skipped and reported. The exit code is 1 if a line can't
+be parsed.",
+    free_max: TARGETS_MAX,
+};
+
+pub const REMOVE: Program = Program {
+    name: "tcpmon-manager remove",
+    about: "Removes targets from the fleet file.",
+    usage: &["tcpmon-manager remove PATTERN... [--with-data] [--config FILE] [--data DIR]"],
+    opts: &[
+        "--with-data  also delete the targets' history; with group:NAME, also remove the group's \
+         agents, alerts and exports",
+        CONFIG_IN_USE,
+        DATA,
+    ],
+    more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
+           group:NAME.\n\
+           A target can't be removed while another one depends on it. Without --with-data, the \
+           history is kept.",
+    free_max: TARGETS_MAX,
+};
+
+pub fn add(args: &Args) -> Result<String, Fail> {
+    let is_list = args.free() == ["-"];
+    let mut rows = match args.free() {
+        [] => return Err(Fail::Usage("NAME=HOST:PORT is missing".into())),
+        _ if is_list => rows(&read_list(io::stdin().lock())?),
+        words => typed(words),
+    };
+    let group = args.parsed("--group", str::parse::<Name>)?;
+    for row in &mut rows {
+        row.group.clone_from(&group);
+    }
+
+    let path = match fleet_path(args) {
+        Err(Fail::Usage(_)) => PathBuf::from(FLEET_FILE),
+        path => path?,
+    };
+    let outcome = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+        let mut outcome = add_rows(fleet, &rows);
+        // Tolerate some invalid lines in a list. If at least half are invalid, the input is
+        // probably not a list at all, and one error is enough to show that.
+        if is_list && outcome.added.len() + outcome.existing > outcome.invalid {
+            return Ok(outcome);
+        }
+        if is_list && outcome.invalid > 0 {
+            outcome.skipped.truncate(1);
+        }
+        outcome.whole()
+    })?;
+
+    let monitoring = reload_if_in_use(args, &path)?;
+    let text = format!("{}: {outcome}\n{monitoring}\n", path.display());
+    // Invalid lines affect the exit code, so that scripts notice them.
+    if outcome.invalid == 0 { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
+}
+
+/// Asks the running manager to reload the fleet file if it uses the one at `path`.
+///
+/// Returns a line that tells the user whether the file is being monitored.
+fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
+    if args::in_use(args).is_some_and(|used| used == whole(path)) {
+        let data = args::data(args)?;
+        control_client::ask(&data, &[control_client::LOAD])?;
+        return Ok(format!("monitored by the manager on {}", files::shown(&data)));
+    }
+    let service_hint = if args.flag("--config") || path == Path::new(SERVICE_FLEET_FILE) {
+        String::new()
+    } else {
+        control_client::or_service(&format!(" --config {SERVICE_FLEET_FILE}"))
+    };
+    Ok(format!(
+        "not monitored yet: start a manager with {}{service_hint}",
+        control_client::start(path)
+    ))
+}
+
+/// Parses targets that were typed on the command line or in the menu.
+///
+/// If the first word has no colon, the words are taken as a single unquoted target, such as
+/// `nas 10.0.0.7 445`, that the shell has split.
+pub fn typed(words: &[String]) -> Vec<Service> {
+    let is_single_target = words.first().is_some_and(|first| !first.contains(':'));
+    let mut rows = rows(&words.join(if is_single_target { " " } else { "\n" }));
+    for row in &mut rows {
+        // A row pasted from a table is identified by its address rather than by its name.
+        row.is_named = !row.text.contains(['|', ';', ',', '\t']);
+    }
+    rows
+}
+
+pub fn remove(args: &Args) -> Result<String, Fail> {
+    let patterns = args.free();
+    if patterns.is_empty() {
+        return Err(Fail::Usage("PATTERN is missing".into()));
+    }
+    let path = fleet_path(args)?;
+    let with_data = args.flag("--with-data");
+    let groups: Vec<Pattern> = if with_data {
+        patterns.iter().filter_map(|text| text.parse().ok()).collect()
+    } else {
+        Vec::new()
+    };
+
+    let (targets, other_names) = fleet_file::change(&path, KeyRule::Waived, |fleet| {
+        let targets = remove_targets(fleet, patterns)?;
+        Ok((targets, fleet.remove_groups(&groups)))
+    })?;
+    let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
+
+    if with_data {
+        let data = args::data(args)?;
+        control_client::must_ask(&data, &[control_client::LOAD])?;
+        let mut request = vec![control_client::FORGET];
+        request.extend(&names);
+        request.extend(other_names.iter().map(Name::as_str));
+        control_client::must_ask(&data, &request)?;
+    }
+    let count = counted(names.len(), "target");
+    Ok(format!("{}: {} removed ({count})\n", path.display(), listed(&names, LISTED_NAMES_MAX)))
+}
+
+/// Fails if there are any problems, listing the first [`PROBLEMS_MAX`] and counting the rest.
+fn fail_on_problems(mut problems: Vec<String>) -> Result<()> {
+    if problems.is_empty() {
+        return Ok(());
+    }
+    if problems.len() > PROBLEMS_MAX {
+        let omitted = problems.len() - PROBLEMS_MAX;
+        problems.truncate(PROBLEMS_MAX);
+        problems.push(format!("and {}", counted(omitted, "more problem")));
+    }
+    Err(Error::new(problems.join("\n")))
+}
+
+/// Reads and decodes a list of at most [`FLEET_BYTES_MAX`] bytes.
+fn read_list(input: impl Read) -> Result<String> {
+    let limit = FLEET_BYTES_MAX as u64;
+    let mut bytes = Vec::new();
+    input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
+    if bytes.len() > FLEET_BYTES_MAX {
+        return Err(Error::new(format!("the list is longer than {}", size_text(limit))));
+    }
+    match String::from_utf8(encoding::plain(&bytes).into()) {
+        Ok(text) => Ok(text),
+        // Fall back to Latin-1, which some spreadsheets export.
+        Err(error) => Ok(error.as_bytes().iter().copied().map(char::from).collect()),
+    }
+}
+
+/// The outcome of adding rows to a fleet.
+#[derive(Debug, Default)]
+pub struct Added {
+    /// The names of the new targets.
+    added: Vec<String>,
+    /// The number of rows whose target was already in the fleet.
+    existing: usize,
+    /// One message for each row that was skipped, with the reason.
+    skipped: Vec<String>,
+    /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
+    invalid: usize,
+    /// The groups that have their own agents. Only set if targets were added outside these groups.
+    sites: Vec<Name>,
+}
+
+impl Added {
+    /// Returns `self` if no row was skipped, and otherwise an error that lists the reasons.
+    pub fn whole(self) -> Result<Added> {
+        fail_on_problems(self.skipped.clone())?;
+        Ok(self)
+    }
+}
+
+impl fmt::Display for Added {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} added, {} already present", self.added.len(), self.existing)?;
+        if !self.skipped.is_empty() {
+            let reasons = listed(&self.skipped, LISTED_NAMES_MAX);
+            write!(f, ", {} left out: {reasons}", self.skipped.len())?;
+        }
+        if !self.added.is_empty() {
+            write!(f, "\nnew: {}", listed(&self.added, LISTED_NAMES_MAX))?;
+        }
+        if let Some(site) = self.sites.first() {
+            let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
+            write!(f, "\nevery site will probe {targets}; to use one site, add --group {site}")?;
+            if self.sites.len() > 1 {
+                write!(f, " (other sites: {})", listed(&self.sites[1..], LISTED_NAMES_MAX))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Maps a target's name and its [`address_key`]s to indices into [`Fleet::targets`].
+///
+/// The two kinds of key can't collide, because only addresses contain a colon.
+type TargetIndex = HashMap<String, Vec<usize>>;
+
+/// Adds a target for each row that isn't in the fleet yet.
+pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
+    let mut index = TargetIndex::new();
+    for (position, target) in fleet.targets.iter().enumerate() {
+        index_target(&mut index, target, position);
+    }
+
+    let mut outcome = Added::default();
+    for row in rows {
+        match new_target(row, fleet, &index) {
+            Ok(None) => outcome.existing += 1,
+            Ok(Some(target)) => {
+                outcome.added.push(target.name.to_string());
+                index_target(&mut index, &target, fleet.targets.len());
+                fleet.targets.push(target);
+            }
+            Err(Lack::Other(reason)) => {
+                outcome
+                    .skipped
+                    .push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
+            }
+            Err(Lack::Unclear(expected)) => {
+                outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
+                outcome.invalid += 1;
+            }
+        }
+    }
+
+    let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
+    let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
+    let all_in_sites =
+        rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
+    if !outcome.added.is_empty() && !all_in_sites {
+        outcome.sites = sites;
+    }
+    outcome
+}
+
+fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
+    let mut keys = vec![target.name.to_string(), address_key(&target.address, None)];
+    if let Some(group) = &target.group {
+        keys.push(address_key(&target.address, Some(group)));
+    }
+    for key in keys {
+        index.entry(key).or_default().push(position);
+    }
+}
+
+/// Returns the index key for an address. The key includes the group, because different sites often
+/// use the same private addresses.
+fn address_key(address: &HostPort, group: Option<&Name>) -> String {
+    let address = address.to_string().to_lowercase();
+    match group {
+        Some(group) => format!("{address} {group}"),
+        None => address,
+    }
+}
+
+/// Returns the targets that are indexed under `key`.
+fn look_up<'a>(
+    fleet: &'a Fleet,
+    index: &'a TargetIndex,
+    key: &str,
+) -> impl Iterator<Item = &'a FleetTarget> + use<'a> {
+    index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position])
+}
+
+/// Builds the target for a row, or returns `None` if the fleet already has it.
+///
+/// A typed target is identified by its name. A row of a list is identified by its address and, if it
+/// is a URL, by the request that the URL implies.
+fn new_target(
+    row: &Service,
+    fleet: &Fleet,
+    index: &TargetIndex,
+) -> Result<Option<FleetTarget>, Lack> {
+    let (address, exchange) = row.found.clone()?;
+    let mut names = candidate_names(row, &address);
+    if let Some(group) = &row.group {
+        // Different sites often have devices with the same name, so prefix the group on a clash.
+        let is_taken = look_up(fleet, index, &names[0])
+            .any(|other| other.group != row.group && (other.group.is_some() || !row.is_named));
+        if is_taken {
+            for name in &mut names {
+                *name = format!("{group}-{name}");
+            }
+        }
+    }
+
+    let key =
+        if row.is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
+    let exists = look_up(fleet, index, &key).any(|target| {
+        let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
+        exchange_matches && (!row.is_named || address == target.address)
+    });
+    if exists {
+        return Ok(None);
+    }
+    if row.is_named {
+        if let Some(FleetTarget { name, address, .. }) = look_up(fleet, index, &key).next() {
+            let message = format!("target {name} already exists, with the address {address}");
+            return Err(Lack::Unclear(message));
+        }
+    }
+
+    let numbered = (2..).map(|number| format!("{}-{number}", names[0]));
+    let unused = names.iter().cloned().chain(numbered).find(|name| !index.contains_key(name));
+    let name = unused.unwrap_or_default().parse().map_err(Lack::Unclear)?;
+    Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::new(name, address) }))
+}
+
+/// Returns possible names for a row in order of preference: its own name, then that name with the
+/// service appended, then with the port. A row without a name is named after its address.
+fn candidate_names(row: &Service, address: &HostPort) -> Vec<String> {
+    let name = row.names.first().map(|name| sanitize_name(name)).unwrap_or_default();
+    if name.is_empty() {
+        return vec![name_of(address)];
+    }
+    let with_service = match row.names.get(1) {
+        // Text with spaces or dots is more likely a description than the name of a service.
+        Some(service) if !service.contains([' ', '.']) => {
+            format!("{name}-{}", sanitize_name(service))
+        }
+        _ => name.clone(),
+    };
+    let with_port = format!("{name}-{}", address.port);
+    vec![name, with_service, with_port]
+}
+
+/// Converts free text to a name: `Web shop` becomes `Web-shop`, and `Küche` becomes `Kueche`.
+fn sanitize_name(text: &str) -> String {
+    if text.parse::<Name>().is_ok() {
+        return text.to_string();
+    }
+    let mut name = String::new();
+    for letter in text.chars() {
+        match TRANSLITERATIONS.split(' ').find_map(|entry| entry.strip_prefix(letter)) {
+            Some(ascii) => name += ascii,
+            None if letter.is_ascii_alphanumeric() || "._".contains(letter) => name.push(letter),
+            None if name.ends_with('-') => {}
+            None => name.push('-'),
+        }
+    }
+    cut(name.trim_matches('-'), NAME_PART_MAX).to_string()
+}
+
+/// Removes and returns the targets that match the given names, patterns or addresses.
+///
+/// # Errors
+///
+/// Fails if a selector matches nothing, an address is ambiguous, or a remaining target depends on a
+/// removed one. The caller must then discard `fleet`.
+fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTarget>> {
+    // There may be thousands of both targets and selectors, so avoid a linear search for each.
+    let mut index = HashMap::<String, Vec<&str>>::new();
+    for FleetTarget { name, address, .. } in &fleet.targets {
+        index.entry(name.to_string()).or_default().push(name.as_str());
+        index.entry(address.to_string()).or_default().push(name.as_str());
+    }
+
+    let mut selected = HashSet::<String>::new();
+    let mut problems = Vec::new();
+    for selector in selectors {
+        let pattern = selector.parse::<Pattern>().ok();
+        let pattern = pattern.filter(|pattern| selector.contains('*') || pattern.is_group());
+        let matches = match &pattern {
+            Some(pattern) => fleet
+                .targets
+                .iter()
+                .filter(|target| means(from_ref(pattern), target.called()))
+                .map(|target| target.name.as_str())
+                .collect(),
+            None => {
+                let address = selector.parse::<HostPort>().map(|address| address.to_string());
+                index.get(address.as_ref().unwrap_or(selector)).cloned().unwrap_or_default()
+            }
+        };
+        match matches[..] {
+            // Further problems are only counted, so skip the expensive search for a similar name.
+            [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
+            [] if pattern.as_ref().is_some_and(|pattern| fleet.has(pattern)) => {}
+            [] => problems.push(fleet.unknown(selector)),
+            [_, _, ..] if pattern.is_none() => {
+                let names = listed(&matches, LISTED_NAMES_MAX);
+                problems.push(format!("{selector} is the address of {names}: use a name instead"));
+            }
+            _ => selected.extend(matches.into_iter().map(str::to_string)),
+        }
+    }
+
+    let (removed, kept) = std::mem::take(&mut fleet.targets)
+        .into_iter()
+        .partition(|target| selected.contains(target.name.as_str()));
+    fleet.targets = kept;
+    for target in &fleet.targets {
+        for dependency in &target.depends_on {
+            if selected.contains(dependency.as_str()) {
+                problems.push(format!("{dependency}: {} depends on it", target.name));
+            }
+        }
+    }
+    fail_on_problems(problems)?;
+    Ok(removed)
+}
+
+/// Adds the targets in `list` to an empty fleet, and returns the resulting fleet file.
+#[cfg(test)]
+pub fn tried(list: &str) -> Result<String> {
+    let mut fleet = Fleet::default();
+    add_rows(&mut fleet, &rows(list)).whole()?;
+    Ok(fleet.to_json())
+}
+
+#[cfg(test)]
+mod tests;

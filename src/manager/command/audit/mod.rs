@@ -1,0 +1,325 @@
+//! `tcpmon-manager audit`: checks the histories for missing records.
+//!
+//! The audit reads every stored line, and works without agents or a running manager. It relies on
+//! this invariant for the sequence numbers of each run of an agent:
+//!
+//! ```text
+//! stored + summarised + dropped + missing = last − first + 1
+//! ```
+//!
+//! A dropped record has been replaced by a gap record that gives the reason, while a missing record
+//! is unexplained. To detect the loss of whole files, the segments are compared with the saved list
+//! of [`Runs`].
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use crate::base::error::Result;
+use crate::base::json::{Object, document};
+use crate::base::text::table::table;
+use crate::base::units::count_text;
+use crate::manager::command::args::{self, DATA, JSON};
+use crate::manager::store::agent_state::{self, AgentState};
+use crate::manager::store::replay;
+use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
+use crate::model::config::PATTERNS_MAX;
+use crate::model::{Epoch, Id, Name};
+use crate::net::link::protocol::EpochRange;
+use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::journal::{DamagedLines, Item, SegmentName, Totals, Walked, base_of, gap_of, walk};
+
+pub const PROGRAM: Program = Program {
+    name: "tcpmon-manager audit",
+    about: "Checks the history for missing records.",
+    usage: &["tcpmon-manager audit [PATTERN...] [--data DIR] [--json]"],
+    opts: &[DATA, JSON],
+    more: "\
+Agents number their records, so that a loss can be detected. The columns count:
+  STORED      records in the history, or deleted to stay within its limit
+  SUMMARISED  records replaced by a summary
+  DROPPED     records replaced by a gap record, which gives the reason
+  MISSING     records that were stored, but are now lost or damaged
+  TO FETCH    records that only the agent has so far
+The exit code is 1 if any record is missing or stored twice.
+A PATTERN, as in silence, selects the agents that probe the matching targets.",
+    free_max: PATTERNS_MAX,
+};
+
+/// The result of auditing a data directory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Audit {
+    /// Sorted by name. If several machines have used the same name, the latest comes last.
+    pub agents: Vec<AgentAudit>,
+    pub damage: Vec<DamagedLines>,
+    /// Run lists that are missing or damaged. Without them, earlier losses can't be detected.
+    pub unlisted: Vec<PathBuf>,
+}
+
+/// The result of auditing one agent's history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AgentAudit {
+    pub name: Name,
+    pub id: Id,
+    /// The agent's runs, oldest first.
+    pub epochs: Vec<EpochAudit>,
+}
+
+/// The record counts for one run of an agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EpochAudit {
+    pub epoch: Epoch,
+    /// The highest sequence number received, or 0 if nothing has been fetched yet.
+    pub last: u64,
+    pub totals: Totals,
+    pub missing: u64,
+    /// The number of records that are stored more than once.
+    pub duplicate: u64,
+    /// The number of records after `last` that the agent has announced.
+    pub to_fetch: u64,
+    /// The number of stored records that retention has since deleted.
+    pub retired: u64,
+}
+
+/// Audits every history in the data directory.
+pub fn run(data: &Path) -> Result<Audit> {
+    // Load the states before the histories, so that records fetched in between don't count as
+    // still to fetch.
+    let mut states = Vec::new();
+    for name in agent_state::names(data)? {
+        let state = AgentState::load(data, &name)?;
+        states.push((name, state));
+    }
+
+    let mut audit = Audit::default();
+    for (name, id, _) in replay::histories(data)? {
+        let state = states.iter().find(|(_, state)| state.id == Some(id));
+        let announced = state.map_or(&[][..], |(_, state)| &state.announced_epochs);
+        audit_agent(data, name, id, announced, &mut audit)?;
+    }
+    // Include known agents that have no history directory.
+    for (name, state) in states {
+        let Some(id) = state.id else { continue };
+        if audit.agents.iter().all(|agent| agent.id != id) {
+            audit_agent(data, name, id, &state.announced_epochs, &mut audit)?;
+        }
+    }
+    audit.agents.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(audit)
+}
+
+/// Compares one agent's segments with its run list and with the ranges that it has `announced`, and
+/// adds the result to `audit`.
+fn audit_agent(
+    data: &Path,
+    name: Name,
+    id: Id,
+    announced: &[EpochRange],
+    audit: &mut Audit,
+) -> Result<()> {
+    // A running manager may append and delete records during the scan. Neither looks like a loss if
+    // the ends of runs are read before the scan, and the deletions after it.
+    let list_path = run_log::path(data, id);
+    let (runs_before, has_list) = Runs::read(&list_path)?;
+    let mut scans = scan_history(&agent_state::history_dir(data, id))?;
+    let (runs_after, _) = Runs::read(&list_path)?;
+    if !has_list && !scans.is_empty() {
+        audit.unlisted.push(list_path);
+    }
+
+    // Add the runs that should exist but have no files. A run that was removed from the list during
+    // the scan isn't lost.
+    let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
+    let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.knows(run.run));
+    let listed = listed.map(|run| (run.run, run.order));
+    for (epoch, order) in listed.chain(announced.iter().map(|range| (range.epoch, u64::MAX))) {
+        if seen.insert(epoch) {
+            scans.push(EpochScan::empty(epoch, order, runs_after.get(epoch).deleted.last));
+        }
+    }
+    scans.sort_by_key(|scan| scan.order);
+
+    let mut epochs = Vec::new();
+    for scan in scans {
+        let deleted = runs_after.get(scan.epoch).deleted;
+        let run = KnownRun { deleted, ..runs_before.get(scan.epoch) };
+        let range = announced.iter().find(|range| range.epoch == scan.epoch);
+        epochs.push(scan.compare(&run, has_list, range.map_or(0, |range| range.last)));
+        audit.damage.extend(scan.walked.damage);
+    }
+    audit.agents.push(AgentAudit { name, id, epochs });
+    Ok(())
+}
+
+/// Scans every epoch in a history directory, starting over if retention deletes a segment meanwhile.
+fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
+    loop {
+        let mut scans = Vec::new();
+        for segments in replay::epochs(dir)? {
+            scans.push(EpochScan::read(dir, &segments)?);
+        }
+        if scans.iter().all(|scan| !scan.walked.vanished) {
+            return Ok(scans);
+        }
+    }
+}
+
+/// A summary of the segment files of one epoch.
+#[derive(Debug, Default)]
+struct EpochScan {
+    epoch: Epoch,
+    order: u64,
+    /// The sequence number that precedes the oldest segment.
+    before: u64,
+    /// The totals for the records up to `before`, if the oldest segment provides them.
+    base: Option<Totals>,
+    totals: Totals,
+    missing: u64,
+    walked: Walked,
+}
+
+impl EpochScan {
+    /// Returns the scan of an epoch that has no records after sequence number `before`.
+    fn empty(epoch: Epoch, order: u64, before: u64) -> EpochScan {
+        let walked = Walked { next: before + 1, ..Walked::default() };
+        EpochScan { epoch, order, before, walked, ..EpochScan::default() }
+    }
+
+    fn read(dir: &Path, segments: &[SegmentName]) -> Result<EpochScan> {
+        let oldest = &segments[0];
+        let mut scan = EpochScan::empty(oldest.epoch, oldest.order, oldest.first - 1);
+        scan.base = base_of(&dir.join(&oldest.name)).ok().map(|base| base.totals);
+        scan.walked = walk(dir, segments, |item| match item {
+            Item::Line(span, line) => scan.totals.add(span, gap_of(span, line)),
+            Item::Hole(span) => scan.missing += span.count(),
+            Item::End => {}
+        })?;
+        Ok(scan)
+    }
+
+    /// Compares the scan with the run list's entry and with the last sequence number that the agent
+    /// has `announced`.
+    fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
+        // Without a run list, assume that retention deleted everything before the oldest segment.
+        let deleted = match self.base {
+            Some(totals) if !has_list || self.before < run.deleted.last => {
+                Mark { last: self.before, totals }
+            }
+            _ => run.deleted,
+        };
+        let mut totals = deleted.totals;
+        totals += self.totals;
+
+        let last_read = self.walked.next - 1;
+        // The agent may have deleted acknowledged records, so they can't count as still to fetch.
+        let last = last_read.max(run.end.last);
+        let missing_at_start = self.before.saturating_sub(deleted.last);
+        let missing_at_end = last - last_read;
+        EpochAudit {
+            epoch: self.epoch,
+            last,
+            totals,
+            missing: missing_at_start + self.missing + missing_at_end,
+            duplicate: self.walked.repeated,
+            to_fetch: announced.saturating_sub(last),
+            retired: deleted.totals.stored,
+        }
+    }
+}
+
+/// A column of the output: its JSON key, and a function that returns one epoch's contribution.
+type Count = (&'static str, fn(&EpochAudit) -> u64);
+const COUNTS: [Count; 7] = [
+    ("runs", |_| 1),
+    ("stored", |epoch| epoch.totals.stored),
+    ("summarised", |epoch| epoch.totals.summarised),
+    ("dropped", |epoch| epoch.totals.dropped),
+    ("missing", |epoch| epoch.missing),
+    ("duplicate", |epoch| epoch.duplicate),
+    ("to_fetch", |epoch| epoch.to_fetch),
+];
+
+impl AgentAudit {
+    /// Sums each of [`COUNTS`] over the agent's epochs.
+    fn counts(&self) -> [u64; 7] {
+        COUNTS.map(|(_, count)| self.epochs.iter().map(count).fold(0, u64::saturating_add))
+    }
+}
+
+impl Audit {
+    /// Returns whether no record is missing or duplicated.
+    pub fn ok(&self) -> bool {
+        self.epochs().all(|epoch| epoch.missing == 0 && epoch.duplicate == 0)
+    }
+
+    fn epochs(&self) -> impl Iterator<Item = &EpochAudit> {
+        self.agents.iter().flat_map(|agent| &agent.epochs)
+    }
+
+    /// Formats the audit as a JSON document with a trailing newline.
+    pub fn json(&self) -> String {
+        let unlisted: Vec<String> =
+            self.unlisted.iter().map(|path| path.display().to_string()).collect();
+        document(|object| {
+            object
+                .objects("agents", &self.agents, write_agent)
+                .objects("damage", &self.damage, |object, damage| {
+                    object
+                        .str("file", &damage.path.display().to_string())
+                        .u64("lines", damage.lines);
+                })
+                .field("unlisted", &unlisted)
+                .field("ok", &self.ok());
+        })
+    }
+
+    /// Formats the audit as a table of agents, followed by any damaged files and the verdict.
+    pub fn text(&self) -> String {
+        if self.agents.is_empty() {
+            return "no records yet\n".to_string();
+        }
+        let titles = COUNTS.map(|(name, _)| name.to_uppercase().replace('_', " "));
+        let titles = table_row("AGENT".into(), "ID".into(), titles);
+        let mut rows = Vec::new();
+        for agent in &self.agents {
+            let counts = agent.counts().map(count_text);
+            rows.push(table_row(agent.name.to_string(), agent.id.to_string(), counts));
+        }
+        let mut out = table(titles.each_ref().map(String::as_str), &rows) + "\n";
+
+        for DamagedLines { path, lines } in &self.damage {
+            out += &format!("{}: damaged lines: {lines}\n", path.display());
+        }
+        for path in &self.unlisted {
+            out += &format!("{}: gone or damaged, so lost runs may go unnoticed\n", path.display());
+        }
+
+        let verdict = if self.ok() { "ok: no" } else { "NOT OK:" };
+        let is_behind = self.epochs().any(|epoch| epoch.to_fetch > 0);
+        let backlog = if is_behind { "; some are still to fetch" } else { "" };
+        format!("{out}{verdict} records are missing or stored twice{backlog}\n")
+    }
+}
+
+fn write_agent(object: &mut Object<'_>, agent: &AgentAudit) {
+    object.field("name", &agent.name).field("id", &agent.id);
+    for ((key, _), count) in COUNTS.iter().zip(agent.counts()) {
+        object.u64(key, count);
+    }
+}
+
+fn table_row(name: String, id: String, counts: [String; 7]) -> [String; 9] {
+    let mut cells = [name, id].into_iter().chain(counts);
+    std::array::from_fn(|_| cells.next().unwrap_or_default())
+}
+
+pub fn command(args: &Args) -> Result<String, Fail> {
+    let (_, part) = args::part(args)?;
+    let mut audit = run(&args::used_data(args)?)?;
+    audit.agents.retain(|agent| part.has_agent(&agent.name));
+    let text = if args.flag("--json") { audit.json() } else { audit.text() };
+    if audit.ok() { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,90 @@
+//! The client side of the running manager's control socket.
+//!
+//! A request is a list of words, and the response is text to print. The server side is in the
+//! `answers` module.
+
+use std::path::Path;
+
+use crate::base::error::{Error, Result};
+use crate::base::json::Field;
+use crate::base::text;
+use crate::net::control_socket;
+use crate::sys::files;
+
+/// The default fleet file, relative to the current directory.
+pub const FLEET_FILE: &str = "fleet.json";
+/// The fleet file of a manager that is installed as a service.
+pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
+
+/// Request to reload the fleet file immediately if it has changed.
+pub const LOAD: &str = "load";
+/// Request for one frame of the live view.
+pub const FRAME: &str = "frame";
+/// Request for the fleet file's path and the numbers of agents and targets by state.
+pub const SUMMARY: &str = "summary";
+/// Request to look for an unmanaged agent at an address. The response is the menu command that adds
+/// the agent, or empty if there is none.
+pub const FREE_AGENT: &str = "free agent";
+/// Request to delete the data of the named targets, agents and receivers, which have been removed
+/// from the fleet.
+pub const FORGET: &str = "forget";
+/// Request to create an invitation for an agent.
+pub const INVITE: &str = "invite";
+/// Request to delete an agent's keys and disconnect it.
+pub const REVOKE: &str = "revoke";
+
+/// Sends a request to the manager that uses the directory `data`, and returns its response, or
+/// `None` if no manager is running.
+///
+/// The socket may belong to another user, so the response is sanitised for the terminal. Only a
+/// frame of the live view may contain escape sequences, and only those that draw.
+pub fn ask(data: &Path, words: &[&str]) -> Result<Option<String>> {
+    let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
+    // Testing a slow receiver or loading a large fleet can exceed the normal timeout.
+    let is_slow = matches!(words.first(), Some(&("alert" | LOAD)));
+    let operation = if is_slow { control_socket::AWAIT } else { control_socket::ASK };
+    let Some(response) = operation.on(data, request.as_bytes())? else {
+        return Ok(None);
+    };
+
+    let response = String::from_utf8_lossy(&response);
+    if words.first() == Some(&FRAME) {
+        Ok(Some(text::tame(&response)))
+    } else {
+        Ok(Some(text::escape_lines(&response)))
+    }
+}
+
+/// Like [`ask`], but fails if no manager is running.
+pub fn must_ask(data: &Path, words: &[&str]) -> Result<String> {
+    ask(data, words)?.ok_or_else(|| not_running(data))
+}
+
+/// Returns the error that no manager is running, with a hint on how to start or reach one.
+pub fn not_running(data: &Path) -> Error {
+    let controls_service = files::may_change(SERVICE_FLEET_FILE.as_ref());
+    let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };
+    let service_hint = if controls_service { String::new() } else { or_service("") };
+    let data = files::shown(data);
+    let command = start(path.as_ref());
+    Error::new(format!("no manager runs on {data}: start one with {command}{service_hint}"))
+}
+
+/// Returns the shell command that starts a manager with the given fleet file.
+pub fn start(path: &Path) -> String {
+    match path.to_str() {
+        Some(SERVICE_FLEET_FILE) => files::start_service("manager"),
+        Some(FLEET_FILE) => "tcpmon-manager serve".into(),
+        _ => format!("tcpmon-manager serve --config {}", path.display()),
+    }
+}
+
+/// Returns a hint that shows how to run the current command, with `extra_args` appended, against
+/// the manager service. The hint is empty if no service is installed.
+pub fn or_service(extra_args: &str) -> String {
+    if files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_closed("manager") {
+        format!("; for the service: {}{extra_args}", files::typed("sudo"))
+    } else {
+        String::new()
+    }
+}

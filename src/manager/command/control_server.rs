@@ -1,0 +1,94 @@
+//! The server side of the control socket.
+//!
+//! The running manager handles the requests that need its in-memory state. The menu and the live
+//! view use the same requests, even when they run in the manager's own process.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::base::error::{Context, Error, Result};
+use crate::base::json::{self, Field};
+use crate::manager::collect::link::Link;
+use crate::manager::command::control_client::{
+    FORGET, FRAME, FREE_AGENT, INVITE, LOAD, REVOKE, SUMMARY, must_ask,
+};
+use crate::manager::command::{alert, invite, silence, status};
+use crate::manager::display::view;
+use crate::manager::runtime::Core;
+use crate::manager::store::invitations;
+use crate::net::control_socket;
+use crate::sys::cli::{self, Args, Fail, Program};
+
+/// Maximum number of requests handled concurrently. An alert test blocks until its receiver
+/// responds, and must not hold up other requests.
+const CONCURRENT_REQUESTS_MAX: usize = 4;
+
+/// Starts serving the control socket. A failure is reported as a notice and isn't fatal.
+pub fn listen(core: &Arc<Core>) {
+    let shared = Arc::clone(core);
+    let result = control_socket::serve(core.data(), CONCURRENT_REQUESTS_MAX, move |line: &str| {
+        handle_line(&shared, line)
+    });
+    if let Err(error) = result {
+        core.notice(format!("{error}; other commands can't reach this manager"));
+    }
+}
+
+/// Handles one request, encoded as a JSON array of words.
+fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
+    let request = json::parse(line.as_bytes()).context(|| "read the request".to_string())?;
+    let words = Vec::<String>::read(&request)?;
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    handle_request(core, &words)
+}
+
+fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
+    match words {
+        [LOAD] => core.load_changes().map(|()| String::new()),
+        [SUMMARY] => Ok(status::summary(core)),
+        [FRAME, parameters @ ..] => view::requested(&core.board(), core.now(), parameters)
+            .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR")),
+        [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
+        [INVITE, agent, address @ ..] => invite::invited(core, agent, address.first().copied()),
+        [REVOKE, agent] => {
+            let agent = agent.parse()?;
+            invitations::revoke(core.data(), &agent)?;
+            core.link_named(&agent).iter().for_each(Link::leave);
+            Ok(String::new())
+        }
+        [FORGET, names @ ..] => {
+            let names = names.iter().map(|name| name.parse());
+            let names = names.collect::<Result<Vec<_>, String>>()?;
+            core.forget(names)?;
+            Ok(String::new())
+        }
+        ["alert", "test", name] => alert::answer(core, name),
+        ["status", words @ ..] => status::answer(core, &parse_args(&status::PROGRAM, words)?),
+        ["silence", words @ ..] => silence::silence(core, &parse_args(&silence::SILENCE, words)?),
+        ["unsilence", words @ ..] => {
+            silence::unsilence(core, &parse_args(&silence::UNSILENCE, words)?)
+        }
+        _ => Err(Error::new(format!("unknown request: {}", words.join(" ")))),
+    }
+}
+
+/// Parses the command line that a client forwarded.
+fn parse_args(program: &'static Program, words: &[&str]) -> Result<Args> {
+    cli::parse(program, words.iter().map(OsString::from).collect()).map_err(|fail| match fail {
+        Fail::Usage(message) => Error::new(message),
+        _ => Error::new("--help and --version are not available over the control socket"),
+    })
+}
+
+/// Returns a function that sends requests to a manager: directly to `core` if there is one, and
+/// otherwise to the control socket in `data`.
+pub fn asker<'a>(
+    core: Option<&'a Arc<Core>>,
+    data: &'a Path,
+) -> impl Fn(&[&str]) -> Result<String> + 'a {
+    move |words| match core {
+        Some(core) => handle_request(core, words),
+        None => must_ask(data, words),
+    }
+}

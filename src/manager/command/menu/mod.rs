@@ -1,0 +1,267 @@
+//! The manager's interactive menu.
+//!
+//! The menu is line-based, so it behaves the same on a terminal and on a pipe. Every change is
+//! validated against the whole fleet file and saved before it takes effect. User input and external
+//! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
+
+mod edit;
+
+use std::io::{self, IsTerminal, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::base::error::{Error, Result};
+use crate::base::text;
+use crate::manager::command::live::{self, AskManager};
+use crate::manager::command::{add, control_client};
+use crate::manager::fleet_file;
+use crate::manager::runtime::Core;
+use crate::model::config::{Contact, Fleet, FleetAgent, KeyRule};
+use crate::sys::files;
+use crate::sys::terminal::Lines;
+
+const MAIN: [&str; 4] = [
+    "  1  create or load a configuration",
+    "  2  view and modify it",
+    "  3  real-time results",
+    "  4  exit",
+];
+const FILE_HELP: &str =
+    "Type a file name, or NAME=HOST:PORT to add a target to the file in brackets.";
+const TARGETS_HELP: &str =
+    "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
+/// An agent's default listening address.
+const AGENT_LISTENS_ON: &str = "127.0.0.1:65432";
+const UNSAVED: &str = "No configuration was saved.";
+
+/// The menu, attached to a manager in this process or in another one.
+pub struct Menu<'a> {
+    /// The fleet file to use if this process hasn't loaded one.
+    pub path: PathBuf,
+    /// The data directory.
+    pub data: PathBuf,
+    pub key_rule: KeyRule,
+    /// The manager in this process, or `None` if the manager runs in another process.
+    pub core: Option<&'a Arc<Core>>,
+    pub ask: &'a AskManager<'a>,
+    /// Whether to ask for confirmations, which a script wouldn't expect.
+    pub asks: bool,
+}
+
+impl Menu<'_> {
+    /// Runs the menu until the user exits or the input ends.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the output can't be written, for example because the pipe was closed.
+    pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
+        loop {
+            self.print_overview(console)?;
+            let choice = console.prompt("> ", &MAIN, |text| match text {
+                "1" | "2" | "3" | "4" => Ok(text.to_string()),
+                _ => Err(Error::new("expected a number from 1 to 4")),
+            })?;
+            let is_loaded = self.core.is_none_or(|core| core.path().is_some());
+            match choice.as_deref() {
+                None | Some("4") => return self.print_exit_hint(console),
+                Some("2") if is_loaded => self.edit(console)?,
+                Some("3") if is_loaded => live::run(self.ask, console.lines),
+                Some(_) => self.load_or_create(console)?,
+            }
+        }
+    }
+
+    /// Prints any new notices, the status summary and the main choices.
+    fn print_overview(&self, console: &mut Console<'_>) -> io::Result<()> {
+        console.print_line("")?;
+        if let Some(core) = self.core {
+            for notice in core.take_notices() {
+                console.print_line(&notice)?;
+            }
+        }
+        let summary =
+            (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
+        console.print_lines(summary.lines().chain(MAIN))
+    }
+
+    /// Warns that monitoring stops with the menu, unless another process is doing the monitoring.
+    fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
+        let Some(path) = self.core.and_then(|core| core.path()) else { return Ok(()) };
+        console.print_line(&format!(
+            "Monitoring has stopped. To resume: {}",
+            control_client::start(&path)
+        ))
+    }
+
+    /// Returns the fleet file in use, or the default one to create.
+    fn fleet_path(&self) -> PathBuf {
+        self.core.and_then(|core| core.path()).unwrap_or_else(|| self.path.clone())
+    }
+
+    /// Confirms that the fleet file was saved, and makes the manager load it.
+    fn apply_saved(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        let loaded = match self.core {
+            Some(core) => core.load(path),
+            None => (self.ask)(&[control_client::LOAD]).map(drop),
+        };
+        loaded.or_else(|error| console.print_error(&error))
+    }
+
+    /// Prompts for a fleet file and loads it, creating it first if it doesn't exist.
+    fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
+        let Some(core) = self.core else {
+            return console
+                .print_line("A manager is already running. Type 2 to change its configuration.");
+        };
+        let default = self.fleet_path();
+        let prompt = format!("File to load or create [{}]: ", default.display());
+        let answer =
+            console.prompt(&prompt, &[FILE_HELP], |text| parse_file_answer(text, &default))?;
+        let Some((path, target)) = answer else { return Ok(()) };
+        if !files::exists(&path) {
+            return self.create(console, &path, &target);
+        }
+
+        let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
+        match added.and_then(|()| core.load(&path)) {
+            Ok(()) => console.print_line(&format!("Loaded {}.", path.display())),
+            Err(error) => console.print_error(&error),
+        }
+    }
+
+    /// Creates a fleet file from the targets that the user types, and then opens the live view.
+    ///
+    /// `first_target` is a target that was typed at the previous prompt, or empty.
+    fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
+        console.print_line(&format!("{} is a new file.", path.display()))?;
+        console.print_line(TARGETS_HELP)?;
+        // Each target is saved immediately, so nothing is lost if the input ends.
+        let _ = fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, first_target));
+        loop {
+            let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
+                fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, text))?;
+                Ok(!text.is_empty())
+            })?;
+            if wants_more != Some(true) {
+                break;
+            }
+        }
+        if !files::exists(path) {
+            return console.print_line(UNSAVED);
+        }
+
+        self.adopt_local_agent(console, path)?;
+        self.apply_saved(console, path)?;
+        live::run(self.ask, console.lines);
+        Ok(())
+    }
+
+    /// Replaces the built-in agent with an unmanaged agent on this host, if one is running.
+    fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
+        if agent.is_empty() {
+            return Ok(());
+        }
+        let adopted = fleet_file::change(path, self.key_rule, |fleet| {
+            fleet.agents.clear();
+            add_line(fleet, &agent)
+        });
+        if adopted.is_ok() {
+            console.print_line(&format!(
+                "Found {agent}, which has no manager yet. It will probe these targets."
+            ))?;
+        }
+        Ok(())
+    }
+}
+
+/// Parses the answer to the file prompt, which is either a path or a target for the `default` file.
+///
+/// Returns the path and the target, which is empty if the user typed a path.
+fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
+    let is_target = !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
+    let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };
+    let target = if is_target { text } else { "" };
+
+    let dir = Path::new(".").join(fleet_file::base_of(&path));
+    if !dir.is_dir() {
+        return Err(Error::new(format!("there is no directory {}", dir.display())));
+    }
+    Ok((path, target.to_string()))
+}
+
+/// Adds what a line of input describes: targets in the syntax of the `add` command, or an agent as
+/// `agent NAME HOST:PORT`.
+fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
+    if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
+        let contact = Contact::Dial(address.parse()?);
+        fleet.agents.push(FleetAgent::new(name.parse()?, contact));
+        return Ok(());
+    }
+    // Users often type the command name too, so `add 10.0.0.7:80` must not create a target "add".
+    let text = text.strip_prefix("add ").unwrap_or(text);
+    add::add_rows(fleet, &add::typed(&[text.to_string()])).whole()?;
+    Ok(())
+}
+
+/// The menu's line-based input and output.
+pub struct Console<'a> {
+    pub lines: &'a Lines,
+    out: &'a mut dyn Write,
+    /// Whether to echo the input. This is off on a terminal, which echoes by itself.
+    echoes: bool,
+}
+
+impl<'a> Console<'a> {
+    pub fn new(lines: &'a Lines, out: &'a mut dyn Write) -> Console<'a> {
+        Console { lines, out, echoes: !io::stdin().is_terminal() }
+    }
+
+    /// Prints one line, escaping any control characters.
+    pub fn print_line(&mut self, line: &str) -> io::Result<()> {
+        writeln!(self.out, "{}", text::escape(line))
+    }
+
+    fn print_lines<'l>(&mut self, lines: impl IntoIterator<Item = &'l str>) -> io::Result<()> {
+        lines.into_iter().try_for_each(|line| self.print_line(line))
+    }
+
+    /// Prints an error, indented below the input that caused it.
+    pub fn print_error(&mut self, error: &Error) -> io::Result<()> {
+        error.to_string().lines().try_for_each(|line| self.print_line(&format!("  {line}")))
+    }
+
+    /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.
+    pub fn prompt<T>(
+        &mut self,
+        prompt: &str,
+        help: &[&str],
+        mut accept: impl FnMut(&str) -> Result<T>,
+    ) -> io::Result<Option<T>> {
+        loop {
+            write!(self.out, "{}", text::escape(prompt))?;
+            self.out.flush()?;
+            let Ok(line) = self.lines.recv() else {
+                // The input has ended without a newline, so terminate the prompt's line.
+                writeln!(self.out)?;
+                return Ok(None);
+            };
+            if self.echoes {
+                self.print_line(&line)?;
+            }
+
+            match &*line.trim().to_lowercase() {
+                "<" | "q" | "quit" | "exit" => return Ok(None),
+                "?" | "help" => self.print_lines(help.iter().copied())?,
+                _ => match accept(line.trim()) {
+                    Ok(value) => return Ok(Some(value)),
+                    Err(error) => self.print_error(&error)?,
+                },
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,193 @@
+//! The two commands that start a manager: the interactive menu, and `serve`, which logs events to
+//! stderr.
+
+use std::io::{self, IsTerminal};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::agent::options::flush_within;
+use crate::base::error::Result;
+use crate::base::units::size_from;
+use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, own_fleet_path};
+use crate::manager::command::control_client::FLEET_FILE;
+use crate::manager::command::menu::{Console, Menu};
+use crate::manager::command::{control_client, control_server, status};
+use crate::manager::runtime::Core;
+use crate::manager::runtime::accept_agents;
+use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
+use crate::manager::web;
+use crate::model::Name;
+use crate::model::config::KeyRule;
+use crate::net::http::access::Access;
+use crate::net::listen;
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::files::{self, Owner};
+use crate::sys::log;
+use crate::sys::terminal::lines;
+
+/// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
+const FLUSH_MAX: Duration = Duration::from_secs(3600);
+/// Maximum time between two checks for new events. A notification triggers a check sooner.
+const EVENT_POLL_MAX: Duration = Duration::from_secs(10);
+/// Minimum time between two checks for new events, since every batch of results sends a
+/// notification.
+const EVENT_POLL_MIN: Duration = Duration::from_millis(50);
+
+pub const MENU: Program = Program {
+    name: "tcpmon-manager",
+    about: "Monitors TCP services through its agents. Without a command, it opens a menu.",
+    usage: &[
+        "tcpmon-manager [--config FILE] [--data DIR] [options]",
+        "tcpmon-manager COMMAND [options]",
+    ],
+    opts: MONITORING,
+    more: "\
+Commands (each with --help):
+  serve     monitor without the menu, logging events to stderr
+  watch     show the live view, or stream records as JSON into a pipe
+  status    show what is up and down now
+  report    report availability and latency over a period
+  rehearse  show which alerts other rules would have sent
+  audit     check the history for missing records
+  silence   mute alerts for some targets temporarily
+  unsilence lift a silence
+  alert     send a test message to an alert receiver
+  export    print a period of the history
+  add       add targets to the fleet file
+  remove    remove targets from the fleet file
+  invite    let an agent join
+  revoke    remove an agent and delete its key
+  validate  check a fleet file
+  keygen    generate keys for the links to agents",
+    free_max: 0,
+};
+
+pub const SERVE: Program = Program {
+    name: "tcpmon-manager serve",
+    about: "Monitors without the menu, logging events to stderr.",
+    usage: &["tcpmon-manager serve [--config FILE] [--data DIR] [options]"],
+    opts: MONITORING,
+    more: "",
+    free_max: 0,
+};
+
+/// Runs the menu. It attaches to the manager that is using the data directory, or starts one in this
+/// process if there is none.
+pub fn menu(args: &Args) -> Result<String, Fail> {
+    let access = Access::read(args)?;
+    let options = parse_options(args)?;
+    let data = options.data.clone();
+    let core = if Owner::of(&data).is_some() {
+        // Root must not start a manager in another user's directory, as root would own the files.
+        control_client::must_ask(&data, &[control_client::SUMMARY])?;
+        None
+    } else if files::is_locked(&data)? {
+        None
+    } else {
+        Some(Core::start(options)?)
+    };
+    let path = if core.is_some() { own_fleet_path(args) } else { fleet_path(args) };
+    let path = match path {
+        Err(Fail::Usage(_)) => FLEET_FILE.into(),
+        path => path?,
+    };
+
+    if let Some(core) = &core {
+        if files::exists(&path) {
+            if let Err(error) = core.start_with(&path) {
+                for line in error.to_string().lines() {
+                    core.notice(line.to_string());
+                }
+            }
+        }
+        start_listeners(core, access)?;
+    } else if access.is_some() || args.flag("--listen") {
+        let message = "--http, --listen: another manager is already running on this data directory";
+        return Err(Fail::Usage(message.to_string()));
+    } else {
+        cli::print(&format!(
+            "A manager is already running on {}.\n\
+             This menu shows its results and changes its configuration.\n",
+            data.display()
+        ));
+    }
+
+    let menu = Menu {
+        path,
+        data: data.clone(),
+        key_rule: key_rule(args),
+        core: core.as_ref(),
+        ask: &control_server::asker(core.as_ref(), &data),
+        asks: io::stdin().is_terminal(),
+    };
+    // A closed stdout ends the menu normally, just like the end of input.
+    let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
+    Ok(String::new())
+}
+
+/// Runs the manager without the menu. Returns only if it fails to start.
+pub fn serve(args: &Args) -> Result<String, Fail> {
+    let access = Access::read(args)?;
+    let core = Core::start(parse_options(args)?)?;
+    let last_event = core.board().last_event();
+    core.stay(control_server::listen)?;
+    let path = own_fleet_path(args)?;
+    core.start_with(&path)?;
+    start_listeners(&core, access)?;
+    log_events(&core, last_event)
+}
+
+/// Logs every event whose number is greater than `last_logged`, forever.
+fn log_events(core: &Core, mut last_logged: u64) -> ! {
+    log::line(status::at_work(core));
+    loop {
+        let generation = core.bell.heard();
+        let events = core.board().events_after(last_logged);
+        for event in events {
+            // The board keeps a limited number of events, so a burst can overflow it.
+            let skipped = event.no.saturating_sub(last_logged + 1);
+            if skipped > 0 {
+                log::line(format_args!("{skipped} events were skipped: too many at once"));
+            }
+            last_logged = event.no;
+            log::line(&event.text);
+        }
+        clock::sleep(EVENT_POLL_MIN);
+        core.bell.wait(generation, clock::mono().after(EVENT_POLL_MAX));
+    }
+}
+
+fn parse_options(args: &Args) -> Result<ManagerOptions, Fail> {
+    let name = args.parsed("--name", str::parse::<Name>)?;
+    Ok(ManagerOptions {
+        data: args::data(args)?,
+        name: name.unwrap_or_else(|| files::host_name("manager")),
+        take_over: args.flag("--take-over"),
+        flush: args.value("--flush", |text| flush_within(FLUSH_MAX, text))?,
+        history_limit: args.value("--history-limit", |text| size_from(HISTORY_LIMIT_MIN, text))?,
+        key_rule: key_rule(args),
+        listen: args.parsed("--listen", listen::address)?,
+    })
+}
+
+/// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
+fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
+    if core.options.key_rule == KeyRule::Waived {
+        log::line(
+            "--insecure: links have no keys, so anyone on the network path can read them and \
+             impersonate an agent",
+        );
+    }
+    let listens_on =
+        core.options.listen.map(|addr| accept_agents::start(core, addr)).transpose()?;
+    // Accept commands only after binding, because `invite` needs the listening address.
+    control_server::listen(core);
+    if let Some(addr) = listens_on {
+        cli::print(&format!("listening on {addr}\n"));
+    }
+    if let Some(access) = access {
+        cli::print(&format!("http on {}\n", web::start(core, access)?));
+    }
+    Ok(())
+}

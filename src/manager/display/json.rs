@@ -1,0 +1,87 @@
+//! The current state as JSON, the same for `status`, the API and reports.
+
+use crate::base::json::{Object, document};
+use crate::manager::alerts::receiver::Receiver;
+use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
+use crate::manager::exporter::ExportRow;
+use crate::model::Wall;
+use crate::model::stats::Latest;
+
+pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]) -> String {
+    document(|o| {
+        o.objects("targets", snapshot.targets(), |o, target| write_target(o, &target))
+            .objects("agents", &snapshot.agents, write_agent)
+            .objects("invited", &snapshot.invited, |o, (name, can_join)| {
+                o.field("name", name).field("expired", &(!can_join).then_some(true));
+            })
+            .objects("alerts", receivers, write_receiver)
+            .objects("exports", exports, write_export);
+    })
+}
+
+pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
+    o.field("name", target.name)
+        .field("address", target.address)
+        .field("state", &target.state)
+        .or_null("since", target.since)
+        .or_null("last_us", target.last_us)
+        .or_null("why", target.why)
+        .field("flapping", &target.flapping)
+        .or_null("muted", target.muted)
+        .field("partly_since", &target.partly)
+        .field("cert_until", &target.certificate.map(|certificate| certificate.until))
+        .field("cert", &target.certificate.and_then(|certificate| certificate.flaw))
+        .field("issuer", &target.certificate.map(|certificate| certificate.issuer.clone()))
+        .field("cert_trust", &target.certificate.and_then(|certificate| certificate.trust))
+        .objects("agents", &target.rows, |o, row| write_row(o, row));
+}
+
+fn write_row(o: &mut Object<'_>, row: &RowStatus) {
+    let latest = Latest::of(&row.recent);
+    o.field("name", &row.agent)
+        .field("state", &row.state)
+        .or_null("at", row.at)
+        .or_null("us", row.us)
+        .or_null("why", row.why)
+        .or_null("p50_us", latest.p50_us)
+        .or_null("p95_us", latest.p95_us)
+        .f64("loss", row.loss.fraction())
+        .field("flapping", &row.flapping);
+}
+
+pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
+    let link = agent.link.clone().unwrap_or_default();
+    let trouble = Some(link.spool).filter(|text| !text.is_empty()).or(link.unstored);
+    o.field("name", &agent.name)
+        .field("connected", &link.connected)
+        .or_null("id", link.id)
+        .or_null("last_seen", link.last_seen)
+        .or_null("revision", link.revision.parse::<u64>().ok())
+        .field("pending", &link.pending)
+        .field("to_fetch", &link.to_fetch)
+        .field("held", &link.held)
+        .or_null("clock_offset_ms", link.clock_offset_ms)
+        .or_null("rejected", link.rejected)
+        .or_null("trouble", trouble)
+        .or_null("uplink_down", agent.uplink_down);
+}
+
+fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {
+    o.field("name", &receiver.rule.name).field("delivered", &receiver.kept.delivered);
+    write_deliveries(o, receiver.kept.delivered_at, receiver.kept.failing.as_ref());
+}
+
+fn write_export(o: &mut Object<'_>, (rule, progress): &ExportRow) {
+    o.field("name", &rule.name)
+        .field("destination", &rule.url.origin())
+        .field("delivered", &progress.delivered)
+        .field("missed", &progress.missed)
+        .field("refused", &progress.refused);
+    write_deliveries(o, progress.delivered_at, progress.failing.as_ref());
+}
+
+fn write_deliveries(o: &mut Object<'_>, last: Option<Wall>, failing: Option<&(Wall, String)>) {
+    o.or_null("delivered_at", last)
+        .or_null("failing_since", failing.map(|(since, _)| *since))
+        .or_null("failing", failing.map(|(_, why)| why.clone()));
+}

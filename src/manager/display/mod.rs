@@ -1,0 +1,5 @@
+//! Renders the manager's state as tables, live view frames and JSON.
+
+pub mod json;
+pub mod locations;
+pub mod view;

@@ -1,0 +1,177 @@
+//! Renders the board as frames for the live view and as tables for `status`.
+//!
+//! A frame has at most `rows - 1` lines, none wider than the terminal, and all external text is
+//! escaped. The layout depends only on the terminal size, so page boundaries are stable.
+
+mod plain;
+mod table;
+
+use crate::base::text;
+use crate::base::units::{clock_text, count_text};
+use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
+use crate::manager::display::locations::cause;
+use crate::model::Wall;
+use crate::model::alert::{Condition, On};
+use crate::sys::terminal::Size;
+
+pub use plain::{tables, targets_table};
+
+/// Number of lines taken by the header, column titles, footer and blank separators.
+const FRAME_LINES: usize = 6;
+/// Maximum number of lines reserved for agent notes and events, which get an eighth of the height.
+const BOTTOM_MAX: usize = 10;
+/// Maximum number of targets from later pages that are listed by name only.
+const OTHERS_MAX: usize = 40;
+
+/// An SGR escape sequence (ECMA-48) that sets the colour of a piece of text.
+type Style = &'static str;
+const PLAIN: Style = "";
+const DIM: Style = "\x1b[2m";
+const RED: Style = "\x1b[1;31m";
+const YELLOW: Style = "\x1b[33m";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Colour {
+    On,
+    Off,
+}
+
+/// A line as a sequence of unescaped, styled pieces. Only abnormal states are coloured.
+type StyledLine = Vec<(String, Style)>;
+
+/// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
+/// flag. Returns `None` if they are malformed.
+pub fn requested(board: &Board, now: Wall, parameters: &[&str]) -> Option<String> {
+    let [page, columns, rows, colour] = parameters else { return None };
+    let size = Size { columns: columns.parse().ok()?, rows: rows.parse().ok()? };
+    let colour = if colour.is_empty() { Colour::Off } else { Colour::On };
+    Some(draw(board, now, size, page.parse().ok()?, colour))
+}
+
+fn page_rows(size: Size) -> usize {
+    size.rows.saturating_sub(FRAME_LINES + (size.rows / 8).min(BOTTOM_MAX)).max(1)
+}
+
+/// Renders a frame that overwrites the previous one in place.
+///
+/// The frame starts at the home position, and clears the rest of each line and of the screen.
+/// `page` wraps around.
+fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> String {
+    let rows = page_rows(size);
+    let pages = board.target_count().div_ceil(rows).max(1);
+    let page = page.rem_euclid(pages as i32) as usize;
+    let snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
+    let targets = snapshot.listed();
+    let (shown, next) = targets.split_at(targets.len().min(rows));
+    let mut lines = vec![header(&snapshot), StyledLine::default()];
+    if snapshot.total == 0 {
+        lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
+    } else {
+        lines.extend(table::lines(&snapshot, shown, size.columns));
+    }
+    lines.resize(3 + rows, StyledLine::default());
+    lines.extend(others(next, size.columns));
+    let footer_at = size.rows.saturating_sub(2);
+    lines.extend(bottom(&snapshot, footer_at.saturating_sub(lines.len())));
+    lines.resize(footer_at, StyledLine::default());
+    let mut out = String::from("\x1b[H");
+    for line in &lines {
+        // After a full line the cursor is still on the last column, so clearing would erase it.
+        let is_full = draw_line(line, size.columns, colour, &mut out) == 0;
+        out += if is_full { "\n" } else { "\x1b[K\n" };
+    }
+    // Leave the last column free, because the screen is cleared from the cursor onwards.
+    draw_line(&footer(page, pages), size.columns.saturating_sub(1), colour, &mut out);
+    out + "\x1b[K\x1b[J"
+}
+
+/// Appends an escaped line to `out`, truncated to `columns` with an ellipsis. Returns the number of
+/// unused columns.
+fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String) -> usize {
+    let pieces: Vec<_> = line.iter().map(|(text, style)| (text::escape(text), *style)).collect();
+    let width: usize = pieces.iter().map(|(text, _)| text::width(text)).sum();
+    let is_cut = width > columns;
+    let mut left = if is_cut { columns.saturating_sub(1) } else { columns };
+    for (text, style) in pieces {
+        let text: String = text.chars().take(left).collect();
+        left -= text::width(&text);
+        let is_plain = colour == Colour::Off || style == PLAIN || text.is_empty();
+        *out += &if is_plain { text } else { format!("{style}{text}\x1b[0m") };
+    }
+    *out += if is_cut && columns > 0 { "…" } else { "" };
+    columns.saturating_sub(width)
+}
+
+/// Builds the header line. The most important counts come first, because it may be truncated.
+fn header(snapshot: &Snapshot) -> StyledLine {
+    let connected = snapshot.connected().count();
+    let agents = snapshot.agents.len();
+    let [down, slow, up, total] =
+        [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| count_text(n as u64));
+    let text = format!(
+        "{} UTC  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
+        clock_text(snapshot.now)
+    );
+    let style = match (snapshot.down, snapshot.slow) {
+        (1.., _) => RED,
+        (0, 0) if connected == agents => PLAIN,
+        _ => YELLOW,
+    };
+    vec![(text, style)]
+}
+
+/// Lists the targets that don't fit on this page in up to two lines, or returns one blank line.
+fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
+    let name = |target: &TargetStatus<'_>| match target.state {
+        _ if target.is_apart && target.is_wrong() => format!("{} partly up", target.name),
+        state if target.is_wrong() => format!("{} {state}", target.name),
+        _ => target.name.to_string(),
+    };
+    let names = next.iter().map(name).collect::<Vec<String>>().join(", ");
+    let text = if names.is_empty() { names } else { format!("also {names}") };
+    let full = text.get(..columns).filter(|full| full.len() < text.len());
+    let end = full.map_or(text.len(), |full| full.rfind(' ').unwrap_or(columns));
+    let (first, second) = text.split_at(end);
+    let second = Some(second.trim_start()).filter(|line| !line.is_empty());
+    [first].into_iter().chain(second).map(|line| vec![(line.to_string(), DIM)]).collect()
+}
+
+/// Builds up to `max_lines` lines: agent problems in at most half of them, then the newest events.
+fn bottom(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
+    let mut agents: Vec<_> = snapshot.agents.iter().collect();
+    agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
+    let notes = agents.into_iter().map(|agent| (&agent.name, agent.notes(snapshot.now).join(", ")));
+    let notes = notes.filter(|(_, notes)| !notes.is_empty());
+    let mut notes: Vec<_> = notes.map(|(name, notes)| format!("{name} {notes}")).collect();
+    let notes_max = max_lines / 2;
+    if notes.len() > notes_max {
+        let more = notes.len() + 1 - notes_max;
+        notes.truncate(notes_max);
+        if let Some(last) = notes.last_mut() {
+            *last = format!("and {more} more");
+        }
+    }
+    let skipped = snapshot.events.len().saturating_sub(max_lines - notes.len());
+    let notes = notes.into_iter().map(|note| vec![(note, YELLOW)]);
+    notes.chain(snapshot.events[skipped..].iter().map(|e| event(e))).collect()
+}
+
+fn event(event: &Event) -> StyledLine {
+    let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
+        Some((Condition::Down, _)) => RED,
+        Some((Condition::Fine, On::Up | On::Agent | On::Partly)) => PLAIN,
+        _ => YELLOW,
+    };
+    vec![(format!("{} {}", clock_text(event.at), cause(&event.text)), style)]
+}
+
+fn footer(page: usize, pages: usize) -> StyledLine {
+    let pages = match pages {
+        1 => String::new(),
+        _ => format!("  page {}/{pages}  n Enter: next page  p Enter: previous", page + 1),
+    };
+    vec![(format!("Enter: leave{pages}"), DIM)]
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,201 @@
+//! Uptime: what the outages leave of the time in which it was known whether a target answers. Reports,
+//! the pages, badges, the API and metrics all ask here.
+//!
+//! Pure. An outage ends with the first answer. Times without results, and excluded times, neither end
+//! nor lengthen it. One that began before the window counts from the window's start.
+
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::timeline::StateChange;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+use crate::model::stats::{Share, Spans};
+
+/// When a target was down, within a window.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DownSpan {
+    pub from: Wall,
+    /// The first answer; `None` if there was none.
+    pub until: Option<Wall>,
+    /// How long that is known.
+    pub ms: u64,
+}
+
+/// See the module text. That of several targets is the down time of all by their known time.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Uptime {
+    /// How long it was up, slow or down.
+    pub known_ms: u64,
+    /// Of that, how long it was down.
+    pub down_ms: u64,
+    /// How long it was down in excluded times, which do not count.
+    pub excluded_ms: u64,
+    /// Oldest first; of several targets, one after the other.
+    pub outages: Vec<DownSpan>,
+}
+
+impl Uptime {
+    /// That of a target or a row within the window, out of its timeline.
+    pub fn new(window: Span, excluded: &Spans, changes: &[StateChange]) -> Uptime {
+        let mut all = Uptime::default();
+        let first = changes.partition_point(|(at, _)| *at <= window.from).saturating_sub(1);
+        let changes = changes[first..].iter().take_while(|(at, _)| *at < window.until);
+        let (mut from, mut state) = (window.from, State::Stale);
+        for (at, to) in changes.copied().chain([(window.until, State::Stale)]) {
+            let at = at.max(from);
+            let excluded_ms = excluded.overlap_ms(from, at);
+            all.put(from, at.0 - from.0 - excluded_ms, state);
+            all.excluded_ms += if state == State::Down { excluded_ms } else { 0 };
+            (from, state) = (at, to);
+        }
+        all
+    }
+
+    /// From `from` on, it was in this state for so long.
+    fn put(&mut self, from: Wall, ms: u64, state: State) {
+        let Some(answers) = state.answers().filter(|_| ms > 0) else { return };
+        self.known_ms += ms;
+        let open = self.outages.last_mut().filter(|last| last.until.is_none());
+        match (answers, open) {
+            (true, Some(open)) => open.until = Some(from),
+            (true, None) => {}
+            (false, Some(open)) => open.ms += ms,
+            (false, None) => self.outages.push(DownSpan { from, until: None, ms }),
+        }
+        self.down_ms += if answers { 0 } else { ms };
+    }
+
+    pub fn merge(&mut self, other: &Uptime) {
+        self.known_ms += other.known_ms;
+        self.down_ms += other.down_ms;
+        self.excluded_ms += other.excluded_ms;
+        self.outages.extend(&other.outages);
+    }
+
+    pub fn share(&self) -> Share {
+        Share(self.known_ms - self.down_ms, self.known_ms)
+    }
+
+    pub fn longest_ms(&self) -> Option<u64> {
+        self.outages.iter().map(|outage| outage.ms).max()
+    }
+
+    /// The mean time to recovery: of the outages that ended.
+    pub fn mttr_ms(&self) -> Option<u64> {
+        let ended = self.outages.iter().filter(|outage| outage.until.is_some());
+        ended.clone().map(|outage| outage.ms).sum::<u64>().checked_div(ended.count() as u64)
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use crate::manager::evaluate::fleet_timelines::of_target;
+    use crate::manager::evaluate::fleet_timelines::tests::when;
+    use crate::manager::evaluate::timeline::Timeline;
+    use crate::model::DownWhen;
+
+    /// A letter for each second: `u` up, `s` slow, `d` down, `?` unknown, `.` not measured.
+    fn changes(text: &str) -> Vec<StateChange> {
+        let state = |c| match c {
+            'u' => State::Up,
+            's' => State::Slow,
+            'd' => State::Down,
+            '?' => State::Unknown,
+            _ => State::Stale,
+        };
+        let seconds = text.chars().enumerate();
+        seconds.map(|(i, c)| (Wall(i as u64 * 1_000), state(c))).collect()
+    }
+
+    /// The [`sums`] of the outages in the seconds 2 to 12.
+    fn of(rule: DownWhen, agents: &[&str], excluded: &[(u64, u64)]) -> (u64, u64, u64, u64) {
+        let window = Span { from: Wall(2_000), until: Wall(12_000) };
+        let span = |&(from, until): &(u64, u64)| Span {
+            from: Wall(from * 1_000),
+            until: Wall(until * 1_000),
+        };
+        let excluded = Spans::new(excluded.iter().map(span).collect());
+        let rows = agents
+            .iter()
+            .map(|text| Timeline { changes: changes(text).into(), scheduled: vec![Span::ALL] });
+        let rows: Vec<Timeline> = rows.collect();
+        let rows: Vec<&Timeline> = rows.iter().collect();
+        sums(&Uptime::new(window, &excluded, &of_target(&when(rule), &rows).changes))
+    }
+
+    /// How many outages there are, seconds of the longest, how many ended, and their seconds.
+    pub fn sums(uptime: &Uptime) -> (u64, u64, u64, u64) {
+        let outages = &uptime.outages;
+        assert_eq!(uptime.down_ms, outages.iter().map(|o| o.ms).sum::<u64>());
+        let ended: Vec<&DownSpan> = outages.iter().filter(|o| o.until.is_some()).collect();
+        let ended_ms: u64 = ended.iter().map(|o| o.ms).sum();
+        let longest_ms = outages.iter().map(|o| o.ms).max().unwrap_or(0);
+        (outages.len() as u64, longest_ms / 1_000, ended.len() as u64, ended_ms / 1_000)
+    }
+
+    #[test]
+    fn only_measured_time_counts_as_outage() {
+        for (seen, expected) in [
+            ("", (0, 0, 0, 0)),
+            ("uuuuuuuuuuuu", (0, 0, 0, 0)),
+            ("uuuddduuuddu", (2, 3, 2, 5)),
+            // Under way before the window; ended before it.
+            ("dddduuuuuuuu", (1, 2, 1, 2)),
+            ("dduuuuuuuuuu", (0, 0, 0, 0)),
+            // Still under way at the window's end, whatever comes after.
+            ("uuuddduuuudd", (2, 3, 1, 3)),
+            ("uuuuuuuuuudduuu", (1, 2, 0, 0)),
+            ("dddddddddddddd", (1, 10, 0, 0)),
+            // Interrupted by time that was not measured, in which it may end.
+            ("uuudd...dduu", (1, 4, 1, 4)),
+            ("uuudd??ddduu", (1, 5, 1, 5)),
+            ("uuudd...uuuu", (1, 2, 1, 2)),
+            ("uuudd.......", (1, 2, 0, 0)),
+            ("uuuddsssdduu", (2, 2, 2, 4)),
+        ] {
+            assert_eq!(of(DownWhen::Majority, &[seen], &[]), expected, "{seen}");
+        }
+    }
+
+    #[test]
+    fn down_when_says_how_many_agents_decide() {
+        use DownWhen::{All, Any, AtLeast, Majority};
+        let seen = ["uuudddduuuuu", "uuuuudddduuu", "uuuuuuuuuuuu"];
+        for (rule, agents, expected) in [
+            (Any, 2, (1, 6, 1, 6)),
+            (All, 2, (1, 2, 1, 2)),
+            (Majority, 2, (1, 2, 1, 2)),
+            (Any, 3, (1, 6, 1, 6)),
+            (All, 3, (0, 0, 0, 0)),
+            (Majority, 3, (1, 2, 1, 2)),
+            (AtLeast(2), 3, (1, 2, 1, 2)),
+            (AtLeast(3), 3, (0, 0, 0, 0)),
+        ] {
+            assert_eq!(of(rule, &seen[..agents], &[]), expected, "{rule:?} {agents}");
+        }
+        // An agent does not count while it has no results.
+        for (other, expected) in
+            [("uuuu....uuuu", (1, 3, 1, 3)), ("uuuuuuuuu...", (0, 0, 0, 0)), ("", (1, 4, 1, 4))]
+        {
+            assert_eq!(of(All, &[seen[0], other], &[]), expected, "{other}");
+        }
+    }
+
+    #[test]
+    fn excluded_times_shorten_an_outage() {
+        let seen = ["uuudddddduuu"];
+        for (excluded, expected) in [
+            (&[(4, 6)][..], (1, 4, 1, 4)),
+            (&[(0, 5)], (1, 4, 1, 4)),
+            (&[(3, 9)], (0, 0, 0, 0)),
+            (&[(8, 12)], (1, 5, 0, 0)),
+            (&[(2, 4), (5, 6), (8, 9)], (1, 3, 1, 3)),
+        ] {
+            let got = of(DownWhen::Majority, &seen, excluded);
+            assert_eq!(got, expected, "{excluded:?}");
+        }
+        // An answer within an excluded time does not end the outage.
+        let got = of(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
+        assert_eq!(got, (1, 4, 1, 4));
+    }
+}

@@ -1,0 +1,188 @@
+//! Accepts agents that connect to this manager. Agents that are not in the fleet file, or that have
+//! no valid key, are refused. The log reports that once.
+
+use std::cell::OnceCell;
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::sync::Arc;
+
+use crate::base::error::{Error, Result};
+use crate::manager::collect::link::Link;
+use crate::manager::runtime::Core;
+use crate::manager::store::invitations;
+use crate::model::Name;
+use crate::model::config::{Contact, KeyRule};
+use crate::model::key::Key;
+use crate::net::connection_limiter::{self, Door};
+use crate::net::link::channel::{self, NoChannel};
+use crate::net::link::protocol::Open;
+use crate::net::link::protocol::handshake::Refusal;
+use crate::net::listen;
+use crate::sys::clock;
+
+/// Starts accepting agents on `addr`, and returns the bound address.
+pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
+    let joined = Arc::clone(core);
+    let notifier = Arc::clone(core);
+    let door = Door::of_links(move |line| notifier.notice(line));
+    // Once an agent is authenticated, its link takes over.
+    let greet = move |stream, peer| greet(&joined, &door, stream, peer);
+    let bound = listen::start(addr, "join", connection_limiter::THREADS_MAX, greet)?;
+    core.listens_on.get_or_init(|| bound);
+    Ok(bound)
+}
+
+fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr) {
+    let stream = Arc::new(stream);
+    let Some(pass) = door.admit(&stream, peer) else {
+        return;
+    };
+    // The handshake fills in the agent's name and link. An invited agent has no link yet.
+    let named = OnceCell::new();
+    let link = OnceCell::new();
+    let answered = channel::answer(
+        stream,
+        &core.me(),
+        |open| {
+            let name = open.agent.as_ref();
+            let name = name.ok_or_else(|| Refusal::silent("it does not say which agent it is"))?;
+            let name = named.get_or_init(|| name.clone());
+            if let Some(key) = invitation(core, name, open) {
+                return Ok(Some(key));
+            }
+            let (found, key) = link_of(core, name, open, peer.ip())?;
+            link.get_or_init(|| found);
+            Ok(key)
+        },
+        |hello, key, fresh| match link.get() {
+            Some(link) => link.check_instance(hello),
+            None => {
+                let data = core.data();
+                let name = &hello.name;
+                let joined = core.change_keys(|| {
+                    // Another connection may have used the invitation since this handshake began.
+                    let known =
+                        key.and_then(|k| invitations::find(data, name, k.id(), clock::wall()));
+                    known.ok_or_else(|| Error::new("its invitation is not valid"))?;
+                    invitations::accept(data, name, *fresh)
+                });
+                joined.map_err(|error| Refusal::explained(error.to_string()))
+            }
+        },
+    );
+    match (answered, named.get()) {
+        (Ok((channel, ())), Some(name)) => {
+            pass.proved(channel.key.is_some());
+            match link.get() {
+                Some(link) => link.arrive(channel),
+                None => core.notice(format!("agent {name} has joined with its invitation")),
+            }
+        }
+        (Err(NoChannel::Failed(error)), None) => pass.failed(&error),
+        // This is reported only once, however often the agent retries.
+        (Err(NoChannel::Failed(error) | NoChannel::Refused(error)), Some(name)) => {
+            core.failed(format!("agent {name} asks to join: {error}"));
+        }
+        _ => {}
+    }
+}
+
+/// Returns the invitation key that the agent presents, if it is valid and the agent is in the fleet
+/// file.
+fn invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
+    let fleet = core.fleet();
+    fleet.invited.iter().chain(&fleet.agents).find(|agent| agent.name == *name)?;
+    invitations::find(core.data(), name, open.key?, clock::wall())
+}
+
+/// Returns the named agent's link and key, or the reason for refusing the connection.
+fn link_of(
+    core: &Core,
+    name: &Name,
+    open: &Open,
+    from: IpAddr,
+) -> Result<(Arc<Link>, Option<Key>), Refusal> {
+    let link = core.link_named(name).filter(|link| !link.is_leaving());
+    let is_invited = core.fleet().invited.iter().any(|agent| agent.name == *name);
+    let why =
+        if is_invited { "its invitation is not valid" } else { "it is not in the fleet file" };
+    let link = link.ok_or_else(|| Refusal::unauthentic(why))?;
+    if link.contact != Contact::DialsIn {
+        let text = "the fleet file has an address for it, not \"dials_in\": true";
+        return Err(Refusal::unauthentic(text));
+    }
+    let may_lack_key =
+        from.to_canonical().is_loopback() || core.options.key_rule == KeyRule::Waived;
+    if link.key_file.is_none() && !may_lack_key {
+        return Err(Refusal::unauthentic(format!(
+            "it comes from beyond loopback, and has no key: run tcpmon-manager invite {name}"
+        )));
+    }
+    let key = link.pick(open)?;
+    Ok((link, key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::shared::ManagerOptions;
+    use crate::net::link::protocol::VERSION;
+    use crate::sys::clock::simulated as time;
+    use crate::sys::files;
+
+    #[test]
+    fn an_invited_agent_is_on_the_board_once_it_has_joined() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+        let (path, attic) = (dir.path().join("fleet.json"), "attic".parse::<Name>().unwrap());
+        invitations::invite(dir.path(), &attic, false).unwrap();
+        let own = invitations::key_file(dir.path(), &attic);
+        let by_hand = dir.path().join("by-hand.key");
+        files::replace(&by_hand, &std::fs::read(&own).unwrap()).unwrap();
+        let on_board = || {
+            let now = core.snapshot(core.now());
+            let agents: Vec<Name> = now.agents.into_iter().map(|agent| agent.name).collect();
+            let rows: Vec<Name> = now.rows.into_iter().map(|row| row.agent).collect();
+            assert_eq!(rows, agents);
+            (agents.contains(&attic), now.invited.contains(&(attic.clone(), true)))
+        };
+        let by_hand = format!(r#","key_file":{by_hand:?}"#);
+        for (key_file, expected) in [(&*by_hand, (true, false)), ("", (false, true))] {
+            let text = format!(
+                r#"{{"agents":[{{"name":"attic","dials_in":true{key_file}}}],
+                    "local":true,"targets":["web h:80"]}}"#
+            );
+            files::replace(&path, text.as_bytes()).unwrap();
+            core.load(&path).unwrap();
+            assert_eq!(on_board(), expected, "{key_file:?}");
+        }
+        core.change_keys(|| invitations::accept(dir.path(), &attic, [7; 32])).unwrap();
+        assert_eq!(on_board(), (true, false));
+    }
+
+    #[test]
+    fn an_agent_without_a_key_must_be_local_unless_keys_are_waived() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let fleet = dir.path().join("fleet.json");
+        let text = r#"{"agents":[{"name":"attic","dials_in":true}]}"#;
+        files::replace(&fleet, text.as_bytes()).unwrap();
+        let attic: Name = "attic".parse().unwrap();
+        let open =
+            Open { version: VERSION, agent: Some(attic.clone()), key: None, public: [7; 32] };
+        for (key_rule, elsewhere) in [(KeyRule::Required, false), (KeyRule::Waived, true)] {
+            let options = ManagerOptions { key_rule, ..ManagerOptions::of_test(dir.path()) };
+            let core = Core::assemble(options, None).unwrap();
+            core.load(&fleet).unwrap();
+            for (from, expected) in [
+                ("127.0.0.1", true),
+                ("::ffff:127.0.0.1", true),
+                ("192.0.2.7", elsewhere),
+                ("::ffff:192.0.2.7", elsewhere),
+            ] {
+                let link = link_of(&core, &attic, &open, from.parse().unwrap());
+                assert_eq!(link.is_ok(), expected, "{from} {key_rule:?}");
+            }
+        }
+    }
+}

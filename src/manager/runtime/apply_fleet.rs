@@ -1,0 +1,245 @@
+//! Applies a fleet atomically: every step that can fail happens before anything is changed.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::{Core, FleetFile, lock};
+use crate::base::error::{Error, Result};
+use crate::manager::collect::link::Link;
+use crate::manager::fleet_file;
+use crate::manager::store::agent_state::{self, AgentState};
+use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::invitations;
+use crate::manager::store::{replay, run_log};
+use crate::model::config::{self, Contact, FLEET_BYTES_MAX, Fleet, FleetAgent};
+use crate::model::{Id, Name, Wall};
+use crate::sys::files::{self, Holder, KeyFile};
+
+type Links = BTreeMap<Name, Arc<Link>>;
+
+impl Core {
+    /// Applies `fleet` to the board, the links and the agents' configurations. The caller must hold
+    /// the lock on [`Core::file`].
+    pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
+        fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
+        let links = self.links_for(&fleet)?;
+        let mut board = self.board();
+        board.set_fleet(&fleet, self.now());
+        board.is_filling = true;
+        drop(board);
+        self.replace_links(&fleet, &links);
+        self.follow_names(&fleet.edits);
+        self.set_fleet(fleet);
+        self.board().is_filling = false;
+        let fleet = self.fleet();
+        let silences = self.silences();
+        // The threads started below read the fleet, so it has to be set first.
+        for (name, link) in &links {
+            link.want(&config::agent_config_json(&fleet.targets_for(name)));
+        }
+        let alerts = self.receivers.set_rules(self, &fleet);
+        let exports = self.exports.set_rules(self, &fleet.export);
+        for outcome in [alerts, exports] {
+            let notices = outcome.unwrap_or_else(|error| vec![error.to_string()]);
+            for notice in notices {
+                self.notice(notice);
+            }
+        }
+        // Evaluate now, so that the next query sees states instead of unevaluated targets.
+        let now = self.now();
+        self.board().settle(now, &silences.muted(&fleet, now));
+        self.bell.ring();
+        Ok(())
+    }
+
+    /// Runs `change`, which modifies agent keys or invitations, and then reapplies the fleet so
+    /// that a newly joined agent becomes active. Calls are serialized.
+    pub fn change_keys<T>(self: &Arc<Core>, change: impl FnOnce() -> Result<T>) -> Result<T> {
+        let _file = lock(&self.file);
+        let changed = change()?;
+        self.apply(Fleet::clone(&self.fleet())).map(|()| changed)
+    }
+
+    /// Returns a link for each agent in the fleet, reusing existing ones. A new link is idle until
+    /// its agent's configuration is set.
+    fn links_for(self: &Arc<Core>, fleet: &Fleet) -> Result<Links> {
+        let known = lock(&self.links).clone();
+        let mut links = Links::new();
+        for agent in &fleet.agents {
+            let link = self.link_for(fleet, agent, known.get(&agent.name));
+            let link =
+                link.inspect_err(|_| left_over(&links, &known).for_each(|link| link.stop()))?;
+            links.insert(agent.name.clone(), link);
+        }
+        Ok(links)
+    }
+
+    fn link_for(
+        self: &Arc<Core>,
+        fleet: &Fleet,
+        agent: &FleetAgent,
+        before: Option<&Arc<Link>>,
+    ) -> Result<Arc<Link>> {
+        let name = &agent.name;
+        let joined = invitations::key_file_of(self.data(), agent);
+        let path = joined.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
+        let holder = Holder::ManagerOf(name.clone());
+        let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
+        let path = |key_file: &Option<KeyFile>| Some(key_file.as_ref()?.path.clone());
+        let is_same =
+            |link: &Link| link.contact == agent.contact && path(&link.key_file) == path(&key_file);
+        let saved = match before {
+            Some(link) if is_same(link) && !link.is_leaving() => return Ok(Arc::clone(link)),
+            Some(link) => link.state(),
+            None => AgentState::load_own(self.data(), name)?.unwrap_or_default(),
+        };
+        Link::start(self, name.clone(), agent.contact.clone(), key_file, saved)
+    }
+
+    /// Installs the new links, and stops those that are no longer needed.
+    fn replace_links(&self, fleet: &Fleet, links: &Links) {
+        let before = std::mem::replace(&mut *lock(&self.links), links.clone());
+        for link in left_over(&before, links) {
+            // If another link dials the same address, the agent was only renamed.
+            let is_renamed = link.contact != Contact::DialsIn
+                && links.values().any(|other| other.contact == link.contact);
+            if is_renamed || links.contains_key(&link.name) { link.stop() } else { link.leave() }
+        }
+        let histories = replay::histories(self.data());
+        for link in links.values().filter(|link| !before.contains_key(&link.name)) {
+            let filled = histories.as_ref().map_err(Error::clone);
+            if let Err(error) =
+                filled.and_then(|histories| self.replay_history(fleet, link, histories))
+            {
+                self.notice(format!("agent {}: its last hour was skipped: {error}", link.name));
+            }
+        }
+    }
+
+    /// Replays an agent's recent history onto the board, and then restores its last saved states.
+    fn replay_history(
+        &self,
+        fleet: &Fleet,
+        link: &Link,
+        histories: &[(Name, Id, PathBuf)],
+    ) -> Result<()> {
+        let agent = &link.name;
+        let state = link.state();
+        let now = self.now();
+        let until = if state.saved == Wall(0) { now } else { state.saved.min(now) };
+        let since = until.before(fleet.looks_back());
+        self.board().covers_from(agent, since);
+        for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
+            let clocks = Clocks::new(&state, *id);
+            // Lock the board per record, because this may read an hour of history.
+            replay::replay(dir, &clocks, since, |epoch, record| {
+                let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
+                self.board().replay(agent, epoch, &record, manager_time, now);
+                link.note_judged(epoch, record.seq);
+            })?;
+        }
+        let mut board = self.board();
+        state.states.iter().for_each(|known| board.restore(agent, known, state.saved));
+        Ok(())
+    }
+
+    /// Discards the data of removed targets and agents. Targets are hidden from the stored history,
+    /// and agents' keys and histories are deleted.
+    pub fn forget(self: &Arc<Core>, mut names: Vec<Name>) -> Result<()> {
+        let mut file = lock(&self.file);
+        let data = self.data();
+        let mut fleet = Fleet::clone(&self.fleet());
+        let has_left = |name: &Name| names.contains(name) && self.link_named(name).is_none();
+        for name in names.iter().filter(|name| has_left(name)) {
+            invitations::revoke(data, name)?;
+        }
+        for (agent, id, dir) in
+            replay::histories(data)?.into_iter().filter(|(agent, ..)| has_left(agent))
+        {
+            *self.history(id).lock().expect("history") = None;
+            files::remove_dir(&dir)?;
+            files::remove(&run_log::path(data, id))?;
+            files::remove(&agent_state::path(data, &agent))?;
+        }
+        names.retain(|name| fleet.target(name).is_none());
+        let edits = fleet.forget(&names, self.now());
+        fleet_file::set_edits(&mut fleet, edits);
+        self.apply(fleet)?;
+        file.unsaved = files::read_bounded(&fleet_file::copy_place(data), FLEET_BYTES_MAX).ok();
+        drop(file);
+        self.save_fleet_copy();
+        self.save_announced();
+        Ok(())
+    }
+
+    /// Reloads the fleet file immediately if it has changed, and returns any load error.
+    pub fn load_changes(self: &Arc<Core>) -> Result<()> {
+        self.watch_file();
+        self.trouble().map_or(Ok(()), Err)
+    }
+
+    /// Loads the fleet file at startup. If it is invalid, for example after a power cut, the last
+    /// version that loaded successfully is used instead.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file doesn't exist, or if it is invalid and there is no usable earlier version.
+    pub fn start_with(self: &Arc<Core>, path: &Path) -> Result<()> {
+        let Err(error) = self.load(path) else {
+            return Ok(());
+        };
+        let last = fleet_file::last(self.data(), path, self.options.key_rule, self.now());
+        let fleet = match last {
+            Some(fleet) if files::exists(path) => fleet,
+            _ => return Err(error),
+        };
+
+        let mut file = lock(&self.file);
+        self.apply(fleet).map_err(|_| error.clone())?;
+        file.path = Some(path.to_path_buf());
+        self.reject_file(&mut file, &path.display().to_string(), error);
+        Ok(())
+    }
+
+    /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
+    /// may be in a file that the fleet file refers to.
+    pub(super) fn watch_file(self: &Arc<Core>) {
+        let FleetFile { path: Some(path), stamp: before, trouble, .. } = lock(&self.file).clone()
+        else {
+            return;
+        };
+        let stamp = files::stamp(&path);
+        // If the clock was set back to before the last edit, reload so that the edit applies from
+        // now.
+        let is_in_time = self.fleet().edits.latest <= self.now();
+        if stamp == before && trouble.is_none() && is_in_time {
+            return;
+        }
+        let changed = format!("{} changed on disk", path.display());
+        match self.load(&path) {
+            Ok(()) => self.notice(format!("{changed}: loaded")),
+            Err(error) => {
+                let mut file = lock(&self.file);
+                file.stamp = stamp;
+                self.reject_file(&mut file, &changed, error);
+            }
+        }
+    }
+
+    /// Records that the file was rejected, and reports the error unless it is unchanged.
+    fn reject_file(&self, file: &mut FleetFile, what: &str, error: Error) {
+        if file.trouble.as_ref() != Some(&error) {
+            self.notice(format!("{what}: not loaded; the previous configuration stays active"));
+            error.to_string().lines().for_each(|line| self.notice(line.to_string()));
+            file.trouble = Some(error);
+        }
+    }
+}
+
+/// Returns the links in `links` that are not in `kept`.
+fn left_over<'l>(links: &'l Links, kept: &'l Links) -> impl Iterator<Item = &'l Arc<Link>> {
+    let is_kept =
+        |link: &Arc<Link>| kept.get(&link.name).is_some_and(|kept| Arc::ptr_eq(kept, link));
+    links.values().filter(move |link| !is_kept(link))
+}

@@ -1,0 +1,274 @@
+//! The core of a running manager, which starts the worker threads and owns the agent links. The
+//! menu, `watch` and `serve` all use it.
+
+pub mod accept_agents;
+mod apply_fleet;
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use crate::base::error::{Error, Result};
+use crate::manager::alerts::dispatcher::Receivers;
+use crate::manager::board::rounds::{self, Rounds};
+use crate::manager::board::{Look, Snapshot};
+use crate::manager::collect::link::Link;
+use crate::manager::exporter::Exports;
+use crate::manager::fleet_file;
+use crate::manager::shared::{ManagerOptions, Shared, reading};
+use crate::manager::store::invitations;
+use crate::model::config::FleetAgent;
+use crate::model::{Name, Wall};
+use crate::sys::clock;
+use crate::sys::clock::steady::ClockChange;
+use crate::sys::files::{self, DirLock, Stamp};
+use crate::sys::threads::{self, STACK_BYTES, lock};
+
+/// How often to check whether the fleet file has changed.
+const WATCH_EVERY: Duration = Duration::from_secs(2);
+/// Number of housekeeping rounds between two retention passes. Agent state is saved at the same
+/// interval, because saving it more often would account for half of all disk writes.
+const RETAIN_ROUNDS: u64 = 60;
+
+/// The state of the file from which the current fleet was loaded.
+#[derive(Clone, Default)]
+struct FleetFile {
+    path: Option<PathBuf>,
+    stamp: Option<Stamp>,
+    /// The error from the last attempt to load the file. Loading is retried while this is set.
+    trouble: Option<Error>,
+    /// The loaded contents, until a copy has been saved for the next start.
+    unsaved: Option<Vec<u8>>,
+}
+
+pub struct Core {
+    shared: Arc<Shared>,
+    /// The lock on the data directory, until [`Core::stay`] takes it over.
+    lock: Mutex<Option<DirLock>>,
+    file: Mutex<FleetFile>,
+    links: Mutex<BTreeMap<Name, Arc<Link>>>,
+    pub receivers: Receivers,
+    pub exports: Exports,
+}
+
+impl Deref for Core {
+    type Target = Arc<Shared>;
+
+    fn deref(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+}
+
+impl Core {
+    /// Locks the data directory and starts the worker threads. No fleet is loaded yet.
+    pub fn start(options: ManagerOptions) -> Result<Arc<Core>> {
+        let lock = files::take_dir(&options.data)?;
+        let core = Core::assemble(options, Some(lock))?;
+        let keeper = Arc::clone(&core);
+        let judge = Arc::clone(&core);
+        threads::start("keeper", STACK_BYTES, || keeper.housekeeping_loop())?;
+        threads::start("judge", STACK_BYTES, || judge.judge())?;
+        Ok(core)
+    }
+
+    /// Creates a manager without starting its worker threads.
+    pub(super) fn assemble(options: ManagerOptions, lock: Option<DirLock>) -> Result<Arc<Core>> {
+        for part in ["agents", "alerts", "history"] {
+            files::ensure_dir(&options.data.join(part))?;
+        }
+        Ok(Arc::new(Core {
+            shared: Arc::new(Shared::load(options)?),
+            lock: Mutex::new(lock),
+            file: Mutex::default(),
+            links: Mutex::default(),
+            receivers: Receivers::default(),
+            exports: Exports::default(),
+        }))
+    }
+
+    /// Watches for the data directory being unmounted or remounted. `listen` is called to reopen
+    /// the control socket when the directory returns.
+    pub fn stay(self: &Arc<Core>, listen: fn(&Arc<Core>)) -> Result<()> {
+        let core = Arc::clone(self);
+        let lock = lock(&self.lock).take();
+        let back = move || {
+            listen(&core);
+            Ok(())
+        };
+        lock.map_or(Ok(()), |lock| files::stay(self.data(), lock, self.identity.id, back))
+    }
+
+    pub fn link_named(&self, name: &Name) -> Option<Arc<Link>> {
+        lock(&self.links).get(name).cloned()
+    }
+
+    /// Returns the path of the current fleet file, or `None` if none has been loaded.
+    pub fn path(&self) -> Option<PathBuf> {
+        lock(&self.file).path.clone()
+    }
+
+    /// Reads a fleet file and applies it.
+    ///
+    /// # Errors
+    ///
+    /// The error lists every problem, one per line. The current fleet is then unchanged.
+    pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
+        let stamp = files::stamp(path);
+        let bytes = fleet_file::bytes_of(path)?;
+        let mut fleet = fleet_file::checked(&bytes, path, self.options.key_rule)?;
+        let mut file = lock(&self.file);
+        let before = self.fleet();
+        let mut changes = Vec::new();
+        if file.path.is_some() {
+            let edits = fleet.edits_since(&before, self.now());
+            fleet_file::set_edits(&mut fleet, edits);
+            changes = fleet.changes_since(&before);
+        } else {
+            fleet_file::remember(&mut fleet, &bytes, self.data(), self.now());
+        }
+        self.apply(fleet)?;
+        for change in changes {
+            self.notice(change);
+        }
+        let path = Some(path.to_path_buf());
+        *file = FleetFile { path, stamp, trouble: None, unsaved: Some(bytes) };
+        drop(file);
+        self.save_fleet_copy();
+        Ok(())
+    }
+
+    /// Saves a copy of the loaded fleet file for the next start. A failure, such as a full disk, is
+    /// retried in the next housekeeping round.
+    fn save_fleet_copy(&self) {
+        let mut file = lock(&self.file);
+        if let (Some(path), Some(bytes)) = (&file.path, &file.unsaved) {
+            match fleet_file::keep(self.data(), path, bytes, &self.fleet().edits.text) {
+                Ok(()) => file.unsaved = None,
+                Err(error) => self.failed(error.to_string()),
+            }
+        }
+    }
+
+    fn housekeeping_loop(self: Arc<Core>) {
+        for round in 1.. {
+            clock::sleep(WATCH_EVERY);
+            self.keep_once(round);
+        }
+    }
+
+    /// Runs one housekeeping round. Rounds are numbered from 1.
+    pub(super) fn keep_once(self: &Arc<Core>, round: u64) {
+        self.watch_file();
+        self.save_fleet_copy();
+        self.end_silences();
+        self.save_announced();
+        let is_retaining = round % RETAIN_ROUNDS == 0;
+        // Save in the first round too, so that a host without a real-time clock has a recent lower
+        // bound for the time after a reboot.
+        let is_saving = is_retaining || round == 1;
+        for link in self.all_links() {
+            link.check_key();
+            if is_saving {
+                if let Err(error) = link.save_if_changed() {
+                    self.failed(error.to_string());
+                }
+            }
+        }
+        if is_retaining {
+            self.retain();
+            self.save_runs();
+        }
+    }
+
+    /// Makes every receiver save its messages and deliver them with `send`. Returns when the next
+    /// delivery is due.
+    #[cfg(test)]
+    pub(super) fn deliver_all(
+        &self,
+        send: &mut dyn FnMut(&crate::model::alert::Notification) -> Result<(), String>,
+    ) -> crate::model::Mono {
+        self.receivers.turn_all(self, send)
+    }
+
+    /// Returns a copy of the list of links, so that callers don't hold its lock while they wait for
+    /// a link.
+    pub(super) fn all_links(&self) -> Vec<Arc<Link>> {
+        lock(&self.links).values().cloned().collect()
+    }
+
+    /// Returns the size on disk, in bytes, of each open history.
+    pub fn history_bytes(&self) -> Vec<(Name, u64)> {
+        let bytes = |link: Arc<Link>| {
+            let slot = self.history(link.state().id?);
+            let history = lock(&slot);
+            Some((link.name.clone(), history.as_ref()?.bytes()))
+        };
+        self.all_links().into_iter().filter_map(bytes).collect()
+    }
+
+    /// Returns the error from the last attempt to load the fleet file, or `None` if it succeeded.
+    pub fn trouble(&self) -> Option<Error> {
+        lock(&self.file).trouble.clone()
+    }
+
+    /// Returns a snapshot of the board, including invited agents that haven't joined yet.
+    pub fn snapshot(&self, now: Wall) -> Snapshot {
+        let mut snapshot = self.board().snapshot(now);
+        let invited = |FleetAgent { name, .. }: &FleetAgent| {
+            (name.clone(), invitations::is_good(self.data(), name, now))
+        };
+        snapshot.invited = self.fleet().invited.iter().map(invited).collect();
+        snapshot
+    }
+
+    /// Runs the evaluation thread, which updates the board when results arrive and at least once a
+    /// second. It never waits for the disk or a receiver while it holds the board's lock.
+    fn judge(self: Arc<Core>) {
+        let mut rounds = Rounds::default();
+        loop {
+            let generation = self.bell.heard();
+            self.judge_once(&mut rounds);
+            clock::sleep(rounds::GAP);
+            self.bell.wait(generation, clock::mono().after(rounds.rest(self.now())));
+        }
+    }
+
+    pub(super) fn judge_once(&self, rounds: &mut Rounds) {
+        self.watch_clock();
+        let now = self.now();
+        let fleet = self.fleet();
+        let silences = self.silences();
+        let receivers = self.receivers.facts();
+        let mut board = self.board();
+        board.receivers = receivers;
+        board.storing = self.is_storing().then(|| self.options.name.clone());
+        let muted = silences.muted(&fleet, now);
+        let observe = |look: &Look<'_>| self.receivers.observe(&self.options.name, look);
+        let has_events = rounds.turn(&mut board, &muted, now, observe);
+        drop(board);
+        if has_events {
+            self.bell.ring();
+        }
+    }
+
+    /// Tracks the system clock, so that the manager's own time doesn't jump when the clock is set.
+    /// If a change is accepted, all timestamps in memory are shifted to match.
+    fn watch_clock(&self) {
+        let change = lock(&self.time).look(reading());
+        if let Some(ClockChange::Set(by_ms)) = change {
+            self.board().move_times(by_ms);
+            self.receivers.move_times(by_ms);
+            self.all_links().iter().for_each(|link| link.move_times(by_ms));
+            self.retold.fetch_add(1, Ordering::Relaxed);
+        }
+        if let Some(change) = change {
+            self.notice(change.to_string());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

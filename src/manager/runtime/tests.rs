@@ -1,0 +1,208 @@
+//! The manager's own time when the host's clock is wrong, and failures that repeat.
+
+use super::*;
+use crate::agent::simulated::sample;
+use crate::manager::silences::Ask;
+use crate::model::record::{Body, Record};
+use crate::model::{Epoch, Mono};
+use crate::sys::clock::simulated as time;
+use crate::sys::files::simulated as disk;
+
+/// In milliseconds: the right time when a test begins, and an hour.
+const T0: i64 = 1_800_000_000_000;
+const HOUR: i64 = 3_600_000;
+
+/// A manager in simulated time whose only agent is never reached.
+struct Played {
+    core: Arc<Core>,
+    second: u64,
+    rounds: Rounds,
+    is_judging: bool,
+    /// Alerts and notices, each with its second.
+    said: Vec<(u64, String)>,
+}
+
+impl Played {
+    fn start(second: u64) -> Played {
+        time::set_mono(Mono(second * 1_000_000));
+        let options = ManagerOptions::of_test(Path::new("/manager"));
+        let core = Core::assemble(options, None).unwrap();
+        let fleet = r#"{"agents":[{"name":"a","address":"127.0.0.1:1"}],
+            "targets":[{"name":"db","address":"127.0.0.1:2"},
+                {"name":"nas","address":"127.0.0.1:3","interval":"1h"}],
+            "alerts":[{"name":"ops","run":["x"],"group_wait":"0s","repeat":"2h"},
+                {"name":"watchdog","run":["x"],"on":["alive"],"repeat":"1m"}]}"#;
+        let path = Path::new("/fleet.json");
+        files::replace(path, fleet.as_bytes()).unwrap();
+        core.load(path).unwrap();
+        Played { core, second, rounds: Rounds::default(), is_judging: true, said: Vec::new() }
+    }
+
+    /// Runs the manager until second `until`, while the host's clock is wrong by `off_ms`.
+    fn run(&mut self, until: u64, off_ms: i64) {
+        time::set_wall_at_zero(T0 + off_ms);
+        for second in self.second..until {
+            time::set_mono(Mono(second * 1_000_000));
+            let said = &mut self.said;
+            if self.is_judging {
+                self.core.judge_once(&mut self.rounds);
+            }
+            self.core.keep_once(1 + second % 30);
+            self.core.deliver_all(&mut |message| {
+                said.push((second, message.text()));
+                Ok(())
+            });
+            let notices = self.core.take_notices().into_iter();
+            said.extend(notices.map(|notice| (second, notice)));
+        }
+        self.second = until;
+    }
+
+    fn silence(&self, lasting: Duration) {
+        let until = self.core.now().after(lasting);
+        let targets = vec!["db".parse().unwrap()];
+        self.core
+            .mute(
+                &Ask::Silence { targets, from: None, until, until_up: false, note: String::new() },
+                "",
+            )
+            .unwrap();
+        self.core.take_notices();
+    }
+}
+
+#[test]
+fn clock_jumps_are_reported_and_cause_no_early_alerts() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    time::set_wall_at_zero(T0);
+    let mut played = Played::start(0);
+    played.silence(Duration::from_secs(3600));
+    played.run(10, 0);
+    played.run(80, 960 * HOUR);
+    played.run(100, 0);
+    // This time the clock stays ahead.
+    played.run(7_300, HOUR);
+    let expected = [
+        (10, "this host's clock is 40d ahead, and is ignored for now"),
+        (60, "agent a away"),
+        (80, "this host's clock is right again"),
+        (100, "this host's clock is 1h ahead, and is ignored for now"),
+        (400, "this host's clock is used again: time moves 1h forward"),
+        (7_260, "agent a away"),
+    ];
+    let expected = expected.map(|(second, text)| (second, text.to_string()));
+    assert_eq!(played.said, expected);
+}
+
+/// What stops from one moment to the next.
+#[derive(PartialEq)]
+enum Stopped {
+    Nothing,
+    Results,
+    Disk,
+    History,
+    Judge,
+}
+
+#[test]
+fn a_manager_is_alive_while_results_come_and_are_judged_and_stored() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    time::set_wall_at_zero(T0);
+    let mut played = Played::start(0);
+    let agent = "a".parse().unwrap();
+    for (until, stopped, expected) in [
+        (200, Stopped::Nothing, &[0, 60, 120, 180][..]),
+        // What came last counts for three intervals, whatever comes of nas once an hour.
+        (400, Stopped::Results, &[]),
+        (500, Stopped::Nothing, &[400, 460]),
+        (700, Stopped::Disk, &[]),
+        (800, Stopped::Nothing, &[725, 785]),
+        (1000, Stopped::History, &[]),
+        (1100, Stopped::Nothing, &[1028, 1088]),
+        (1300, Stopped::Judge, &[]),
+        (1400, Stopped::Nothing, &[1300, 1360]),
+    ] {
+        let fails = (stopped == Stopped::Disk).then_some((0, disk::Failing::Full));
+        disk::with(|disk| disk.fail(Path::new("/manager"), fails));
+        played.said.clear();
+        while played.second < until {
+            let second = played.second;
+            let db = (second % 10 == 0 && stopped != Stopped::Results).then_some("db");
+            for target in db.into_iter().chain((second == 200).then_some("nas")) {
+                let target = target.parse().unwrap();
+                let sample = sample(&target, Duration::ZERO, None, Duration::ZERO);
+                let record = Record { seq: second + 1, at: sample.at, body: Body::Result(sample) };
+                let now = played.core.now();
+                played.core.board().record(&agent, Epoch(1), &record, |at| at, now);
+            }
+            if stopped == Stopped::History {
+                played.core.make_way(&agent, &Error::new("disk full"));
+            }
+            played.is_judging = stopped != Stopped::Judge;
+            played.run(second + 1, 0);
+        }
+        let alive = played.said.iter().filter(|(_, text)| text == "manager main is alive");
+        assert_eq!(alive.map(|(second, _)| *second).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn a_manager_started_in_1970_uses_its_last_saved_time() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    time::set_wall_at_zero(T0);
+    let mut played = Played::start(0);
+    played.silence(Duration::from_secs(3600));
+    played.run(10, 0);
+    drop(played);
+    time::set_wall_at_zero(0);
+    let mut played = Played::start(1_000);
+    let db = "db".parse().unwrap();
+    let (fleet, now) = (played.core.fleet(), played.core.now());
+    assert!(played.core.silences().muted(&fleet, now).cause((&db, None), now).is_some());
+    played.run(1_030, -T0);
+    // Now the network has set the clock.
+    played.run(1_040, 0);
+    assert_eq!(played.core.now(), clock::wall());
+    played.run(3_700, 0);
+    let said: Vec<_> = played.said.iter().map(|(at, text)| (*at, text.as_str())).collect();
+    let [(1_000, unset), (1_030, set), (1_060, "agent a away")] = said[..] else {
+        panic!("{said:?}");
+    };
+    assert!(unset.ends_with("behind, and is ignored for now"));
+    assert!(set.starts_with("this host's clock is used again"), "{set}");
+}
+
+#[test]
+fn a_repeated_failure_is_reported_once() {
+    let _time = time::start(1);
+    let data = tempfile::tempdir().unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
+    // A directory in place of the file makes every write fail.
+    std::fs::create_dir(data.path().join("events.json")).unwrap();
+    core.board().note("something".to_string(), Wall(1));
+    for (minute, count) in [(0, 2), (1, 0), (4, 0), (8, 0), (14, 1)] {
+        time::set_mono(Mono(0).after(Duration::from_secs(60 * minute)));
+        core.keep_once(1);
+        assert_eq!(core.take_notices().len(), count, "minute {minute}");
+    }
+}
+
+#[test]
+fn a_fleet_is_copied_once_and_in_force_before() {
+    let dir = tempfile::tempdir().unwrap();
+    let (file, data) = (dir.path().join("fleet.json"), dir.path().join("data"));
+    std::fs::write(&file, r#"{"targets":["db 127.0.0.1:2"],"agents":[]}"#).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
+    let copy = fleet_file::copy_place(&data);
+    // A directory in its place makes every write fail, as a full disk does.
+    std::fs::create_dir(&copy).unwrap();
+    core.load(&file).unwrap();
+    assert_eq!((core.fleet().targets.len(), core.take_notices().len()), (1, 1));
+    std::fs::remove_dir(&copy).unwrap();
+    core.keep_once(1);
+    assert_eq!(std::fs::read(&copy).unwrap(), std::fs::read(&file).unwrap());
+    let written = files::stamp(&copy);
+    core.load(&file).unwrap();
+    core.keep_once(1);
+    assert_eq!(files::stamp(&copy), written);
+}

@@ -1,5 +1,0 @@
-//! Renders the manager's state as tables, live view frames and JSON.
-
-pub mod json;
-pub mod places;
-pub mod view;

@@ -1,0 +1,214 @@
+//! The manager's persistent state for each agent, in `agents/NAME.json`.
+//!
+//! The state holds the agent's id, the records that it announced, evidence about its clock, and the
+//! states of its targets. The manager resumes from it after a restart, and commands need it to read
+//! the histories.
+
+use std::path::{Path, PathBuf};
+
+use crate::base::error::Result;
+use crate::base::json::object_fields;
+use crate::manager::board::RowState;
+use crate::model::{Epoch, Id, Name, Wall};
+use crate::net::link::protocol::EpochRange;
+use crate::sys::files;
+use crate::sys::log;
+
+object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
+    boots, compared_up_ms, otherwise_ms, away or Vec::new(); has_compared);
+
+/// Maximum number of disconnections kept per agent. The oldest are dropped first.
+const AWAY_MAX: usize = 100;
+
+/// A period during which the agent was disconnected.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Away {
+    /// When the last message from the agent arrived.
+    pub heard: Wall,
+    /// When the manager noticed the disconnection.
+    pub from: Wall,
+    /// When the agent reconnected, or `None` if it is still disconnected.
+    pub until: Option<Wall>,
+    /// The reason why the connection ended.
+    pub text: String,
+}
+
+object_fields!(Away: heard, from, until, text);
+
+/// The setting of an agent's clock for a range of records. See [`super::clock_correction`].
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ClockSet {
+    pub epoch: Epoch,
+    /// The first record to which this entry applies.
+    pub seq: u64,
+    pub boot: String,
+    /// The agent's wall time minus the host's uptime.
+    pub base_ms: i64,
+    /// The host's uptime at the first and the last record of the range.
+    pub up_ms: Option<(u64, u64)>,
+    /// How far the clock was ahead of the manager's, if a keepalive has measured that.
+    pub ahead_ms: Option<i64>,
+    /// Set by earlier versions if `ahead_ms` was inferred rather than measured.
+    pub is_estimate: Option<bool>,
+    /// If set, steps of the manager's clock no longer change `ahead_ms`.
+    pub is_settled: Option<bool>,
+}
+
+object_fields!(ClockSet: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_estimate, is_settled);
+
+/// The contents of an agent's state file.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AgentState {
+    /// The agent's id, pinned by its first `hello`.
+    pub id: Option<Id>,
+    pub saved: Wall,
+    pub clock_offset_ms: Option<i64>,
+    /// The record ranges that the agent last announced, oldest epoch first.
+    pub announced_epochs: Vec<EpochRange>,
+    pub states: Vec<RowState>,
+    /// The history of the agent's clock, oldest first.
+    pub clock_sets: Vec<ClockSet>,
+    /// The id of the host's latest boot, and its time on the manager's clock.
+    pub boots: Vec<(String, i64)>,
+    /// Whether a keepalive has arrived since the state was loaded. Not saved.
+    pub has_compared: bool,
+    /// The host's uptime at the latest keepalive.
+    pub compared_up_ms: Option<u64>,
+    /// The clock offset for runs that have no entry in `clock_sets`.
+    pub otherwise_ms: Option<i64>,
+    /// The latest disconnections, oldest first.
+    pub away: Vec<Away>,
+}
+
+impl AgentState {
+    /// Returns the number of records that the agent last announced.
+    pub fn held(&self) -> u64 {
+        let ranges = self.announced_epochs.iter();
+        ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()
+    }
+
+    /// Records the start of a disconnection.
+    pub fn left(&mut self, heard: Wall, from: Wall, text: &str) {
+        self.away.drain(..(self.away.len() + 1).saturating_sub(AWAY_MAX));
+        self.away.push(Away { heard, from, until: None, text: text.to_string() });
+    }
+
+    /// Ends the current disconnection, if there is one.
+    pub fn came(&mut self, at: Wall) {
+        if let Some(away) = self.away.last_mut() {
+            away.until.get_or_insert(at);
+        }
+    }
+
+    /// Loads an agent's state. A missing file yields the default state.
+    pub fn load(data: &Path, agent: &Name) -> Result<AgentState> {
+        Ok(files::load(&path(data, agent))?.unwrap_or_default())
+    }
+
+    /// Loads an agent's state for the manager that owns `data`. Moves a damaged file aside and
+    /// returns `None`.
+    pub fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
+        files::load_own(&path(data, agent), "an agent's state")
+    }
+
+    pub fn save(&self, data: &Path, agent: &Name) -> Result<()> {
+        files::keep(&path(data, agent), self)
+    }
+}
+
+/// Returns the latest time at which any agent's state was saved.
+///
+/// This also moves damaged files aside, including those of agents that have left the fleet, because
+/// reports read all of them.
+pub fn last_saved(data: &Path) -> Result<Wall> {
+    let mut last = Wall(0);
+    for agent in names(data)? {
+        match AgentState::load_own(data, &agent) {
+            Ok(state) => last = last.max(state.unwrap_or_default().saved),
+            Err(error) => log::line(error),
+        }
+    }
+    Ok(last)
+}
+
+/// Returns the sorted names of all agents that have a state file.
+pub fn names(data: &Path) -> Result<Vec<Name>> {
+    let files = files::names_in(&data.join("agents"))?;
+    let names = files.iter().filter_map(|file| file.strip_suffix(".json")?.parse().ok());
+    let mut names: Vec<Name> = names.collect();
+    names.sort();
+    Ok(names)
+}
+
+/// Returns the path of an agent's state file.
+pub fn path(data: &Path, agent: &Name) -> PathBuf {
+    data.join("agents").join(format!("{agent}.json"))
+}
+
+/// Returns the directory of an agent's history, which is named after the agent's id.
+pub fn history_dir(data: &Path, id: Id) -> PathBuf {
+    data.join("history").join(id.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::evaluate::health::State;
+
+    #[test]
+    fn a_state_reads_back_as_written() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("agents")).unwrap();
+        let name: Name = "attic".parse().unwrap();
+        let full = AgentState {
+            id: Some(Id(7)),
+            saved: Wall(2),
+            clock_offset_ms: Some(-2500),
+            announced_epochs: vec![EpochRange { epoch: Epoch(9), first: 1, last: 20 }],
+            states: [State::Down, State::Up, State::Slow]
+                .map(|verdict| RowState {
+                    target: name.clone(),
+                    verdict,
+                    since: Wall(6),
+                    interval_ms: None,
+                })
+                .to_vec(),
+            boots: vec![("b".into(), -3)],
+            has_compared: false,
+            clock_sets: vec![ClockSet {
+                epoch: Epoch(9),
+                seq: 2,
+                boot: "b".into(),
+                base_ms: -3,
+                up_ms: Some((5, 7)),
+                ahead_ms: Some(-9),
+                is_estimate: Some(true),
+                is_settled: Some(true),
+            }],
+            compared_up_ms: Some(4),
+            otherwise_ms: Some(-6),
+            away: vec![Away { heard: Wall(1), from: Wall(2), until: None, text: "silent".into() }],
+        };
+        for state in [AgentState::default(), full] {
+            state.save(dir.path(), &name).unwrap();
+            assert_eq!(AgentState::load(dir.path(), &name).unwrap(), state);
+        }
+        let other: Name = "other".parse().unwrap();
+        assert_eq!(AgentState::load(dir.path(), &other).unwrap(), AgentState::default());
+    }
+
+    #[test]
+    fn a_state_that_an_earlier_version_saved_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("agents")).unwrap();
+        let name: Name = "attic".parse().unwrap();
+        let text = r#"{"saved":2,"announced_epochs":[],"states":[],"boots":[["b",-3]],
+            "clock_sets":[{"epoch":"0000000000000009","seq":2,"boot":"b","base_ms":-3}]}"#;
+        std::fs::write(path(dir.path(), &name), text).unwrap();
+        let state = AgentState::load(dir.path(), &name).unwrap();
+        assert_eq!(
+            (state.saved, state.boots, state.clock_sets.len()),
+            (Wall(2), vec![("b".into(), -3)], 1)
+        );
+    }
+}

@@ -1,0 +1,517 @@
+//! Clock correction: converts an agent's timestamps to the manager's time.
+//!
+//! Records keep the timestamps that the agent gave them, but an agent's wall clock may be wrong,
+//! may be stepped, or may start in 1970. Records can also arrive days late, so the offset at the
+//! time of arrival says little about them. Stored records are never rewritten. Instead, the manager
+//! collects evidence about the clock, and every reader derives the offsets from that evidence.
+//!
+//! The method relies on the host's uptime, which clock steps don't affect:
+//!
+//! ```text
+//! base   = agent's wall time − uptime      (what the agent's clock would have shown at boot)
+//! booted = manager's wall time − uptime    (when the host really booted)
+//! ahead  = base − booted                   (the offset to subtract from a timestamp)
+//! ```
+//!
+//! The agent writes a `clock` record, which gives `base`, at the start of each run and after each
+//! clock step. Every keepalive (`beat`) gives `booted`. A single keepalive therefore dates all
+//! records of the same boot, including those from before the first connection. Both kinds of
+//! evidence are kept in one list of [`ClockSet`]s, in record order.
+//!
+//! A boot during which the agent never connected has no keepalive. Its own clock is trusted if its
+//! records then fit between the neighbouring boots. Otherwise, the records are placed directly
+//! before the next boot and marked as estimates.
+//!
+//! The manager's clock can be wrong too. When it is stepped, the boot times measured with it move
+//! as well ([`AgentState::move_times`]).
+//!
+//! Offsets and steps of up to [`CLOCK_OFF_MS`] are ignored.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+
+use crate::manager::board::CLOCK_OFF_MS;
+use crate::manager::store::agent_state::{self, AgentState, ClockSet};
+use crate::model::record::{Body, Record};
+use crate::model::{Epoch, Id, Name, Wall};
+use crate::net::link::protocol::{EpochRange, Fork, Up};
+use crate::sys::clock::steady::NEVER_SET;
+use crate::sys::files::{self, Stamp};
+
+/// Maximum number of [`ClockSet`]s kept per agent. The oldest are dropped first.
+const CLOCK_SETS_MAX: usize = 4096;
+/// The `seq` of an entry for a boot that a keepalive has dated, but whose `clock` record has not
+/// arrived yet. This value is stored on disk.
+const AWAITED: u64 = u64::MAX;
+/// Clocks are assumed to drift by at most one part in this many. This bounds how far delayed
+/// keepalives can move a boot time.
+const MAX_DRIFT_DIVISOR: i64 = 3_000;
+
+/// How far the agent's clock was ahead of the manager's, from record `seq` on.
+#[derive(Debug, Clone, Copy)]
+struct Offset {
+    seq: u64,
+    ahead_ms: i64,
+    /// Whether the offset derives from an estimated [`BootTime`].
+    is_estimate: bool,
+}
+
+/// The time at which a host booted, on the manager's clock.
+#[derive(Debug, Clone, Copy)]
+struct BootTime {
+    ms: i64,
+    /// Whether the boot was placed directly before the next one for lack of better evidence.
+    is_estimate: bool,
+}
+
+/// The clock offsets of all of an agent's runs, for readers of its history.
+#[derive(Debug, Default)]
+pub struct Clocks {
+    runs: BTreeMap<Epoch, Vec<Offset>>,
+    /// The offset of runs that are not in `runs`.
+    default_ahead_ms: i64,
+}
+
+impl Clocks {
+    /// Derives the offsets for the history of agent `id` from the evidence in `state`.
+    pub fn new(state: &AgentState, id: Id) -> Clocks {
+        let mut runs: BTreeMap<Epoch, Vec<Offset>> = BTreeMap::new();
+        for (epoch, offset) in state.offsets() {
+            runs.entry(epoch).or_default().push(offset);
+        }
+
+        // The latest offset says nothing about another machine that had the same name.
+        let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
+        let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
+        Clocks { runs, default_ahead_ms }
+    }
+
+    /// Converts `at`, a timestamp in record `seq` of `epoch`, to the manager's time.
+    pub fn manager_time(&self, epoch: Epoch, seq: u64, at: Wall) -> Wall {
+        let offset = self.offset(epoch, seq);
+        let ahead_ms = offset.map_or(self.default_ahead_ms, |offset| offset.ahead_ms);
+        at.moved(ahead_ms.saturating_neg())
+    }
+
+    /// Returns whether the converted time of this record is only an estimate.
+    pub fn is_estimate(&self, epoch: Epoch, seq: u64) -> bool {
+        self.offset(epoch, seq).is_some_and(|offset| offset.is_estimate)
+    }
+
+    fn offset(&self, epoch: Epoch, seq: u64) -> Option<&Offset> {
+        let offsets = self.runs.get(&epoch)?;
+        offsets.iter().rfind(|offset| offset.seq <= seq).or(offsets.first())
+    }
+}
+
+/// Rounds an offset within the tolerance to zero, so that good clocks keep their exact timestamps.
+fn ignore_small(ms: i64) -> i64 {
+    if is_near(ms, 0) { 0 } else { ms }
+}
+
+fn is_near(a: i64, b: i64) -> bool {
+    a.abs_diff(b) <= CLOCK_OFF_MS.unsigned_abs()
+}
+
+/// A cache of the [`Clocks`] of all agents.
+#[derive(Debug, Default)]
+pub struct AllClocks(HashMap<Id, (Option<Stamp>, Clocks)>);
+
+impl AllClocks {
+    /// Returns an agent's clock offsets, reloading its state file if the file has changed.
+    pub fn of(&mut self, data: &Path, agent: &Name, id: Id) -> &Clocks {
+        let stamp = files::stamp(&agent_state::path(data, agent));
+        let (loaded_stamp, clocks) = self.0.entry(id).or_default();
+        if *loaded_stamp != stamp {
+            let state = AgentState::load(data, agent).unwrap_or_default();
+            *loaded_stamp = stamp;
+            *clocks = Clocks::new(&state, id);
+        }
+        clocks
+    }
+}
+
+/// Returns `a - b` in milliseconds, or 0 if the difference overflows.
+fn diff_ms(a: Wall, b: Wall) -> i64 {
+    i64::try_from(i128::from(a.0) - i128::from(b.0)).unwrap_or(0)
+}
+
+fn signed(ms: u64) -> i64 {
+    i64::try_from(ms).unwrap_or(i64::MAX)
+}
+
+impl ClockSet {
+    /// Returns the host's boot time on the manager's clock, if a keepalive has dated this entry.
+    fn booted_ms(&self) -> Option<i64> {
+        if self.is_estimate.is_some() {
+            return None;
+        }
+        Some(self.base_ms.saturating_sub(self.ahead_ms?))
+    }
+
+    /// Returns the time of this entry's first record, given the host's boot time.
+    fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
+        self.up_ms.map(|(first, _)| booted_ms.saturating_add(signed(first)))
+    }
+
+    /// Returns the time of this entry's last record, given the host's boot time.
+    fn last_record_ms(&self, booted_ms: i64) -> Option<i64> {
+        self.up_ms.map(|(_, last)| booted_ms.saturating_add(signed(last)))
+    }
+}
+
+impl AgentState {
+    /// Records the agent's id and estimates its clock offset from its `hello`.
+    ///
+    /// The agent read `at` from its clock at some point `between` two readings of the manager's.
+    pub fn greeted(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
+        if self.id.replace(id) != Some(id) {
+            self.announced_epochs.clear();
+        }
+
+        // A slow link leaves a wide range. Prefer the previous offset, then zero, then the middle.
+        let min_ms = diff_ms(at, between[1]);
+        let max_ms = diff_ms(at, between[0]);
+        let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
+        let likely = candidates.into_iter().find(|ms| (min_ms..=max_ms).contains(ms));
+        self.clock_offset_ms = Some(likely.unwrap_or(min_ms / 2 + max_ms / 2));
+    }
+
+    /// Updates the host's boot time from a keepalive with the agent's wall time and uptime.
+    ///
+    /// `current` is the agent's current run. The first keepalive of a session (`is_first`) uses the
+    /// offset that [`AgentState::greeted`] has just measured.
+    pub fn compare_clocks(
+        &mut self,
+        (at, up): (Wall, Option<&Up>),
+        now: Wall,
+        current: &EpochRange,
+        is_first: bool,
+    ) {
+        let up = up.cloned().or_else(|| self.infer_uptime(at, current.epoch));
+        let Some(Up { boot, up_ms }) = up else { return };
+        let boot = boot_name(&boot, current.epoch);
+        let base_ms = diff_ms(at, Wall(up_ms));
+
+        let previous_ms = self.booted_ms(&boot);
+        let booted_ms = match previous_ms {
+            Some(previous_ms) if !is_first => {
+                previous_ms.saturating_add(self.boot_time_shift(previous_ms, at, up_ms, now))
+            }
+            _ => base_ms.saturating_sub(self.clock_offset_ms.unwrap_or(0)),
+        };
+        if !self.has_compared {
+            self.has_compared = true;
+            self.reconcile_after_restart(previous_ms, booted_ms, base_ms);
+        }
+
+        self.clock_offset_ms = Some(base_ms.saturating_sub(booted_ms));
+        self.boots = vec![(boot.clone(), booted_ms)];
+        self.compared_up_ms = Some(up_ms);
+        let measured = ClockSet {
+            epoch: current.epoch,
+            boot,
+            base_ms,
+            up_ms: Some((up_ms, up_ms)),
+            ahead_ms: self.clock_offset_ms,
+            ..ClockSet::default()
+        };
+        self.record_measurement(measured, current.last + 1);
+    }
+
+    /// Infers the uptime for an older agent that doesn't report it, assuming that its clock has not
+    /// been stepped since its last `clock` record.
+    fn infer_uptime(&self, at: Wall, epoch: Epoch) -> Option<Up> {
+        let set = self.clock_sets.iter().rfind(|set| set.epoch == epoch)?;
+        let ms = diff_ms(at, Wall(0)).saturating_sub(set.base_ms);
+        Some(Up { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
+    }
+
+    /// Returns how far a keepalive moves the boot time from `previous_ms`.
+    ///
+    /// A delayed keepalive makes the boot appear later, so a forward shift is limited to plausible
+    /// drift. If both wall clocks agree, however, there was no delay. The host was suspended, its
+    /// uptime stood still, and the whole shift is real.
+    fn boot_time_shift(&self, previous_ms: i64, at: Wall, up_ms: u64, now: Wall) -> i64 {
+        let shift_ms = diff_ms(now, Wall(up_ms)).saturating_sub(previous_ms);
+        if is_near(diff_ms(at, now), 0) {
+            return shift_ms;
+        }
+        let elapsed_ms = up_ms.saturating_sub(self.compared_up_ms.unwrap_or(0));
+        shift_ms.min(signed(elapsed_ms) / MAX_DRIFT_DIVISOR)
+    }
+
+    /// Decides, after a restart of the manager, whether its clock was wrong before the restart.
+    ///
+    /// If the boot time has changed and the two clocks now agree better, the manager's clock was
+    /// wrong, and the earlier measurements are shifted. Otherwise, they are kept for good.
+    fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
+        match previous_ms {
+            Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
+            Some(previous_ms) if base_ms.abs_diff(booted_ms) < base_ms.abs_diff(previous_ms) => {
+                self.move_times(booted_ms.saturating_sub(previous_ms));
+            }
+            _ => self.settle(),
+        }
+    }
+
+    /// Stores the measurement from a keepalive if it adds information. A changed boot time applies
+    /// from record `next_seq` on.
+    fn record_measurement(&mut self, measured: ClockSet, next_seq: u64) {
+        let booted_ms = measured.booted_ms().unwrap_or_default();
+        match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
+            None => self.insert_set(ClockSet { seq: AWAITED, ..measured }),
+            Some(set) if set.seq == AWAITED || set.ahead_ms.is_none() => {
+                set.ahead_ms = Some(set.base_ms.saturating_sub(booted_ms));
+            }
+            // The agent's clock was stepped, and the `clock` record is still on its way.
+            Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
+            Some(set) => {
+                if !set.booted_ms().is_some_and(|known_ms| is_near(known_ms, booted_ms)) {
+                    self.insert_set(ClockSet { seq: next_seq, ..measured });
+                }
+            }
+        }
+    }
+
+    /// Exempts all measurements so far from later steps of the manager's clock.
+    fn settle(&mut self) {
+        for set in &mut self.clock_sets {
+            set.is_settled = set.ahead_ms.map(|_| true);
+        }
+    }
+
+    /// Returns the time of `boot` according to the latest keepalive from that boot.
+    fn booted_ms(&self, boot: &str) -> Option<i64> {
+        if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
+            return Some(*booted_ms);
+        }
+        self.clock_sets.iter().rev().filter(|set| set.boot == boot).find_map(ClockSet::booted_ms)
+    }
+
+    /// Starts the entries of a fork's epoch, unless it already has some.
+    ///
+    /// The fork continues with the clock setting that applied at the last common record. Later
+    /// entries of the parent epoch describe a future that the restore has undone. The restore has
+    /// also rewound the host's uptime, so the boot time comes from the latest beat.
+    pub fn note_fork(&mut self, fork: &Fork) {
+        if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
+            return;
+        }
+        let Some(last) = self.clock_sets.iter().rposition(|set| set.epoch == fork.of) else {
+            return;
+        };
+        let common = self
+            .clock_sets
+            .iter()
+            .rfind(|set| set.epoch == fork.of && set.seq <= fork.after)
+            .unwrap_or(&self.clock_sets[last]);
+        let booted_ms = self.booted_ms(&common.boot);
+        let set = ClockSet {
+            epoch: fork.epoch,
+            seq: 0,
+            ahead_ms: booted_ms.map(|booted_ms| common.base_ms.saturating_sub(booted_ms)),
+            is_estimate: None,
+            is_settled: None,
+            ..common.clone()
+        };
+        self.clock_sets.insert(last + 1, set);
+    }
+
+    /// Collects the clock evidence in a received record. Returns whether it is a `clock` record.
+    pub fn note(&mut self, epoch: Epoch, record: &Record) -> bool {
+        match &record.body {
+            Body::Clock { boot, up_ms } => {
+                self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
+                true
+            }
+            Body::Result(_) => {
+                self.extend_uptime_range(epoch, record);
+                false
+            }
+            _ => false,
+        }
+    }
+
+    /// Extends the uptime range of the entry that covers `record` to include that record.
+    fn extend_uptime_range(&mut self, epoch: Epoch, record: &Record) {
+        let mut sets = self.clock_sets.iter_mut();
+        let Some(set) = sets.rfind(|set| set.epoch == epoch && set.seq <= record.seq) else {
+            return;
+        };
+        if let Some((_, last_ms)) = &mut set.up_ms {
+            let up_ms = diff_ms(record.at, Wall(0)).saturating_sub(set.base_ms);
+            *last_ms = u64::try_from(up_ms).unwrap_or(0).max(*last_ms);
+        }
+    }
+
+    /// Adds an entry for a `clock` record.
+    fn record_clock_step(&mut self, epoch: Epoch, record: &Record, boot: String, up_ms: u64) {
+        // A run begins with a `start` and a `clock` record, and the entry covers both.
+        let seq = if record.seq <= 2 { 0 } else { record.seq };
+        let base_ms = diff_ms(record.at, Wall(up_ms));
+
+        // While its disk fails, the manager can't detect a fork, so this record may have arrived
+        // before under the parent's epoch. It says nothing about the parent's stored records.
+        self.clock_sets.retain(|set| {
+            let is_same_record = set.seq == record.seq
+                && set.boot == boot
+                && set.base_ms == base_ms
+                && set.up_ms.is_some_and(|(first, _)| first == up_ms);
+            set.epoch == epoch || !is_same_record
+        });
+
+        // Ignore small steps, which only correct drift, and records that arrive twice.
+        let previous = self.clock_sets.iter().rfind(|set| set.epoch == epoch && set.seq <= seq);
+        if previous.is_some_and(|set| is_near(set.base_ms, base_ms)) {
+            return;
+        }
+
+        // A step after the latest keepalive changes the current offset.
+        if let Some((latest_boot, booted_ms)) = self.boots.last() {
+            if *latest_boot == boot && self.compared_up_ms <= Some(up_ms) {
+                self.clock_offset_ms = Some(base_ms.saturating_sub(*booted_ms));
+            }
+        }
+        if self.clock_sets.is_empty() {
+            // Earlier runs have no entry, and must not follow the current offset.
+            self.otherwise_ms.get_or_insert(0);
+        }
+
+        let awaited = self.clock_sets.iter().position(|set| set.boot == boot && set.seq == AWAITED);
+        let booted_ms = awaited.and_then(|index| self.clock_sets.remove(index).booted_ms());
+        self.insert_set(ClockSet {
+            epoch,
+            seq,
+            boot,
+            base_ms,
+            up_ms: Some((up_ms, up_ms)),
+            ahead_ms: booted_ms.map(|booted_ms| base_ms.saturating_sub(booted_ms)),
+            ..ClockSet::default()
+        });
+    }
+
+    /// Inserts an entry in record order, and drops the oldest entries beyond the limit.
+    fn insert_set(&mut self, new: ClockSet) {
+        let new_rank = self.announced_rank(new.epoch);
+        let first_later = self.clock_sets.iter().position(|set| {
+            if set.epoch == new.epoch {
+                return set.seq > new.seq;
+            }
+            new_rank.is_some() && self.announced_rank(set.epoch) > new_rank
+        });
+        self.clock_sets.insert(first_later.unwrap_or(self.clock_sets.len()), new);
+
+        let excess = self.clock_sets.len().saturating_sub(CLOCK_SETS_MAX);
+        self.clock_sets.drain(..excess);
+    }
+
+    /// Returns the position of `epoch` among the runs that the agent last announced, oldest first.
+    fn announced_rank(&self, epoch: Epoch) -> Option<usize> {
+        self.announced_epochs.iter().position(|range| range.epoch == epoch)
+    }
+
+    /// Computes the offset of every entry, in record order.
+    ///
+    /// A boot is dated by keepalives if there were any, and otherwise relative to the next boot.
+    /// For that reason, the boots are processed from newest to oldest.
+    fn offsets(&self) -> impl Iterator<Item = (Epoch, Offset)> {
+        let mut by_boot = Vec::new();
+        // The time of the next boot's first record, on the manager's clock.
+        let mut next_ms: Option<i64> = None;
+        let mut earlier = self.clock_sets.as_slice();
+        for boot in self.clock_sets.chunk_by(|a, b| a.boot == b.boot).rev() {
+            earlier = &earlier[..earlier.len() - boot.len()];
+            let booted = self
+                .date_by_keepalives(boot)
+                .or_else(|| self.date_by_own_clock(boot, earlier, next_ms?));
+            by_boot.push(self.offsets_in_boot(boot, booted));
+            next_ms = booted.and_then(|booted| boot[0].first_record_ms(booted.ms));
+        }
+        by_boot.into_iter().rev().flatten()
+    }
+
+    /// Returns the time of a boot during which the agent was connected.
+    fn date_by_keepalives(&self, boot: &[ClockSet]) -> Option<BootTime> {
+        let earliest = boot.iter().find_map(ClockSet::booted_ms);
+        let ms = earliest.or_else(|| self.booted_ms(&boot[0].boot))?;
+        Some(BootTime { ms, is_estimate: false })
+    }
+
+    /// Computes the offsets of one boot's entries. An undated boot gets the latest known offset.
+    fn offsets_in_boot(&self, boot: &[ClockSet], booted: Option<BootTime>) -> Vec<(Epoch, Offset)> {
+        let is_estimate = booted.is_some_and(|booted| booted.is_estimate);
+        let mut booted_ms = booted.map(|booted| booted.ms);
+        let mut offsets = Vec::new();
+        for set in boot {
+            // After a suspend, the host appears to have booted later.
+            booted_ms = set.booted_ms().or(booted_ms);
+            let ahead_ms = ignore_small(match booted_ms {
+                Some(booted_ms) => set.base_ms.saturating_sub(booted_ms),
+                None => self.clock_offset_ms.unwrap_or(0),
+            });
+            offsets.push((set.epoch, Offset { seq: set.seq, ahead_ms, is_estimate }));
+        }
+        offsets
+    }
+
+    /// Returns the time of a boot during which the agent never connected.
+    ///
+    /// The agent's clock is first assumed to be right, and then to have its latest known offset. An
+    /// assumption is accepted if it puts the boot's records between the `earlier` boots and
+    /// `next_ms`. If neither does, the boot is estimated to have ended at `next_ms`.
+    fn date_by_own_clock(
+        &self,
+        boot: &[ClockSet],
+        earlier: &[ClockSet],
+        next_ms: i64,
+    ) -> Option<BootTime> {
+        let first = boot.first()?;
+        let last = boot.last()?;
+        let earliest_ms = earlier
+            .iter()
+            .filter_map(|set| set.last_record_ms(set.booted_ms()?))
+            .fold(signed(NEVER_SET.0), i64::max);
+
+        for ahead_ms in [0, ignore_small(self.clock_offset_ms.unwrap_or(0))] {
+            let ms = last.base_ms.saturating_sub(ahead_ms);
+            let fits = first.first_record_ms(ms)? >= earliest_ms - CLOCK_OFF_MS
+                && last.last_record_ms(ms)? <= next_ms.saturating_add(CLOCK_OFF_MS);
+            if fits {
+                return Some(BootTime { ms, is_estimate: false });
+            }
+        }
+
+        let (_, last_up_ms) = last.up_ms?;
+        Some(BootTime { ms: next_ms.saturating_sub(signed(last_up_ms)), is_estimate: true })
+    }
+
+    /// Adjusts the measurements after the manager's clock was stepped by `by_ms`.
+    pub fn move_times(&mut self, by_ms: i64) {
+        if let Some(offset_ms) = &mut self.clock_offset_ms {
+            *offset_ms = offset_ms.saturating_sub(by_ms);
+        }
+        if !self.has_compared {
+            return;
+        }
+        for (_, booted_ms) in &mut self.boots {
+            *booted_ms = booted_ms.saturating_add(by_ms);
+        }
+
+        // A small step only corrects drift, so the earlier measurements were right at the time.
+        if is_near(by_ms, 0) {
+            return;
+        }
+        for set in self.clock_sets.iter_mut().filter(|set| set.is_settled.is_none()) {
+            set.ahead_ms = set.ahead_ms.map(|ms| ms.saturating_sub(by_ms));
+        }
+    }
+}
+
+/// Returns the boot id, or the epoch on systems without one. Each run then counts as its own boot.
+fn boot_name(boot: &str, epoch: Epoch) -> String {
+    if boot.is_empty() { epoch.to_string() } else { boot.to_string() }
+}
+
+#[cfg(test)]
+mod tests;

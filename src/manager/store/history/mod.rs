@@ -1,0 +1,363 @@
+//! One agent's history: its record lines, stored unchanged in segments, by epoch.
+//!
+//! The last sequence number in an epoch's segments is the point from which the agent resumes. A
+//! crash before an acknowledgement therefore only causes duplicates, which are skipped. A record
+//! that would leave a hole is an error and ends the session. [`Runs`] separately tracks where each
+//! epoch ended and how much of it retention has deleted.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::base::error::{Error, Result};
+use crate::manager::store::agent_state;
+use crate::manager::store::run_log::{self, Mark, Runs};
+use crate::model::record::{self, Body, GapWhy, Record, SeqSpan};
+use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
+use crate::net::link::protocol::EpochRange;
+use crate::sys::files;
+use crate::sys::journal::{
+    Appender, Base, Depth, EpochIndex, Index, Segment, SyncJob, SyncTrust, UnderWay, shrink,
+};
+use crate::sys::log;
+
+/// Maximum size of a segment.
+pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// Maximum number of runs in a history, because each one slows down opening. Beyond this limit,
+/// every new segment evicts the oldest one.
+const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
+/// The file that contains the name of the history's agent.
+const NAME_FILE: &str = "agent";
+
+/// One agent's history, open for writing.
+pub struct History {
+    index: Index,
+    pub agent: Id,
+    /// The agent's last known name, or its id if the name is unknown.
+    pub owner: Arc<str>,
+    /// The size at which a segment is closed.
+    pub segment_bytes: u64,
+    runs: Runs,
+    /// The appender for the epoch that was written most recently.
+    writer: Option<Appender>,
+    /// Whether the agent has sent any of the writer's records. The manager writes some gaps itself.
+    has_received: bool,
+    /// The durable positions that have not been acknowledged yet.
+    durable: Vec<(Epoch, u64)>,
+}
+
+/// Reads the agent's name from the history in `dir`. Returns `None` if it is missing or invalid.
+pub fn name_in(dir: &Path) -> Option<Name> {
+    let bytes = files::read_bounded(&dir.join(NAME_FILE), NAME_LEN_MAX + 1).ok()?;
+    std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
+}
+
+impl History {
+    /// Opens or creates the history of agent `id` in the data directory, and records the agent's
+    /// name.
+    pub fn open(data: &Path, id: Id, name: &Name) -> Result<History> {
+        let dir = agent_state::history_dir(data, id);
+        files::ensure_dir(&dir)?;
+        if name_in(&dir).as_ref() != Some(name) {
+            files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())?;
+        }
+        let mut history = History::reopen(data, id)?;
+        history.save_runs()?;
+        Ok(history)
+    }
+
+    /// Opens a history by id alone. Retention needs this for agents that have left the fleet.
+    pub fn reopen(data: &Path, agent: Id) -> Result<History> {
+        let dir = agent_state::history_dir(data, agent);
+        files::ensure_dir(&dir)?;
+        files::remove_leftovers(&dir);
+        let (index, notes) = Index::open(&dir, Depth::Tails)?;
+        for note in notes {
+            log::line(format_args!("history: {note}"));
+        }
+        let path = run_log::path(data, agent);
+        files::ensure_dir(&data.join("runs"))?;
+        let (mut runs, is_intact) = Runs::read(&path)?;
+        runs.learn(&index, agent, is_intact)?;
+        if !is_intact && index.epochs().len() > 0 {
+            let path = path.display();
+            log::line(format_args!("history: {path} is gone or damaged: rebuilt from the records"));
+        }
+        let owner = name_in(&dir).map_or(agent.to_string(), |name| name.to_string());
+        Ok(History {
+            index,
+            agent,
+            owner: owner.into(),
+            segment_bytes: SEGMENT_BYTES_MAX,
+            runs,
+            writer: None,
+            has_received: false,
+            durable: Vec::new(),
+        })
+    }
+
+    /// Returns the last sequence number accepted for `epoch`, or 0 if there is none.
+    pub fn cursor(&self, epoch: Epoch) -> u64 {
+        match &self.writer {
+            Some(writer) if writer.durable.epoch == epoch => writer.taken.last,
+            _ => {
+                let held = self.index.epoch(epoch).map_or(0, EpochIndex::last);
+                held.max(self.runs.get(epoch).deleted.last)
+            }
+        }
+    }
+
+    /// Returns the base for appending to `epoch`: after the last record that is stored, or that
+    /// retention has deleted.
+    fn tail(&self, epoch: Epoch) -> Base {
+        let run = self.runs.get(epoch);
+        let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
+        if let Some(known) = known {
+            return known.tail(self.agent);
+        }
+        let order = match run.order {
+            0 => self.index.next_order().max(self.runs.next_order()),
+            known => known,
+        };
+        let Mark { last, totals } = run.deleted;
+        Base { last, totals, ..Base::new(self.agent, epoch, order) }
+    }
+
+    /// Syncs `epoch` and returns its [`History::cursor`], which the agent may then treat as
+    /// acknowledged.
+    pub fn durable_cursor(&mut self, epoch: Epoch, trust: SyncTrust) -> Result<u64> {
+        match &self.writer {
+            Some(writer) if writer.durable.epoch == epoch => self.store()?,
+            _ => {
+                self.index.secure(epoch, trust)?;
+                if self.index.epoch(epoch).is_some() {
+                    self.runs.note(&self.tail(epoch));
+                }
+            }
+        }
+        Ok(self.cursor(epoch))
+    }
+
+    /// Returns the checksum of a record, or of the gap or summary that covers it. Returns `None` if
+    /// the record is gone.
+    pub fn checksum(&self, epoch: Epoch, seq: u64) -> Option<String> {
+        self.index.locate(epoch, seq)?.checksum(seq).ok()?
+    }
+
+    /// Records that `epoch` is a fork whose first record is `after + 1`.
+    pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
+        // If the epoch already has records, its start is known.
+        if self.cursor(epoch) == 0 && after > 0 {
+            self.runs.note_deleted(&Base { last: after, ..self.tail(epoch) });
+            // Save now, so that the earlier numbers never appear to be lost.
+            self.save_runs()?;
+        }
+        Ok(())
+    }
+
+    /// Returns how many of the records that the agent holds have not been fetched yet.
+    pub fn to_fetch(&self, held: &[EpochRange]) -> u64 {
+        held.iter().map(|range| range.last.saturating_sub(self.cursor(range.epoch))).sum()
+    }
+
+    /// Buffers a record and its line for the next write. Returns false if the record is a
+    /// duplicate.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the record doesn't directly follow the previous one, or if a switch to another
+    /// epoch fails to store the previous epoch.
+    pub fn take(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
+        let span = record.span();
+        let cursor = self.cursor(epoch);
+        if span.seq <= cursor {
+            return Ok(false);
+        }
+        if span.first != cursor + 1 {
+            return Err(Error::new(format!(
+                "record {} of epoch {epoch} came after {cursor}",
+                span.first
+            )));
+        }
+        self.append(epoch, span, &record.body, line)?;
+        self.has_received = true;
+        Ok(true)
+    }
+
+    /// Appends a gap for the records up to `through` that are not stored and will never arrive.
+    pub fn give_up(&mut self, epoch: Epoch, through: u64, why: GapWhy, now: Wall) -> Result<()> {
+        if through <= self.cursor(epoch) {
+            return Ok(());
+        }
+        // The gap must not become durable before the records that precede it.
+        let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
+        let span = SeqSpan { first: cursor + 1, seq: through };
+        let body = Body::Gap { first: span.first, why };
+        let mut line = String::new();
+        record::write_line(&mut line, span, now, &body);
+        self.append(epoch, span, &body, &line)
+    }
+
+    fn append(&mut self, epoch: Epoch, span: SeqSpan, body: &Body, line: &str) -> Result<()> {
+        if self.writer.as_ref().is_none_or(|writer| writer.durable.epoch != epoch) {
+            self.close_writer()?;
+            let base = self.tail(epoch);
+            self.writer = Some(Appender::new(&self.index.dir, base, self.segment_bytes));
+        }
+        let writer = self.writer.as_mut().expect("the writer was just created");
+        writer.add(line, span, body.gap_why());
+        Ok(())
+    }
+
+    /// Stores the buffered records and closes the current segment.
+    fn close_writer(&mut self) -> Result<()> {
+        self.store()?;
+        self.writer = None;
+        self.has_received = false;
+        Ok(())
+    }
+
+    /// Writes the buffered records, and returns whether that started a new segment.
+    ///
+    /// # Errors
+    ///
+    /// After an error, the caller must reopen the history. The lost records were not acknowledged,
+    /// so the agent sends them again.
+    pub fn write(&mut self) -> Result<bool> {
+        let Some(writer) = self.writer.as_mut().filter(|writer| writer.is_dirty()) else {
+            return Ok(false);
+        };
+        writer.segment_bytes_max = self.segment_bytes;
+        if writer.begins_segment() {
+            // After a restart, only the newest segment is synced, so older ones must be durable
+            // already.
+            writer.sync()?;
+        }
+        let written = writer.write()?;
+        let is_new_segment = written.fresh.is_some();
+        if let Some(segment) = written.fresh {
+            self.index.add(segment);
+        }
+        self.index.grow(&writer.taken, written.bytes);
+        if is_new_segment && self.index.epochs().len() > RUNS_MAX {
+            let records = self.delete_oldest()?;
+            let owner = &self.owner;
+            log::line(format_args!("history of {owner}: too many runs: {records} records deleted"));
+        }
+        Ok(is_new_segment)
+    }
+
+    /// Writes and syncs the buffered records.
+    pub fn store(&mut self) -> Result<()> {
+        self.write()?;
+        let Some(writer) = &mut self.writer else {
+            return Ok(());
+        };
+        writer.sync()?;
+        self.record_durable();
+        Ok(())
+    }
+
+    fn record_durable(&mut self) {
+        let Some(durable) = self.writer.as_ref().map(|writer| writer.durable) else {
+            return;
+        };
+        self.runs.note(&durable);
+        // The agent expects no acknowledgement for an epoch of which it has sent nothing.
+        if self.has_received {
+            self.durable.push((durable.epoch, durable.last));
+        }
+    }
+
+    /// Returns a job that syncs the written records, and can run without the history's lock.
+    /// Returns `None` if there is nothing to sync, or if a sync is in progress.
+    pub fn begin_sync(&mut self) -> Option<Arc<SyncJob>> {
+        self.writer.as_mut()?.begin_sync()
+    }
+
+    /// Applies the result of a job from [`History::begin_sync`].
+    pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<()> {
+        if let Some(writer) = &mut self.writer {
+            writer.end_sync(job)?;
+        }
+        Ok(())
+    }
+
+    /// Removes and returns the positions that can now be acknowledged.
+    pub fn take_durable(&mut self) -> Vec<(Epoch, u64)> {
+        self.record_durable();
+        std::mem::take(&mut self.durable)
+    }
+
+    pub fn save_runs(&mut self) -> Result<()> {
+        self.runs.save()
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.index.bytes()
+    }
+
+    /// Returns the next segment to compact, and the ranges in it that no summary may cross. Returns
+    /// `None` once summaries make up half of the history.
+    pub fn to_thin(&self) -> Option<(Segment, Vec<UnderWay>)> {
+        let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
+        let segment = self.index.oldest_whole(live)?;
+        if !self.index.is_mostly_whole() {
+            return None;
+        }
+
+        let mut boundaries = self.index.edges_in(segment);
+        // Keep the last record, because an agent that still has the run compares its checksum.
+        boundaries
+            .push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
+        Some((segment.clone(), boundaries))
+    }
+
+    /// Replaces a segment with its summary `text`. With `None`, only marks it as compacted.
+    pub fn thin(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
+        if let Some(text) = text {
+            shrink(&segment.path, text)?;
+        }
+        self.index.note_thinned(segment, text)
+    }
+
+    /// Deletes the oldest segment and returns the number of records that it held.
+    pub fn delete_oldest(&mut self) -> Result<u64> {
+        let Some(oldest) = self.index.epochs().next() else {
+            return Ok(0);
+        };
+        let epoch = oldest.epoch;
+        let is_last = oldest.segments.len() == 1;
+        if is_last && self.writer.as_ref().is_some_and(|writer| writer.durable.epoch == epoch) {
+            self.close_writer()?;
+        }
+        let through = self.index.epoch(epoch).map_or(0, |known| known.segments[0].last);
+        let end = self.end_of_oldest(epoch)?;
+        let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
+        self.runs.note_deleted(&end);
+        // Save first, so that deleted records never appear to be lost. If that fails on a full
+        // disk, try again after the deletion has freed space.
+        let saved = self.save_runs();
+        self.index.remove_through(epoch, through, None)?;
+        saved.or_else(|_| self.save_runs())?;
+        Ok(records)
+    }
+
+    /// Returns the position at which the oldest segment of `epoch` ends.
+    fn end_of_oldest(&self, epoch: Epoch) -> Result<Base> {
+        let segments = self.index.epoch(epoch).map_or(&[][..], |known| &known.segments);
+        let [oldest, next, ..] = segments else {
+            return Ok(self.tail(epoch));
+        };
+        // Prefer the segment's own end to the start of the next one, because a segment lost between
+        // them must not count as deleted. If the file itself is gone, only the next one is left to
+        // ask.
+        if files::stamp(&oldest.path).is_none() {
+            return Ok(next.base);
+        }
+        let end = oldest.end()?;
+        Ok(if end.last > 0 { end } else { next.base })
+    }
+}
+
+#[cfg(test)]
+mod tests;

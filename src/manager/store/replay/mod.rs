@@ -1,0 +1,227 @@
+//! Reads the histories in a data directory, even while a manager is writing to them.
+//!
+//! Readers take no locks and change nothing. They tolerate incomplete last lines, and segments that
+//! appear, grow or vanish during the read. Memory use is independent of the size of the history.
+
+use std::mem;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::thread::{self, Builder, Scope};
+use std::time::Duration;
+
+use crate::base::error::{Context, Result};
+use crate::manager::store::agent_state::{self, AgentState};
+use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::history::name_in;
+use crate::manager::store::run_log;
+use crate::model::record::{Body, Record};
+use crate::model::{Epoch, Id, Name, NamesSeen, Wall};
+use crate::sys::files;
+use crate::sys::journal::{Item, Scanner, SegmentName, base_of, last_line, list_segments, walk};
+use crate::sys::threads::STACK_BYTES;
+
+/// Number of records per batch from the read-ahead thread.
+const BATCH_RECORDS: usize = 512;
+/// Maximum number of batches that wait for the consumer.
+const BATCHES_AHEAD: usize = 8;
+/// How much later than the start of the next segment a record's timestamp may be. Probes take time,
+/// and small clock offsets are not corrected.
+const SLACK: Duration = Duration::from_secs(600);
+
+/// Calls `each` once for every record of the history in `dir`, in order.
+///
+/// Segments that end before `since` are skipped, but the caller may still see older records. Lines
+/// that don't parse are skipped.
+pub fn replay(
+    dir: &Path,
+    clocks: &Clocks,
+    since: Wall,
+    mut each: impl FnMut(Epoch, Record),
+) -> Result<()> {
+    thread::scope(|scope| {
+        for found in read_ahead(scope, dir, clocks, since)? {
+            let (epoch, record) = found?;
+            each(epoch, record);
+        }
+        Ok(())
+    })
+}
+
+/// Like [`replay`], but returns an iterator that a background thread fills. The last item may be an
+/// error.
+pub fn read_ahead<'s>(
+    scope: &'s Scope<'s, '_>,
+    dir: &'s Path,
+    clocks: &'s Clocks,
+    since: Wall,
+) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
+    let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
+        let mut batch = Vec::with_capacity(BATCH_RECORDS);
+        let mut seen = NamesSeen::default();
+        let outcome = lines(dir, clocks, since, |epoch, line| {
+            if let Ok(record) = Record::parse_checked(line, &mut seen) {
+                batch.push(Ok((epoch, record)));
+            }
+            if batch.len() == BATCH_RECORDS {
+                send(mem::replace(&mut batch, Vec::with_capacity(BATCH_RECORDS)));
+            }
+        });
+        batch.extend(outcome.err().map(Err));
+        send(batch);
+    };
+    #[cfg(test)]
+    if files::simulated::with(|_| ()).is_some() {
+        // The simulated disk is thread-local.
+        let (sender, batches) = mpsc::channel();
+        read(&|batch| _ = sender.send(batch));
+        return Ok(batches.into_iter().flatten());
+    }
+    let (sender, batches) = mpsc::sync_channel(BATCHES_AHEAD);
+    let thread = Builder::new().name("replay".into()).stack_size(STACK_BYTES);
+    let starting = || format!("start reading {}", dir.display());
+    thread.spawn_scoped(scope, move || read(&|batch| _ = sender.send(batch))).context(starting)?;
+    Ok(batches.into_iter().flatten())
+}
+
+/// Like [`replay`], but passes the unparsed lines, with verified checksums.
+pub fn lines(
+    dir: &Path,
+    clocks: &Clocks,
+    since: Wall,
+    mut each: impl FnMut(Epoch, &[u8]),
+) -> Result<()> {
+    // Epochs are numbered in order of arrival, which can differ from the order in which they ran.
+    let mut dated = Vec::new();
+    let mut start = None;
+    for segments in epochs(dir)? {
+        start = begins(dir, &segments[0], clocks).or(start);
+        dated.push((start, segments));
+    }
+    dated.sort_by_key(|(start, _)| *start);
+    let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
+
+    for (segments, first) in epochs.iter().zip(first_since(dir, &epochs, clocks, since)) {
+        let epoch = segments[0].epoch;
+        walk(dir, &segments[first..], |found| {
+            if let Item::Line(_, line) = found {
+                each(epoch, line);
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns, for each epoch, the index of the first segment that may have records from `since` on.
+///
+/// A segment is assumed to end where the next one starts. If time went backwards between them, the
+/// segment is included.
+pub(super) fn first_since(
+    dir: &Path,
+    epochs: &[Vec<SegmentName>],
+    clocks: &Clocks,
+    since: Wall,
+) -> Vec<usize> {
+    let mut firsts = vec![0; epochs.len()];
+    if since == Wall(0) {
+        return firsts;
+    }
+    for (first, segments) in firsts.iter_mut().zip(epochs) {
+        *first = segments.len();
+        let mut end =
+            segments.last().and_then(|last| ends(dir, last, clocks)).unwrap_or(Wall::LAST);
+        for (index, segment) in segments.iter().enumerate().rev() {
+            let start = begins(dir, segment, clocks).unwrap_or(Wall::LAST);
+            if start.max(end).after(SLACK) >= since || start > end.after(SLACK) {
+                *first = index;
+            }
+            end = start;
+        }
+    }
+    firsts
+}
+
+/// Returns the corrected time of a segment's first record, or `None` if it can't be read.
+pub fn begins(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
+    let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;
+    let record = loop {
+        match scanner.item().ok()? {
+            Item::Line(_, line) => break Record::parse(line).ok()?,
+            Item::Hole(_) => {}
+            Item::End => return None,
+        }
+    };
+    Some(clocks.manager_time(segment.epoch, record.seq, record.at))
+}
+
+/// Returns the corrected time of a segment's last record, or `None` if that is unknown.
+fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
+    let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
+    // A gap may have been written long after the records that it replaces.
+    if matches!(record.body, Body::Gap { .. }) {
+        return None;
+    }
+    Some(clocks.manager_time(segment.epoch, record.seq, record.at))
+}
+
+/// Returns the time from which all results are stored in full. The manager has summarised earlier
+/// ones.
+pub fn whole_since(data: &Path) -> Result<Wall> {
+    let mut since = Wall(0);
+    for (agent, id, dir) in histories(data)? {
+        let segments = epochs(&dir)?.concat();
+        let is_thinned = |segment: &&SegmentName| {
+            base_of(&dir.join(&segment.name)).is_ok_and(|base| base.thinned)
+        };
+        if let Some(last) = segments.iter().rfind(is_thinned) {
+            let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+            since = since.max(ends(&dir, last, &clocks).unwrap_or_default());
+        }
+    }
+    Ok(since)
+}
+
+/// Lists the segments in `dir`, grouped by epoch, oldest first. A missing directory has none.
+pub fn epochs(dir: &Path) -> Result<Vec<Vec<SegmentName>>> {
+    let segments = if files::is_dir(dir) { list_segments(dir)? } else { Vec::new() };
+    Ok(segments.chunk_by(|a, b| a.epoch == b.epoch).map(<[_]>::to_vec).collect())
+}
+
+/// Returns the last sequence number in the given segments of one epoch.
+pub fn last_number(dir: &Path, segments: &[SegmentName]) -> Result<u64> {
+    // After a failed sync, the previous segment can reach further than the newest one.
+    let from = segments.len().saturating_sub(2);
+    Ok(walk(dir, &segments[from..], |_| {})?.next - 1)
+}
+
+/// Lists the agent name, id and directory of every current or former history, sorted by name.
+///
+/// Machines that shared a name are ordered by the start of their latest segment.
+pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
+    let mut found = Vec::new();
+    for id in run_log::agents(data)? {
+        let dir = agent_state::history_dir(data, id);
+        let name = name_in(&dir).or_else(|| name_in_states(data, id));
+        let name = name.unwrap_or_else(|| id.to_string().parse().expect("hex digits are a name"));
+        found.push((name, id, dir));
+    }
+    found.sort();
+    for namesakes in
+        found.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1)
+    {
+        let state = AgentState::load(data, &namesakes[0].0).unwrap_or_default();
+        namesakes.sort_by_cached_key(|(_, id, dir)| {
+            let latest = epochs(dir).ok()?.pop()?.pop()?;
+            begins(dir, &latest, &Clocks::new(&state, *id))
+        });
+    }
+    Ok(found)
+}
+
+/// Looks up an agent's name in the state files, for a history that lacks its name file.
+fn name_in_states(data: &Path, id: Id) -> Option<Name> {
+    let has_id = |name: &Name| AgentState::load(data, name).is_ok_and(|state| state.id == Some(id));
+    agent_state::names(data).ok()?.into_iter().find(has_id)
+}
+
+#[cfg(test)]
+pub(in crate::manager) mod tests;

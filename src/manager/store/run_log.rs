@@ -1,0 +1,315 @@
+//! An independent record of where each of an agent's runs ended, which reveals lost history files.
+//!
+//! Each history has a file `runs/ID.jsonl` with one line per run. A run's end is recorded only once
+//! it is durable in the history, and never decreases. Retention records a deletion here before it
+//! deletes anything. A damaged or missing file is rebuilt from the history, but earlier losses can
+//! then no longer be detected.
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::{Path, PathBuf};
+
+use crate::base::error::{Context, Result};
+use crate::base::json::{self, Field, object_fields};
+use crate::model::record;
+use crate::model::{Epoch, Id};
+use crate::sys::files::{self, disk};
+use crate::sys::journal::{Base, Index, SyncTrust, Totals};
+
+/// Maximum number of fully deleted runs that are remembered, so that they are not fetched again.
+const DELETED_MAX: usize = 1000;
+/// Maximum size of the file, enough for more than 100,000 runs.
+const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Padding at the end of the file, for runs that have no line yet.
+const PADDING_BYTES: usize = 1024;
+/// Additional padding per run, for the digits that a deletion adds to its line.
+const PADDING_BYTES_PER_RUN: usize = 32;
+
+/// A position in a run, with the record totals up to that position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Mark {
+    pub last: u64,
+    pub totals: Totals,
+}
+
+/// The entry for one run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct KnownRun {
+    /// The run's epoch.
+    pub run: Epoch,
+    /// The run's rank among the agent's runs, oldest first.
+    pub order: u64,
+    /// The last record that was ever durable in the history.
+    pub end: Mark,
+    /// The last record that retention has deleted.
+    pub deleted: Mark,
+}
+
+/// The file's last line. Its count of runs reveals missing lines.
+struct Trailer {
+    runs: u64,
+}
+
+object_fields!(Mark: last, totals);
+object_fields!(KnownRun: run, order, end, deleted);
+object_fields!(Trailer: runs);
+
+/// The list of one agent's runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Runs {
+    path: PathBuf,
+    runs: HashMap<Epoch, KnownRun>,
+    is_dirty: bool,
+}
+
+/// Returns the path of an agent's list of runs.
+pub fn path(data: &Path, id: Id) -> PathBuf {
+    data.join("runs").join(format!("{id}.jsonl"))
+}
+
+/// Returns the ids of all agents that have or once had a history.
+pub fn agents(data: &Path) -> Result<BTreeSet<Id>> {
+    let mut names = files::names_in(&data.join("history"))?;
+    let lists = files::names_in(&data.join("runs"))?;
+    names.extend(lists.iter().filter_map(|name| Some(name.strip_suffix(".jsonl")?.into())));
+    Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+}
+
+impl Runs {
+    /// Reads a list of runs, and returns it with a flag that says whether the file was intact.
+    /// Damaged lines are skipped.
+    pub fn read(path: &Path) -> Result<(Runs, bool)> {
+        let path = path.to_path_buf();
+        let mut runs = Runs { path, runs: HashMap::new(), is_dirty: false };
+        if files::stamp(&runs.path).is_none() {
+            return Ok((runs, false));
+        }
+        let bytes = files::read_bounded(&runs.path, FILE_BYTES_MAX)?;
+        let mut expected_count = None;
+        let lines = bytes.split(|byte| *byte == b'\n');
+        for value in lines.filter(|line| record::verify(line).is_ok()).flat_map(json::parse) {
+            if let Ok(run) = KnownRun::read(&value) {
+                runs.runs.insert(run.run, run);
+            } else if let Ok(trailer) = Trailer::read(&value) {
+                expected_count = Some(trailer.runs);
+            }
+        }
+        let is_intact = expected_count == Some(runs.runs.len() as u64);
+        Ok((runs, is_intact))
+    }
+
+    /// Saves the list if it has changed.
+    pub fn save(&mut self) -> Result<()> {
+        if !self.is_dirty {
+            return Ok(());
+        }
+        self.forget_oldest();
+        let mut text = String::new();
+        for run in self.oldest_first() {
+            push_line(&mut text, &run);
+        }
+        push_line(&mut text, &Trailer { runs: self.runs.len() as u64 });
+        self.write_padded(&text)?;
+        self.is_dirty = false;
+        Ok(())
+    }
+
+    /// Replaces the file with `text` followed by padding, or overwrites it in place on a full disk.
+    ///
+    /// Deletions must be recorded even on a full disk, where the file cannot grow. Recording one
+    /// makes the text longer, which the padding allows for.
+    fn write_padded(&self, text: &str) -> Result<()> {
+        let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
+        match files::replace(&self.path, &pad(text, padded_len)) {
+            Err(error) if error.is_of_full_disk() => {
+                let len = files::stamp(&self.path).map_or(0, |stamp| stamp.bytes as usize);
+                disk::overwrite(&self.path, &pad(text, len))
+                    .map(drop)
+                    .context(|| format!("write {}", self.path.display()))
+            }
+            result => result,
+        }
+    }
+
+    /// Drops the oldest fully deleted runs beyond [`DELETED_MAX`].
+    fn forget_oldest(&mut self) {
+        let mut deleted = self.oldest_first();
+        deleted.retain(|run| run.deleted.last >= run.end.last);
+        let surplus = deleted.len().saturating_sub(DELETED_MAX);
+        for run in &deleted[..surplus] {
+            self.runs.remove(&run.run);
+        }
+    }
+
+    /// Returns all known runs, oldest first.
+    pub fn oldest_first(&self) -> Vec<KnownRun> {
+        let mut runs: Vec<KnownRun> = self.runs.values().copied().collect();
+        runs.sort_by_key(|run| (run.order, run.run));
+        runs
+    }
+
+    pub fn knows(&self, epoch: Epoch) -> bool {
+        self.runs.contains_key(&epoch)
+    }
+
+    /// Returns the entry for `epoch`, or an empty entry if the run is unknown.
+    pub fn get(&self, epoch: Epoch) -> KnownRun {
+        KnownRun { run: epoch, ..self.runs.get(&epoch).copied().unwrap_or_default() }
+    }
+
+    /// Returns the rank for a new run.
+    pub fn next_order(&self) -> u64 {
+        self.runs.values().map(|run| run.order + 1).max().unwrap_or(1)
+    }
+
+    /// Records that a run is durable in the history up to `end`.
+    pub fn note(&mut self, end: &Base) {
+        let run = self.runs.entry(end.epoch).or_default();
+        run.run = end.epoch;
+        run.order = end.order;
+        if end.last >= run.end.last && run.end != mark(end) {
+            run.end = mark(end);
+            self.is_dirty = true;
+        }
+    }
+
+    /// Records that retention is deleting a run up to `through`.
+    pub fn note_deleted(&mut self, through: &Base) {
+        let run = self.runs.entry(through.epoch).or_default();
+        run.run = through.epoch;
+        run.order = through.order;
+        if through.last > run.deleted.last {
+            run.deleted = mark(through);
+        }
+        if through.last > run.end.last {
+            run.end = mark(through);
+        }
+        self.is_dirty = true;
+    }
+
+    /// Catches up with the history, which is ahead of this list if the manager was killed before
+    /// saving it.
+    ///
+    /// If the file was not intact, the records before each run's first segment count as deleted.
+    pub fn learn(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
+        self.is_dirty |= !is_intact;
+        for epoch in index.epochs() {
+            let first = &epoch.segments[0].base;
+            if !is_intact && first.last > self.get(epoch.epoch).deleted.last {
+                self.note_deleted(first);
+            }
+            let tail = epoch.tail(agent);
+            if tail.last > self.get(epoch.epoch).end.last {
+                index.secure(epoch.epoch, SyncTrust::Whole)?;
+                self.note(&tail);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Extends `text` with spaces to at least `len` bytes.
+fn pad(text: &str, len: usize) -> Vec<u8> {
+    let mut bytes = text.as_bytes().to_vec();
+    bytes.resize(len.max(text.len()), b' ');
+    bytes
+}
+
+fn mark(base: &Base) -> Mark {
+    Mark { last: base.last, totals: base.totals }
+}
+
+fn push_line(text: &mut String, line: &impl Field) {
+    let start = text.len();
+    line.write(text);
+    record::add_checksum(text, start);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn base(epoch: u64, last: u64) -> Base {
+        Base {
+            agent: Id(7),
+            epoch: Epoch(epoch),
+            order: epoch,
+            last,
+            totals: Totals { stored: last, ..Totals::default() },
+            thinned: false,
+        }
+    }
+
+    #[test]
+    fn runs_are_read_as_written_and_damage_is_detected() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("x.jsonl");
+        let (mut runs, is_intact) = Runs::read(&path).unwrap();
+        assert!(!is_intact);
+        runs.note(&base(1, 9));
+        runs.note(&base(2, 5));
+        runs.note_deleted(&base(1, 4));
+        runs.save().unwrap();
+        assert_eq!(Runs::read(&path).unwrap(), (runs, true));
+        let whole = std::fs::read(&path).unwrap().trim_ascii_end().to_vec();
+        for len in 0..whole.len() {
+            std::fs::write(&path, &whole[..len]).unwrap();
+            assert!(!Runs::read(&path).unwrap().1, "{len}");
+        }
+        for at in 0..whole.len() {
+            let mut bad = whole.clone();
+            bad[at] ^= 1;
+            std::fs::write(&path, &bad).unwrap();
+            assert!(!Runs::read(&path).unwrap().1, "{at}");
+        }
+    }
+
+    #[test]
+    fn deletions_are_saved_while_the_disk_is_full() {
+        let _disk = files::simulated::start();
+        let dir = Path::new("/runs");
+        files::ensure_dir(dir).unwrap();
+        let path = dir.join("x.jsonl");
+        let (mut runs, _) = Runs::read(&path).unwrap();
+        for epoch in 1..=300 {
+            runs.note(&base(epoch, 1_000_000));
+        }
+        runs.save().unwrap();
+
+        files::simulated::with(|disk| disk.fail(dir, Some((0, files::simulated::Failing::Full))));
+        for epoch in 1..=300 {
+            runs.note_deleted(&base(epoch, 1_000_000));
+            runs.save().unwrap();
+        }
+        assert_eq!(Runs::read(&path).unwrap(), (runs, true));
+    }
+
+    #[test]
+    fn the_end_of_a_run_never_goes_back() {
+        let (mut runs, _) = Runs::read(Path::new("none")).unwrap();
+        runs.note(&base(1, 9));
+        runs.note(&base(1, 3));
+        runs.note_deleted(&base(1, 5));
+        runs.note_deleted(&base(1, 4));
+        let run = runs.get(Epoch(1));
+        assert_eq!((run.end.last, run.deleted.last), (9, 5));
+        assert_eq!(runs.next_order(), 2);
+    }
+
+    #[test]
+    fn the_oldest_of_many_deleted_runs_are_forgotten() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("x.jsonl");
+        let (mut runs, _) = Runs::read(&path).unwrap();
+        let most = DELETED_MAX as u64;
+        // The first one still has files.
+        runs.note(&base(1, 2));
+        for epoch in 2..most + 12 {
+            runs.note(&base(epoch, 2));
+            runs.note_deleted(&base(epoch, 2));
+        }
+        runs.save().unwrap();
+        let (runs, _) = Runs::read(&path).unwrap();
+        let left = runs.oldest_first();
+        assert_eq!((left.len(), left[0].run, left[1].run), (DELETED_MAX + 1, Epoch(1), Epoch(12)));
+    }
+}

@@ -1,0 +1,239 @@
+//! What the pages say of a fleet whose records the tests write.
+
+mod agree;
+mod many;
+
+use std::path::Path;
+
+use super::simulated::look;
+use super::*;
+use crate::manager::alerts::receiver::{Receiver, ReceiverState as Known};
+use crate::manager::board::{Board, LinkState};
+use crate::manager::shared::ManagerOptions;
+use crate::manager::silences::Muted;
+use crate::manager::store::replay::tests::made::{NOW, ago, result};
+use crate::model::config::{KeyRule, parse_fleet};
+use crate::model::record::{Body, Record};
+use crate::model::{Certificate, Epoch, Tls};
+use crate::sys::clock::simulated as time;
+use crate::sys::files;
+
+const S: u64 = 1_000;
+
+/// A page about targets `t0`, `t1` … in one group, probed every so many seconds, each with the seconds since
+/// when it fails, if it does. All were up before. The first is the anchor, and has a certificate that ends in
+/// 12 days.
+fn page(path: &str, every: u64, failing: &[Option<u64>]) -> String {
+    page_of("", path, every, failing, |_| ())
+}
+
+/// The same with more keys of the fleet, after something else has happened to the board.
+fn page_of(
+    keys: &str,
+    path: &str,
+    every: u64,
+    failing: &[Option<u64>],
+    then: impl Fn(&mut Board),
+) -> String {
+    let _time = time::start(1);
+    time::set_wall_at_zero(NOW.0 as i64);
+    let dir = tempfile::tempdir().unwrap();
+    let target = |no| format!(r#"{{"name":"t{no}","address":"h:{}","group":"shop"}}"#, no + 1);
+    let targets: Vec<String> = (0..failing.len()).map(target).collect();
+    let fleet = format!(
+        r#"{{"agents":[{{"name":"attic","address":"127.0.0.1:1","anchors":["t0"]}}],"defaults":{{"interval":"{every}s"}},"targets":[{}]{keys}}}"#,
+        targets.join(",")
+    );
+    let file = dir.path().join("fleet.json");
+    files::replace(&file, fleet.as_bytes()).unwrap();
+    let options =
+        ManagerOptions { key_rule: KeyRule::Waived, ..ManagerOptions::of_test(dir.path()) };
+    let core = Core::assemble(options, None).unwrap();
+    core.load(&file).unwrap();
+    let (attic, mut seq) = ("attic".parse().unwrap(), 0);
+    for left in (5..=3_005).rev().step_by(every as usize) {
+        for (no, since) in failing.iter().enumerate() {
+            let at = ago(left * S);
+            let mut body = result(&format!("t{no}"), at, since.is_none_or(|since| left > since));
+            if let (Body::Result(sample), 0) = (&mut body, no) {
+                let until = NOW.after(Duration::from_secs(12 * 86_400 + 60));
+                let certificate = Some(Certificate {
+                    until,
+                    from: None,
+                    issuer: String::new(),
+                    flaw: None,
+                    trust: None,
+                });
+                let (version, cipher) = (String::new(), String::new());
+                sample.tls = Some(Box::new(Tls { version, cipher, certificate }));
+            }
+            seq += 1;
+            core.board().replay(&attic, Epoch(1), &Record { seq, at, body }, |at| at, NOW);
+        }
+    }
+    core.board().is_filling = false;
+    core.board().settle(NOW, &Muted::never());
+    then(&mut core.board());
+    look(&core, &Trends::of(&core), path)
+}
+
+#[test]
+fn a_target_whose_certificate_ends_soon_counts_as_up() {
+    let page = page("/", 10, &[None; 3]);
+    for text in [
+        "All 3 targets are up",
+        "<small>3 up</small>",
+        "<b class=\"slow\">certificate ends in 12 days (6 Dec 2026)</b>",
+    ] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+}
+
+#[test]
+fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
+    let page = page_of("", "/", 10, &[None; 3], |board| {
+        let fleet = r#"{"agents":[{"name":"attic","address":"127.0.0.1:1"},{"name":"far","address":"127.0.0.1:2"}],
+            "targets":[{"name":"t0","address":"h:1"},{"name":"t1","address":"h:2"},{"name":"t2","address":"h:3"}]}"#;
+        board.set_fleet(&parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap(), NOW);
+        let far = "far".parse().unwrap();
+        for seq in 1..=100 {
+            let at = ago((1_005 - seq * 10) * S);
+            for target in ["t1", "t2"] {
+                let record = Record { seq, at, body: result(target, at, target == "t1") };
+                board.replay(&far, Epoch(1), &record, |at| at, NOW);
+            }
+        }
+        board.settle(NOW, &Muted::never());
+    });
+    let heading = "<title>All 3 targets are up, but not from every place";
+    for text in [heading, "class=\"v slow\"", "<b class=\"slow\">the path from far</b>"] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+}
+
+#[test]
+fn an_open_group_lists_what_is_not_up_and_folds_the_rest() {
+    let (few, many) = (12, 13);
+    for count in [few, many] {
+        let failing: Vec<Option<u64>> = (0..count).map(|no| (no == 7).then_some(60)).collect();
+        let page = page("/", 10, &failing);
+        let (open, folded) = page
+            .split_once("<details class=\"r\"><summary><span><small>11 up</small>")
+            .unwrap_or((&page, ""));
+        // The first one has a mark: its certificate ends soon.
+        let listed = if count == few { few } else { 2 };
+        assert_eq!(open.matches("<tr id=\"t-").count(), listed, "{page}");
+        assert_eq!(folded.matches("<tr id=\"t-").count(), count - listed, "{page}");
+        assert!(open.contains("<tr id=\"t-t7\" class=\"down\">"), "{page}");
+    }
+}
+
+#[test]
+fn what_comes_again_and_again_is_one_event() {
+    let page = page_of("", "/", 10, &[None, Some(60), None], |board| {
+        let attic = "attic".parse().unwrap();
+        let link = LinkState { connected: true, ..LinkState::default() };
+        board.set_link(&attic, link, NOW);
+        for seq in 1..=16 {
+            let at = NOW.after(Duration::from_secs(seq * 5));
+            // Twice down for 20 seconds.
+            for (target, ok) in [("t0", true), ("t1", false), ("t2", (seq - 1) / 4 % 2 == 1)] {
+                let record = Record { seq: 10_000 + seq, at, body: result(target, at, ok) };
+                board.replay(&attic, Epoch(1), &record, |at| at, at);
+            }
+            board.settle(at, &Muted::never());
+        }
+        time::set_mono(Mono::default().after(Duration::from_secs(80)));
+    });
+    let (_, events) = page.split_once("<h2>Recent events</h2>").expect("events");
+    let items: Vec<&str> = events.split("<li class=\"").skip(1).collect();
+    assert_eq!(items.len(), 1, "{events}");
+    assert!(items[0].contains("<span>up after 20 s, 2 times</span>"), "{events}");
+}
+
+#[test]
+fn the_newest_outages_are_listed_and_the_others_counted() {
+    // The other target is up since long before.
+    let failing: Vec<Option<u64>> =
+        (0..10).map(|no| Some(no * 100 + 5).filter(|s| *s > 5)).collect();
+    let page = page("/", 10, &failing);
+    for text in ["t1</a></th>", "<td>1 min</td>", "t8</a></th>", "<p>and 1 more</p>"] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+}
+
+#[test]
+fn a_chart_ends_with_the_latest_answer_however_long_the_interval_is() {
+    let page = page("/target/t0", 300, &[None, None]);
+    let (label, _) = page.split_once("</text></svg>").expect("a chart with a label");
+    assert!(label.ends_with(">attic 1.0"), "{label}");
+}
+
+#[test]
+fn the_page_suggests_only_what_the_fleet_lacks() {
+    for (keys, suggests) in [("", true), (r#","alerts":[{"name":"ops","run":["true"]}]"#, false)] {
+        let page = page_of(keys, "/", 10, &[None], |_| ());
+        assert!(page.contains("<dt>More targets</dt>"), "{page}");
+        assert_eq!(page.contains("<dt>Somebody to notify</dt>"), suggests, "{page}");
+    }
+}
+
+#[test]
+fn without_results_the_heading_has_the_cause() {
+    let link = |connected| {
+        move |board: &mut Board| {
+            let link = LinkState { connected, since: ago(300 * S), ..LinkState::default() };
+            board.set_link(&"attic".parse().unwrap(), link, NOW);
+        }
+    };
+    let (all, one) = ([Some(60); 4], [None, None, None, Some(60)]);
+    for (failing, connected, heading) in [
+        (all, true, "attic has lost its network"),
+        (all, false, "attic is away"),
+        (one, true, "1 of 4 targets is down"),
+    ] {
+        let page = page_of("", "/", 10, &failing, link(connected));
+        assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
+        assert_eq!(page.contains("Seen from 0 of 1 place: attic"), failing == all, "{page}");
+        let counts = page.contains(">4 without results</a>");
+        assert_eq!(counts, failing == all, "{heading}: {page}");
+    }
+}
+
+#[test]
+fn events_say_what_is_back() {
+    let link = |connected, spool: &str, since| LinkState {
+        connected,
+        since: ago(since * S),
+        spool: spool.to_string(),
+        ..LinkState::default()
+    };
+    for (failing, before, text) in [
+        (Some(60), link(true, "", 300), "network back after 55 s"),
+        (None, link(false, "", 300), "agent back after 4 min"),
+        (None, link(true, "disk full", 300), "works again after 50 s"),
+    ] {
+        let page = page_of("", "/", 10, &[failing; 4], |board| {
+            let attic = "attic".parse().unwrap();
+            board.set_link(&attic, before.clone(), ago(50 * S));
+            for (seq, at) in [(10_000, ago(2 * S)), (10_001, NOW)] {
+                let record = Record { seq, at, body: result("t0", at, true) };
+                board.replay(&attic, Epoch(1), &record, |at| at, NOW);
+            }
+            board.settle(NOW, &Muted::never());
+            board.set_link(&attic, link(true, "", 60), NOW);
+        });
+        assert!(page.contains(&format!("<span>{text}</span>")), "{text}: {page}");
+    }
+}
+
+#[test]
+fn the_page_says_which_receiver_nothing_reaches() {
+    let text = r#"{"agents":[],"alerts":[{"name":"chat","run":["true"]}]}"#;
+    let rule = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().alerts.remove(0);
+    let failing = Some((NOW, "<gone>".to_string()));
+    let well = Receiver::new(rule.clone(), Default::default(), Known::default());
+    let gone = Receiver::new(rule, Default::default(), Known { failing, ..Known::default() });
+    let shown = "<span class=\"i slow\">alert chat <small>&lt;gone&gt;</small></span>";
+    assert_eq!([status_page::failing(&[well]), status_page::failing(&[gone])], ["", shown]);
+}

@@ -1,0 +1,87 @@
+//! The conditions of a target, its certificate, an agent or a manager that people can be notified of.
+
+use super::{On, Subject};
+use crate::base::json::{Field, Value};
+use crate::base::keyword::words;
+use crate::model::Wall;
+
+words! {
+    /// In the order of how much it matters.
+    pub enum Condition {
+        Down = "down",
+        /// An agent or a manager cannot be reached.
+        Away = "away",
+        /// All of an agent's anchors are down.
+        UplinkDown = "uplink down",
+        /// An agent cannot store results, or has refused its configuration.
+        Trouble = "trouble",
+        Flapping = "flapping",
+        Slow = "slow",
+        /// A certificate ends soon, or can't be used.
+        Certificate = "certificate",
+        Partly = "partly up",
+        /// A manager probes, judges and stores.
+        Alive = "alive",
+        /// Up, or connected.
+        Fine = "fine",
+        /// It is not in the fleet file any more.
+        Gone = "gone",
+    }
+}
+
+impl Condition {
+    /// The word for people: `up` or `connected` instead of `fine`.
+    pub fn word(self, subject: &Subject) -> &'static str {
+        match (self, subject) {
+            (Condition::Fine, Subject::Target(_) | Subject::Places(_)) => "up",
+            (Condition::Fine, Subject::Agent(_) | Subject::Manager(_)) => "connected",
+            (Condition::Fine, Subject::Certificate(_) | Subject::Receiver(_)) => "good",
+            _ => self.as_str(),
+        }
+    }
+
+    pub fn since(self, since: Wall) -> Fact {
+        Fact { condition: self, since }
+    }
+
+    /// The value of a receiver's `on` that an event with this condition belongs to.
+    pub fn on(self, subject: &Subject) -> On {
+        match (subject, self) {
+            (Subject::Agent(_) | Subject::Receiver(_), _) => On::Agent,
+            (Subject::Manager(_), _) => On::Alive,
+            (Subject::Certificate(_), _) => On::Certificate,
+            (Subject::Places(_), _) => On::Partly,
+            (_, Condition::Down | Condition::Flapping) => On::Down,
+            (_, Condition::Slow) => On::Slow,
+            _ => On::Up,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fact {
+    pub condition: Condition,
+    pub since: Wall,
+}
+
+impl Fact {
+    pub fn is_fine(self) -> bool {
+        self.condition == Condition::Fine
+    }
+
+    /// Whether it is another condition than the one before, or the end of a certificate is nearer by a step.
+    pub fn differs_from(self, was: Fact) -> bool {
+        let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
+        self.condition != was.condition || is_nearer
+    }
+}
+
+impl Field for Fact {
+    fn read(value: &Value<'_>) -> Result<Fact, String> {
+        Field::read(value).map(|(condition, since)| Fact { condition, since })
+    }
+
+    fn write(&self, out: &mut String) {
+        (self.condition, self.since).write(out);
+    }
+}

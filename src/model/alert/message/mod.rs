@@ -1,0 +1,161 @@
+//! A message as text and as a line of JSON. The line is what receivers get, and what is kept on
+//! disk until it is delivered.
+//!
+//! Always: `read` reads back what `write` wrote. Control characters and those that change the
+//! reading direction are escaped: in text by [`text::escape`], in JSON as `\u`.
+
+use std::time::Duration;
+
+use super::{AgentView, AlertEvent, Change, Condition, Notification, On, Subject};
+use crate::base::json::{Field, Value, object, object_fields};
+use crate::base::text;
+use crate::model::{Name, Wall, millis};
+
+/// Most names of a state in a subject.
+const NAMES_MAX: usize = 5;
+
+impl Subject {
+    /// The key that its name has in JSON.
+    pub fn key(&self) -> &'static str {
+        let is_own = |(_, kind): &&(&str, SubjectOf)| kind(self.name().clone()) == *self;
+        KINDS.iter().find(is_own).map_or("", |(key, _)| *key)
+    }
+}
+
+type SubjectOf = fn(Name) -> Subject;
+const KINDS: [(&str, SubjectOf); 6] = [
+    ("target", Subject::Target),
+    ("certificate", Subject::Certificate),
+    ("places", Subject::Places),
+    ("manager", Subject::Manager),
+    ("receiver", Subject::Receiver),
+    ("agent", Subject::Agent),
+];
+
+/// In an event, its key stands among the others.
+impl Field for Subject {
+    fn read(value: &Value<'_>) -> Result<Subject, String> {
+        let found = KINDS.iter().find(|(key, _)| value.get(key).is_some());
+        let (key, kind) = found.ok_or_else(|| "\"agent\" is missing".to_string())?;
+        value.field(key).map(kind)
+    }
+
+    fn write(&self, out: &mut String) {
+        object(out, |o| {
+            o.field(self.key(), self.name());
+        });
+    }
+}
+
+impl Notification {
+    /// One line, the most important first: `db, web down; cache up`.
+    pub fn subject(&self) -> String {
+        if self.test {
+            return format!("test of alert {} by {}", self.alert, self.manager);
+        }
+        let mut states: Vec<(&str, Vec<&str>)> = Vec::new();
+        for event in &self.events {
+            let state = match event.subject {
+                Subject::Certificate(_) => "certificate",
+                _ if event.is_past() => "down earlier",
+                _ => event.is.condition.word(&event.subject),
+            };
+            let name = event.subject.name().as_str();
+            match states.iter_mut().find(|(known, _)| *known == state) {
+                Some((_, names)) => names.push(name),
+                None => states.push((state, vec![name])),
+            }
+        }
+        let part = |(state, names): &(&str, Vec<&str>)| {
+            format!("{} {state}", text::listed(names, NAMES_MAX))
+        };
+        text::escape(&states.iter().map(part).collect::<Vec<_>>().join("; ")).into_owned()
+    }
+
+    pub fn text(&self) -> String {
+        let lines = self.events.iter().map(|event| text::escape(&event.text));
+        lines.collect::<Vec<_>>().join("\n")
+    }
+}
+
+impl Field for Notification {
+    fn read(value: &Value<'_>) -> Result<Notification, String> {
+        let events: Vec<AlertEvent> = value.field("events")?;
+        if events.is_empty() {
+            return Err("there are no events".to_string());
+        }
+        Ok(Notification {
+            id: value.field("id")?,
+            at: value.field("at")?,
+            alert: value.field("alert")?,
+            manager: value.field("manager")?,
+            test: value.field::<Option<bool>>("test")?.unwrap_or_default(),
+            events,
+        })
+    }
+
+    fn write(&self, out: &mut String) {
+        object(out, |o| {
+            o.field("id", &self.id)
+                .field("at", &self.at)
+                .field("alert", &self.alert)
+                .field("manager", &self.manager)
+                .field("subject", &self.subject())
+                .field("text", &self.text())
+                .field("count", &(self.events.len() as u64))
+                .field("events", &self.events)
+                .field("test", &self.test.then_some(true));
+        });
+    }
+}
+
+impl Field for AlertEvent {
+    fn read(value: &Value<'_>) -> Result<AlertEvent, String> {
+        // `fine` has other words for people.
+        let of_word = |word: String| Condition::from_word(&word).unwrap_or(Condition::Fine);
+        let condition = |key| value.field(key).map(of_word);
+        let (since, lasted): (Wall, Option<u64>) =
+            (value.field("since")?, value.field("lasted_ms")?);
+        let began = since.before(Duration::from_millis(lasted.unwrap_or_default()));
+        Ok(AlertEvent {
+            change: Change {
+                on: value.field("kind")?,
+                subject: match value.field("kind")? {
+                    On::Certificate => Subject::Certificate(value.field("target")?),
+                    On::Partly => Subject::Places(value.field("target")?),
+                    _ => Subject::read(value)?,
+                },
+                was: condition("was")?.since(began),
+                is: condition("state")?.since(since),
+            },
+            address: value.field("address")?,
+            why: value.field("why")?,
+            text: value.field("text")?,
+            agents: value.field("agents")?,
+        })
+    }
+
+    fn write(&self, out: &mut String) {
+        let key = match &self.subject {
+            Subject::Certificate(_) | Subject::Places(_) => "target",
+            subject => subject.key(),
+        };
+        object(out, |o| {
+            o.field("kind", &self.on)
+                .field(key, self.subject.name())
+                .field("address", &self.address)
+                .str("state", self.is.condition.word(&self.subject))
+                .str("was", self.was.condition.word(&self.subject))
+                .field("since", &self.is.since)
+                .field("lasted_ms", &self.lasted().map(millis))
+                .field("why", &self.why)
+                .field("text", &self.text)
+                .field("agents", &self.agents);
+        });
+    }
+}
+
+object_fields!(AgentView: name, state, why);
+
+#[cfg(test)]
+mod tests;

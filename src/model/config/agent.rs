@@ -1,0 +1,86 @@
+//! The configuration that a manager sends to an agent: its targets, with all defaults filled in.
+//!
+//! The agent treats the configuration as untrusted input and validates it again.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::parse_context::{Problem, Problems, Spot, parse};
+use super::schema::{Entry, Keys, compact};
+use super::script::{check_port, port_keys, read_script, script_json};
+use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
+use crate::base::units::{Reach, duration_text};
+use crate::model::{RESULTS_MAX, Recheck, Target, TermsSeen};
+
+impl Entry for Target {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        let terms = Arc::make_mut(&mut self.terms);
+        keys.require(&["name", "address", "interval_ms", "timeout_ms", "retries"]);
+        keys.name(&mut self.name);
+        keys.address(&mut self.address);
+        keys.millis("interval_ms", &mut terms.interval, INTERVAL);
+        keys.millis("timeout_ms", &mut terms.timeout, TIMEOUT);
+        keys.number("retries", &mut terms.retries, RETRIES);
+        port_keys(keys, &mut terms.family, &mut terms.want);
+        keys.key("script", &mut terms.script, read_script, script_json);
+        let Recheck { after, times } = &mut terms.recheck;
+        keys.millis("recheck_ms", after, INTERVAL);
+        keys.number("rechecks", times, 1..=RESULTS_MAX - 1);
+    }
+
+    fn check(&self, object: &mut Spot<'_, '_>) {
+        check_port(&self.address, self.family, self.want, object);
+        if self.timeout > self.interval {
+            let timeout = duration_text(self.timeout);
+            let interval = duration_text(self.interval);
+            let text = format!("{timeout} is longer than the interval of {interval}");
+            object.problem_of("timeout_ms", &text);
+        }
+    }
+}
+
+/// Serializes an agent's configuration as compact JSON. The output is deterministic and preserves
+/// the order of `targets`.
+pub fn agent_config_json(targets: &[Target]) -> String {
+    format!("{{\"targets\":{}}}", compact(targets.iter().cloned()))
+}
+
+/// Parses and validates the output of [`agent_config_json`].
+///
+/// # Errors
+///
+/// Returns the problems found. In addition to invalid values, these include duplicate target names
+/// and literal IP addresses that `reach` does not allow.
+pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec<Problem>> {
+    let targets = parse(text, read_targets)?;
+
+    let mut names = HashSet::new();
+    let mut problems = Problems::default();
+    for target in &targets {
+        if let Some(refusal) = target.address.literal().and_then(|addr| reach.refusal(addr.ip())) {
+            problems.report(&target.name, || refusal);
+        }
+        if !names.insert(&target.name) {
+            problems.report(&target.name, || "another target has this name already".to_string());
+        }
+    }
+    if problems.is_empty() { Ok(targets) } else { Err(problems.listed(None)) }
+}
+
+/// Reads the `targets` list, interning each target's settings right away to limit peak memory use.
+fn read_targets(config: &mut Spot<'_, '_>) -> Vec<Target> {
+    let mut key_count = 0;
+    config.value.each_member(|_| key_count += 1);
+    let (Some(list), 1) = (config.value.get("targets"), key_count) else {
+        config.problem("expected the key \"targets\", once");
+        return Vec::new();
+    };
+
+    let mut interner = TermsSeen::default();
+    let targets = config.below("targets", list).list(TARGETS_MAX, |cx| {
+        let mut target = cx.entry();
+        interner.share(&mut target);
+        if cx.problems.is_empty() { Some(target) } else { None }
+    });
+    targets.unwrap_or_default()
+}

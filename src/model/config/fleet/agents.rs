@@ -1,0 +1,112 @@
+//! The `agents` section of a fleet file: how the manager connects to each agent, and with which key.
+//!
+//! Key files are only named here, not read.
+
+use crate::base::units::HostPort;
+use crate::model::Name;
+use crate::model::config::NAMES_MAX;
+use crate::model::config::parse_context::Spot;
+use crate::model::config::schema::{Entry, Keys};
+
+/// The name of the agent that is built into the manager.
+pub const BUILT_IN: &str = "local";
+
+/// How the connection between the manager and an agent is established.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Contact {
+    /// The manager connects to the agent at this address.
+    Dial(HostPort),
+    /// The agent connects to the manager.
+    DialsIn,
+    /// The agent runs inside the manager's process.
+    #[default]
+    BuiltIn,
+}
+
+/// An entry of the `agents` section.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct FleetAgent {
+    pub comment: Option<String>,
+    pub name: Name,
+    pub contact: Contact,
+    /// The path of this agent's key file, relative to the fleet file. If `None`, the path in
+    /// `defaults` applies.
+    pub key_file: Option<String>,
+    /// Targets that are always expected to respond. While all of them are down, the agent's uplink
+    /// is considered down.
+    pub anchors: Vec<Name>,
+}
+
+/// Whether an agent on a non-loopback address must have a key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyRule {
+    Required,
+    /// No key is needed, because `--insecure` was given or the caller does not connect to agents.
+    Waived,
+}
+
+/// Returns the error message for a non-loopback `address` that has no key.
+pub fn key_needed(address: &HostPort) -> String {
+    format!("{} is not a loopback address, so the link needs a key", address.host)
+}
+
+impl FleetAgent {
+    pub fn new(name: Name, contact: Contact) -> FleetAgent {
+        FleetAgent { comment: None, name, contact, key_file: None, anchors: Vec::new() }
+    }
+
+    pub fn built_in() -> FleetAgent {
+        FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
+    }
+
+    /// Configures the agent to dial in, using only the key that it receives when it joins.
+    pub fn joins(&mut self) {
+        self.contact = Contact::DialsIn;
+        self.key_file = None;
+    }
+
+    pub fn is_built_in(&self) -> bool {
+        self.contact == Contact::BuiltIn
+    }
+}
+
+impl Entry for FleetAgent {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.require(&["name"]);
+        keys.means("what the agent is called");
+        keys.name(&mut self.name);
+
+        // The `contact` field is spread over two keys.
+        let mut address = match &self.contact {
+            Contact::Dial(address) => Some(address.clone()),
+            Contact::DialsIn | Contact::BuiltIn => None,
+        };
+        keys.means("where the manager connects to it");
+        keys.address(&mut address);
+        let mut dials_in = (self.contact == Contact::DialsIn).then_some(true);
+        keys.means("the agent connects to the manager; instead of `address`");
+        keys.flag("dials_in", &mut dials_in);
+        self.contact = match (address, dials_in) {
+            (Some(address), _) => Contact::Dial(address),
+            (None, Some(true)) => Contact::DialsIn,
+            _ => Contact::BuiltIn,
+        };
+
+        keys.means("the file with the key of the link; an agent that was invited needs none");
+        keys.path("key_file", &mut self.key_file);
+        keys.means("targets that always answer; while all are down, its uplink counts as down");
+        keys.texts("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
+        keys.comment(&mut self.comment);
+    }
+
+    fn check(&self, object: &mut Spot<'_, '_>) {
+        // The built-in agent needs no connection. It is only listed in order to set its anchors.
+        if self.is_built_in() && self.name.as_str() == BUILT_IN {
+            return;
+        }
+        let dials_in = object.value.get("dials_in").and_then(|value| value.bool()) == Some(true);
+        if object.value.get("address").is_some() == dials_in {
+            object.problem("an agent has either an \"address\", or \"dials_in\": true");
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Describes the differences between two versions of a fleet, for the log.
+
+use std::collections::BTreeMap;
+
+use super::Fleet;
+use super::edits::by_name;
+use crate::model::config::schema::settings;
+use crate::model::maintenance::Pattern;
+
+/// Maximum number of changes listed. Any others are only counted.
+const LINES_MAX: usize = 10;
+/// Keys whose values may contain secrets and must not be logged.
+const SECRET_KEYS: [&str; 4] = ["run", "webhook", "influx", "script"];
+
+/// The output of [`settings`] for each entry of a fleet, keyed by a label such as `agent attic`.
+type Entries = BTreeMap<String, Vec<[String; 3]>>;
+
+impl Fleet {
+    /// Returns one line for each entry that was added, changed or removed since `before`, such as
+    /// `c3-nas: interval 10s → 1m`.
+    pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
+        let mut old_entries = before.entries_to_compare(self);
+        for renamed in &self.edits.renamed {
+            if let Some(entry) = old_entries.remove(renamed.was.as_str()) {
+                old_entries.insert(renamed.is.to_string(), entry);
+            }
+        }
+
+        let mut lines = Vec::new();
+        for (label, new) in self.entries_to_compare(before) {
+            let Some(old) = old_entries.remove(&label) else {
+                lines.push(format!("{label} was added"));
+                continue;
+            };
+            let differences = describe_differences(&old, &new);
+            if !differences.is_empty() {
+                lines.push(format!("{label}: {differences}"));
+            }
+        }
+        lines.extend(old_entries.into_keys().map(|label| format!("{label} was removed")));
+
+        if lines.len() > LINES_MAX {
+            let omitted = lines.len() - LINES_MAX;
+            lines.truncate(LINES_MAX);
+            lines.push(format!("and {omitted} more changes"));
+        }
+        lines
+    }
+
+    /// Returns all entries of this fleet, except for targets that are identical in `other`.
+    fn entries_to_compare(&self, other: &Fleet) -> Entries {
+        let mut entries = Entries::new();
+        let other_targets = by_name(other);
+        for target in &self.targets {
+            if other_targets.get(&target.name) != Some(&target) {
+                entries.insert(target.name.to_string(), settings(&self.in_force(target)));
+            }
+        }
+        for agent in self.agents.iter().chain(&self.invited) {
+            entries.insert(format!("agent {}", agent.name), settings(agent));
+        }
+        for group in &self.groups {
+            entries.insert(format!("group {}", group.name), settings(group));
+        }
+        for alert in &self.alerts {
+            entries.insert(format!("alert {}", alert.name), settings(alert));
+        }
+        for export in &self.export {
+            entries.insert(format!("export {}", export.name), settings(export));
+        }
+        for window in &self.maintenance {
+            let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
+            entries.insert(format!("maintenance of {}", targets.join(", ")), settings(window));
+        }
+        entries.insert("defaults".to_string(), settings(&self.defaults));
+        entries.insert("page".to_string(), settings(&self.page));
+        entries
+    }
+}
+
+/// Lists the keys whose values differ between two versions of an entry.
+fn describe_differences(old: &[[String; 3]], new: &[[String; 3]]) -> String {
+    let mut differences = Vec::new();
+    for ([key, old_value, _], [_, new_value, _]) in old.iter().zip(new) {
+        if old_value == new_value {
+            continue;
+        }
+        if SECRET_KEYS.contains(&key.as_str()) {
+            differences.push(format!("another {key}"));
+        } else {
+            differences.push(format!("{key} {old_value} → {new_value}"));
+        }
+    }
+    differences.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::Wall;
+    use crate::model::config::{Fleet, KeyRule, parse_fleet};
+
+    #[test]
+    fn each_change_is_a_line() {
+        let parse = |text: &str| parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let before = parse(
+            r#"{"targets": ["c3-nas h:1", "web h:2", "old h:3", "same h:4"],
+                "alerts": [{"name":"phone","webhook":"http://h/secret"}]}"#,
+        );
+        let mut now = parse(
+            r#"{"targets": [{"name":"c3-nas","address":"h:1","interval":"1m","retry_interval":"2500ms"}, "www h:2",
+                            "new h:5", "same h:4"],
+                "alerts": [{"name":"phone","webhook":"http://h/other"}],
+                "maintenance": [{"targets":["new"],"weekly":"Sun 02:00-04:00"}]}"#,
+        );
+        now.edits = now.edits_since(&before, Wall(1_000)).into();
+        let expected = [
+            "alert phone: another webhook",
+            "c3-nas: interval 10s → 1m",
+            "maintenance of new was added",
+            "new was added",
+            "www: name web → www",
+            "old was removed",
+        ];
+        assert_eq!(now.changes_since(&before), expected);
+        assert_eq!(now.changes_since(&now), [""; 0]);
+        assert_eq!(Fleet::default().changes_since(&now).len(), 6);
+    }
+}

@@ -1,0 +1,322 @@
+//! Groups of targets and agents, and the part of a fleet that a receiver or a page may see.
+//!
+//! Groups often represent separate sites or customers. The invariant is that selecting a group
+//! yields its own targets and agents, and never those of another group.
+
+use std::collections::HashSet;
+use std::slice;
+
+use super::edits::FORGOTTEN;
+use super::{Fleet, FleetTarget};
+use crate::base::text::replace_words;
+use crate::model::Name;
+use crate::model::config::AGENTS_MAX;
+use crate::model::config::parse_context::unknown;
+use crate::model::config::schema::{Entry, Keys};
+use crate::model::maintenance::{Called, GROUP, Pattern, means};
+
+/// An entry of the `groups` section. Targets join a group through their own `group` key.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct FleetGroup {
+    pub comment: Option<String>,
+    pub name: Name,
+    pub agents: Vec<Name>,
+    pub token_file: Option<String>,
+}
+
+impl Entry for FleetGroup {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.require(&["name"]);
+        keys.means("what its targets have as their `group`");
+        keys.name(&mut self.name);
+        keys.means("the agents that belong to it, and probe its targets");
+        keys.texts("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
+        keys.means("a private file with the token for a status page of this group alone");
+        keys.path("token_file", &mut self.token_file);
+        keys.comment(&mut self.comment);
+    }
+}
+
+/// A subset of a fleet's targets and agents. The default value is the whole fleet.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Part {
+    /// The selected targets, or `None` for all of them.
+    targets: Option<HashSet<Name>>,
+    /// The fleet's current agents that are not selected.
+    excluded_agents: HashSet<Name>,
+    /// An allowlist that is set if the selection consists of groups with their own agents. Unlike
+    /// `excluded_agents`, it also hides agents that have since been removed from the fleet.
+    allowed_agents: Option<HashSet<Name>>,
+}
+
+impl Part {
+    /// Returns whether the target is selected. Targets that were removed with their data never are.
+    pub fn has_target(&self, name: &Name) -> bool {
+        let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
+        is_member && name.as_str() != FORGOTTEN
+    }
+
+    pub fn has_agent(&self, name: &Name) -> bool {
+        match &self.allowed_agents {
+            Some(allowed) => allowed.contains(name),
+            None => !self.excluded_agents.contains(name),
+        }
+    }
+
+    /// Redacts `text` by replacing the names of unselected targets and agents with "others".
+    /// `is_target` reports whether a name belongs to any target in the fleet.
+    pub fn cut(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
+        let redacted = replace_words(text, |word: &str| {
+            let name: Name = word.parse().ok()?;
+            let is_hidden = !self.has_target(&name)
+                && (is_target(&name) || self.excluded_agents.contains(&name));
+            is_hidden.then_some("others")
+        });
+        // Each pass halves a run of adjacent replacements.
+        redacted.replace("others, others", "others").replace("others, others", "others")
+    }
+}
+
+impl FleetTarget {
+    /// Returns the agents that probe this target, or `None` if all agents do.
+    pub fn probers(&self) -> Option<&[Name]> {
+        self.agents.as_deref().or(self.of_group.as_deref())
+    }
+
+    pub fn probed_by(&self, agent: &Name) -> bool {
+        self.probers().is_none_or(|list| list.contains(agent))
+    }
+
+    /// Returns the target's name and group, which is what patterns are matched against.
+    pub fn called(&self) -> Called<'_> {
+        (&self.name, self.group.as_ref())
+    }
+}
+
+impl Fleet {
+    /// Returns the targets that match `patterns`, along with the relevant agents.
+    ///
+    /// An agent is selected if any of the following holds:
+    ///
+    /// - It is a member of a selected group.
+    /// - It probes a selected target, and at least one pattern selects targets by name.
+    /// - It is in no group, and probes a selected target whose group has no agents.
+    pub fn part(&self, patterns: &[Pattern]) -> Part {
+        if patterns.contains(&Pattern::any()) {
+            return Part::default();
+        }
+        let selects_by_name = patterns.iter().any(|pattern| !pattern.is_group());
+        let targets: Vec<&FleetTarget> =
+            self.targets.iter().filter(|target| means(patterns, target.called())).collect();
+
+        let mut selected_agents = HashSet::new();
+        let mut excluded_agents = HashSet::new();
+        for agent in self.agents.iter().chain(&self.invited) {
+            let groups = self.groups_of(&agent.name);
+            let is_selected = groups.iter().any(|group| selects_group(patterns, group))
+                || targets.iter().any(|target| {
+                    let is_unassigned = groups.is_empty() && target.of_group.is_none();
+                    (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
+                });
+            if is_selected {
+                selected_agents.insert(agent.name.clone());
+            } else {
+                excluded_agents.insert(agent.name.clone());
+            }
+        }
+
+        let is_closed = !selects_by_name && targets.iter().all(|target| target.of_group.is_some());
+        Part {
+            targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
+            excluded_agents,
+            allowed_agents: is_closed.then_some(selected_agents),
+        }
+    }
+
+    /// Adds `agent` to the group called `name`, creating the group if necessary.
+    pub fn add_to_group(&mut self, agent: &Name, name: &Name) {
+        match self.groups.iter_mut().find(|group| group.name == *name) {
+            Some(group) if group.agents.contains(agent) => {}
+            Some(group) => group.agents.push(agent.clone()),
+            None => self.groups.push(FleetGroup {
+                name: name.clone(),
+                agents: vec![agent.clone()],
+                ..FleetGroup::default()
+            }),
+        }
+    }
+
+    /// Copies each group's agents to its targets, for use by those without their own `agents`.
+    pub(super) fn inherit_group_agents(&mut self) {
+        for target in &mut self.targets {
+            let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
+            let agents = group.map(|group| group.agents.clone());
+            target.of_group = agents.filter(|agents| !agents.is_empty());
+        }
+    }
+
+    /// Returns the names of the groups that `agent` is a member of.
+    pub fn groups_of(&self, agent: &Name) -> Vec<Name> {
+        let groups = self.groups.iter().filter(|group| group.agents.contains(agent));
+        groups.map(|group| group.name.clone()).collect()
+    }
+
+    /// Removes the groups that match `patterns`, and returns the names of everything removed.
+    ///
+    /// Their agents are removed too, unless they are in another group or still needed. So are
+    /// alerts, exports and maintenance windows that referred to nothing but these patterns.
+    pub fn remove_groups(&mut self, patterns: &[Pattern]) -> Vec<Name> {
+        let (removed_groups, remaining): (Vec<_>, Vec<_>) = std::mem::take(&mut self.groups)
+            .into_iter()
+            .partition(|group| selects_group(patterns, &group.name));
+        self.groups = remaining;
+
+        let mut removed = Vec::new();
+        for agent in removed_groups.iter().flat_map(|group| &group.agents) {
+            if self.groups_of(agent).is_empty() && self.remove_agent(agent).is_ok() {
+                removed.push(agent.clone());
+            }
+        }
+        removed.extend(removed_groups.into_iter().map(|group| group.name));
+
+        let alerts = self.alerts.iter_mut().map(|rule| (&rule.name, &mut rule.targets));
+        let exports = self.export.iter_mut().map(|rule| (&rule.name, &mut rule.targets));
+        for (name, targets) in alerts.chain(exports) {
+            targets.retain(|pattern| !patterns.contains(pattern));
+            if targets.is_empty() {
+                removed.push(name.clone());
+            }
+        }
+        for window in &mut self.maintenance {
+            window.targets.retain(|pattern| !patterns.contains(pattern));
+        }
+        self.alerts.retain(|rule| !rule.targets.is_empty());
+        self.export.retain(|rule| !rule.targets.is_empty());
+        self.maintenance.retain(|window| !window.targets.is_empty());
+        removed
+    }
+
+    /// Returns whether `pattern` matches any target or group.
+    pub fn has(&self, pattern: &Pattern) -> bool {
+        self.targets.iter().any(|target| means(slice::from_ref(pattern), target.called()))
+            || self.groups.iter().any(|group| pattern.means_group(&group.name))
+    }
+
+    /// Returns the error message for a pattern that matches nothing, with a suggestion if possible.
+    pub fn unknown(&self, pattern: &str) -> String {
+        let mut used_groups = self.targets.iter().filter_map(|target| target.group.as_ref());
+        if used_groups.any(|group| group.as_str() == pattern) {
+            return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
+        }
+        let groups: Vec<String> =
+            self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
+        let targets = self.targets.iter().map(|target| target.name.as_str());
+        unknown("target", pattern, targets.chain(groups.iter().map(String::as_str)))
+    }
+}
+
+fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
+    patterns.iter().any(|pattern| pattern.means_group(group))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    const FLEET: &str = r#"{
+        "agents": [{"name":"c3","dials_in":true}, {"name":"c7","dials_in":true}, {"name":"hq","dials_in":true}],
+        "groups": [{"name":"c3","agents":["c3"]}, {"name":"c7","agents":["c7"]}],
+        "targets": [{"name":"c3-nas","address":"h:1","group":"c3"}, {"name":"c7-nas","address":"h:1","group":"c7"},
+                    {"name":"c7-web","address":"h:2","group":"c7","agents":["c7","hq","c3"]},
+                    {"name":"shop","address":"h:3","group":"own"}, "erp h:4"]}"#;
+
+    #[test]
+    fn whoever_asks_for_a_group_hears_of_nobody_else() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        let text =
+            "c7 sees c7-nas, c3-nas, erp: down from c3, c7, hq (2 of 3), not from c3: c37-nas";
+        for (patterns, targets, agents, cut) in [
+            ("*", "c3-nas c7-nas c7-web shop erp", "c3 c7 hq", text),
+            (
+                "group:c7",
+                "c7-nas c7-web",
+                "c7",
+                "c7 sees c7-nas, others: down from others, c7, others (2 of 3), not from others: c37-nas",
+            ),
+            // A group without agents gets the agents that are in no group.
+            (
+                "group:own",
+                "shop",
+                "hq",
+                "others sees others: down from others, hq (2 of 3), not from others: c37-nas",
+            ),
+            // Selecting targets by name includes every agent that probes them.
+            (
+                "c7-*",
+                "c7-nas c7-web",
+                "c3 c7 hq",
+                "c7 sees c7-nas, others: down from c3, c7, hq (2 of 3), not from c3: c37-nas",
+            ),
+            (
+                "c3-nas group:c3",
+                "c3-nas",
+                "c3",
+                "others sees others, c3-nas, others: down from c3, others (2 of 3), not from c3: c37-nas",
+            ),
+        ] {
+            let found: Vec<_> = patterns.split(' ').map(|text| text.parse().unwrap()).collect();
+            let part = fleet.part(&found);
+            let names = fleet.targets.iter().map(|target| &target.name);
+            let names: Vec<&str> =
+                names.filter(|name| part.has_target(name)).map(|name| name.as_str()).collect();
+            assert_eq!(names.join(" "), targets, "{patterns}");
+            let names = fleet.agents.iter().map(|agent| &agent.name);
+            let names: Vec<&str> =
+                names.filter(|name| part.has_agent(name)).map(|name| name.as_str()).collect();
+            assert_eq!(names.join(" "), agents, "{patterns}");
+            assert_eq!(part.cut(text, |name| fleet.target(name).is_some()), cut, "{patterns}");
+        }
+    }
+
+    #[test]
+    fn an_agent_that_has_left_belongs_to_no_site() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        for (pattern, belongs) in [("group:c7", false), ("group:own", true), ("c7-*", true)] {
+            let part = fleet.part(&[pattern.parse().unwrap()]);
+            assert_eq!(part.has_agent(&"c5".parse().unwrap()), belongs, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn who_names_a_group_as_a_target_is_told_how_to_write_it() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(fleet.unknown("own"), "no target is named own: did you mean group:own?");
+    }
+
+    #[test]
+    fn a_target_is_probed_from_its_group_unless_it_says_otherwise() {
+        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        let probed = |agent: &str| {
+            let agent = agent.parse().unwrap();
+            let names = fleet.probed_by(&agent).map(|target| target.name.to_string());
+            names.collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(
+            ["c3", "c7", "hq"].map(probed),
+            ["c3-nas c7-web shop erp", "c7-nas c7-web shop erp", "c7-web shop erp"]
+        );
+        assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
+        for (text, problem) in [
+            (r#""groups":[{"name":"c3","agents":["c4"]}]"#, "no agent is named c4"),
+            (
+                r#""maintenance":[{"targets":["group:c4"],"weekly":"Sun 02:00-04:00"}]"#,
+                "no target is named group:c4",
+            ),
+        ] {
+            let text =
+                format!(r#"{{{text},"targets":[{{"name":"a","address":"h:1","group":"c3"}}]}}"#);
+            let found = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap_err();
+            assert!(found[0].text.starts_with(problem), "{found:?}");
+        }
+    }
+}

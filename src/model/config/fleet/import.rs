@@ -1,0 +1,706 @@
+//! Heuristic import of target lists in whatever format users already have.
+//!
+//! Supported inputs are free-form lines, spreadsheet exports, Markdown and ASCII tables, JSON or
+//! YAML objects, and Prometheus target lists. Each is reduced to rows of [`TitledCell`]s. A cell's
+//! role (host, port or name) is inferred from keywords in its column title or, if there is no
+//! header, from its content, so columns can be in any order. A row yields one [`Service`] for each
+//! combination of host and port. Rows that can't be monitored are returned as well, with the
+//! reason, so that nothing is skipped silently.
+
+use std::net::IpAddr;
+use std::str::FromStr;
+
+use super::FleetTarget;
+use super::target_address::{EXPECTED, name_of, parse_address, parse_host_and_port};
+use crate::base::text::QUOTES;
+use crate::base::units::{HostPort, dns_name, is_host};
+use crate::model::Name;
+use crate::model::config::script::Exchange;
+
+// Each of the `*_TITLES` constants is a comma-separated list of substrings to look for in a column
+// title. A space in a substring matches a word boundary.
+const HOST_TITLES: &str =
+    " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
+const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
+const NAME_TITLES: &str = " name , nom , nombre , nome ";
+/// Other common titles, which only help to recognize a header row.
+const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
+/// Titles of columns that describe the client side of a connection.
+const SOURCE_TITLES: &str = "source, src ,quelle,client";
+/// Titles of columns with the internal side of a port mapping.
+const INTERNAL_TITLES: &str = " intern, container";
+/// Titles of columns with a row's status or firewall action.
+const STATUS_TITLES: &str = " status , state , action , aktion ";
+
+/// Status values that mark a port as blocked in a table of firewall rules.
+const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
+/// Words that appear in host columns but are not host names.
+const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
+/// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
+const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
+
+/// A candidate target that was found in a list.
+#[derive(Debug)]
+pub struct Service {
+    /// The original text, for error messages.
+    pub text: String,
+    /// Possible names, best first. They are not necessarily valid as a [`Name`].
+    pub names: Vec<String>,
+    /// Whether the user explicitly gave the first name to this particular target.
+    pub is_named: bool,
+    pub group: Option<Name>,
+    /// The address and script to probe, or the reason why there is none.
+    pub found: Result<(HostPort, Exchange), Lack>,
+}
+
+/// The reason why a row does not yield a target.
+#[derive(Debug, Clone)]
+pub enum Lack {
+    /// The row was understood but can't be monitored. The text is a predicate such as "is UDP".
+    Other(&'static str),
+    /// The row could not be parsed. The text describes what was expected.
+    Unclear(String),
+}
+
+/// A protocol that a list mentions explicitly.
+#[derive(Clone, Copy)]
+enum Protocol {
+    Tcp,
+    Udp,
+    Icmp,
+}
+
+/// A port as it appears in a list.
+#[derive(Clone, Copy)]
+struct ListedPort<'a> {
+    /// The unvalidated port number or range. Empty if the row has no port.
+    number: &'a str,
+    protocol: Option<Protocol>,
+}
+
+/// A table cell together with the title of its column.
+struct TitledCell<'a> {
+    /// The title in lowercase, with a space on both sides of every word.
+    title: String,
+    text: &'a str,
+}
+
+impl<'a> TitledCell<'a> {
+    fn new(title: &str, text: &'a str) -> TitledCell<'a> {
+        let title = title.to_lowercase().replace(|c: char| !c.is_alphanumeric(), " ");
+        TitledCell { title: format!(" {title} "), text: trim_markup(text) }
+    }
+
+    /// Returns whether the title contains any of the comma-separated `keywords`.
+    fn title_matches(&self, keywords: &str) -> bool {
+        keywords.split(',').any(|keyword| self.title.contains(keyword))
+    }
+}
+
+impl FromStr for FleetTarget {
+    type Err = String;
+
+    /// Parses a line that describes exactly one target. If the line includes a name, that name must
+    /// be valid. Otherwise the name is derived from the address.
+    fn from_str(text: &str) -> Result<FleetTarget, String> {
+        let Ok([service]) = <[Service; 1]>::try_from(parse_row(text, "")) else {
+            return Err("expected one target, not several".to_string());
+        };
+        let (address, exchange) = service.found.map_err(|lack| match lack {
+            Lack::Other(reason) => format!("it {reason}"),
+            Lack::Unclear(expected) => expected,
+        })?;
+        let name = service.names.first().cloned().unwrap_or_else(|| name_of(&address)).parse()?;
+        Ok(FleetTarget { exchange, ..FleetTarget::new(name, address) })
+    }
+}
+
+/// Detects the format of `list` and returns the services in it.
+pub fn rows(list: &str) -> Vec<Service> {
+    // Turn Markdown links and line breaks within cells into separate words.
+    let list = list.replace("](", " (").replace("<br>", " ");
+    let text = split_lines(&list).join("\n");
+
+    let services = parse_objects(&text);
+    if !services.is_empty() {
+        return services;
+    }
+
+    let targets = prometheus_targets(&text);
+    if targets.is_empty() {
+        return parse_table(&split_lines(&text));
+    }
+    let mut services = Vec::new();
+    for target in targets {
+        let cells = [TitledCell::new("host", target)];
+        services.extend(services_in_row(&cells, cells[0].text));
+    }
+    services
+}
+
+/// Parses lines that may be free-form, or may contain any number of tables with header rows.
+fn parse_table(lines: &[&str]) -> Vec<Service> {
+    let has_header = lines.iter().any(|line| is_header(line));
+    let mut services = Vec::new();
+    // The header of the current table, or empty outside a table.
+    let mut header = "";
+    let mut previous_row = String::new();
+    for &line in lines {
+        if is_divider(line) {
+            continue;
+        }
+        if is_header(line) {
+            header = line;
+            previous_row.clear();
+            continue;
+        }
+        if !line.contains(detect_separator(header)) {
+            header = "";
+        }
+
+        let row = inherit_host(line, &previous_row, header);
+        let found = parse_row(&row, header);
+        previous_row = row;
+
+        // An unparsable line is not an error if it is probably prose around a table, or a header in
+        // a language that we don't recognize.
+        let is_unparsable = found.iter().any(|row| matches!(row.found, Err(Lack::Unclear(_))));
+        let may_be_header =
+            services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
+        let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
+        if !is_prose {
+            services.extend(found);
+        }
+    }
+    services
+}
+
+/// Fills in the host of a continuation row from `previous_row`, and returns other rows unchanged.
+///
+/// A continuation row has no host of its own, and its first cell either starts with a bullet or is
+/// empty, as it is when a spreadsheet with merged cells is exported.
+fn inherit_host(line: &str, previous_row: &str, header: &str) -> String {
+    let separator = detect_separator(header);
+    let titles = split_cells(header, separator, usize::MAX);
+    let mut cells = split_cells(line, separator, usize::MAX);
+
+    let first_cell = titles.iter().zip(&cells).find(|(title, _)| !trim_markup(title).is_empty());
+    let is_continuation = first_cell.is_some_and(|(_, text)| {
+        let text = trim_markup(text);
+        text.is_empty() || text.starts_with(['-', '↳', '└'])
+    });
+    if !is_continuation
+        || cells.iter().any(|text| find_address(text).is_some() || is_host_placeholder(text))
+    {
+        return line.to_string();
+    }
+
+    let previous_cells = split_cells(previous_row, separator, usize::MAX);
+    for ((cell, previous), title) in cells.iter_mut().zip(previous_cells).zip(titles) {
+        if trim_markup(cell).is_empty() && TitledCell::new(title, "").title_matches(HOST_TITLES) {
+            *cell = previous;
+        }
+    }
+    cells.join(&separator.to_string())
+}
+
+fn is_host_placeholder(text: &str) -> bool {
+    HOST_PLACEHOLDERS.contains(&trim_markup(text).to_lowercase().as_str())
+}
+
+/// Splits `list` into lines and strips comments. If the quotes are balanced, a quoted cell may span
+/// several lines, as in CSV.
+fn split_lines(list: &str) -> Vec<&str> {
+    let has_balanced_quotes = list.matches('"').count() % 2 == 0;
+    let lines = if has_balanced_quotes {
+        split_cells(list, '\n', usize::MAX)
+    } else {
+        list.split('\n').collect()
+    };
+    lines.into_iter().map(strip_comment).collect()
+}
+
+/// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
+/// a number (`rack #2`), or is a cell of its own.
+fn strip_comment(line: &str) -> &str {
+    for (offset, _) in line.match_indices('#') {
+        let before = &line[..offset];
+        let after = line[offset + 1..].trim_start_matches(' ');
+        let is_inside_word = before.ends_with(|c: char| !c.is_whitespace());
+        let is_data = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
+        if !is_inside_word && !is_data {
+            return before;
+        }
+    }
+    line
+}
+
+/// Extracts the `targets` lists from a Prometheus configuration or service discovery file, in
+/// either JSON or YAML.
+fn prometheus_targets(text: &str) -> Vec<&str> {
+    let mut targets = Vec::new();
+    for after_key in text.split("targets") {
+        let Some(list) = after_key.trim_start_matches('"').strip_prefix(':') else {
+            continue;
+        };
+        let list = list.trim_start();
+        let list = list.strip_prefix('[').unwrap_or(list);
+        for word in list.split([',', ' ', '\n']) {
+            // The list ends where the next object or key begins.
+            if word.contains('{') || word.ends_with(':') {
+                break;
+            }
+            let target = word.trim_end_matches([']', '}']);
+            if word != "-" && !target.is_empty() {
+                targets.push(target);
+            }
+        }
+    }
+    targets
+}
+
+/// Parses JSON or YAML objects that have both a name and a host, treating keys as column titles.
+fn parse_objects(text: &str) -> Vec<Service> {
+    let object_start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
+    let mut services = Vec::new();
+    for object in text.split(object_start).skip(1) {
+        let cells: Vec<TitledCell> = object
+            .split([',', '\n', '}'])
+            .filter_map(|member| member.split_once(':'))
+            .map(|(key, value)| TitledCell::new(key, value))
+            .collect();
+        let has_name = cells.iter().any(|cell| cell.title_matches(NAME_TITLES));
+        let has_host = cells.iter().any(|cell| cell.title_matches(HOST_TITLES));
+        if has_name && has_host {
+            services.extend(services_in_row(&cells, object));
+        }
+    }
+    services
+}
+
+/// Returns whether `line` is a header row: it has no addresses or ports, and at least two
+/// recognized titles.
+fn is_header(line: &str) -> bool {
+    let separator = detect_separator(line);
+    let cells = split_cells(line, separator, usize::MAX);
+    if cells.iter().any(|cell| find_address(cell).is_some() || is_port_list(trim_markup(cell))) {
+        return false;
+    }
+
+    let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
+    let recognized =
+        cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
+    // Words separated by single spaces could be a sentence, so then all of them must be titles.
+    let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
+    is_tabular && recognized > 1
+}
+
+/// Returns whether `line` carries no data: it is blank, a row of empty cells, a horizontal rule, or
+/// Excel's `sep=;` directive.
+fn is_divider(line: &str) -> bool {
+    let line = line.strip_prefix("sep=").unwrap_or(line);
+    line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
+}
+
+/// Guesses the character that separates the cells of `line`, falling back to a space.
+fn detect_separator(line: &str) -> char {
+    // A URL can contain separator characters, so only the text before it is examined.
+    let end = match line.find("://") {
+        Some(offset) if line.starts_with(|c: char| c.is_ascii_alphabetic()) => offset,
+        _ => line.len(),
+    };
+    let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
+    // A line that was copied from a list may end with a stray separator.
+    let text = text.strip_suffix([',', ';']).unwrap_or(text);
+    ['|', ';', '\t', ',']
+        .into_iter()
+        .find(|separator| split_cells(text, *separator, 2).len() > 1)
+        .unwrap_or(' ')
+}
+
+/// Splits `line` into at most `limit` cells, ignoring separators inside double quotes.
+///
+/// If the separator is a space, quotes and `limit` have no effect, and the line is split at double
+/// spaces if it has any.
+fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
+    if separator == ' ' {
+        if line.contains("  ") {
+            return line.split("  ").filter(|cell| !cell.is_empty()).collect();
+        }
+        return line.split_whitespace().collect();
+    }
+
+    let mut in_quotes = false;
+    let cells = line.splitn(limit, |c: char| {
+        if c == '"' {
+            in_quotes = !in_quotes;
+        }
+        c == separator && !in_quotes
+    });
+    cells.collect()
+}
+
+/// Parses one line, using the column titles in `header` unless that is empty.
+fn parse_row(line: &str, header: &str) -> Vec<Service> {
+    // A line may simply list several addresses, separated by spaces.
+    let words: Vec<&str> = line.split_whitespace().collect();
+    if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
+        return words.into_iter().flat_map(|word| parse_row(word, "")).collect();
+    }
+
+    let separator = detect_separator(if header.is_empty() { line } else { header });
+    if header.is_empty() && separator == ' ' {
+        return services_in_row(&parse_free_form(line), line);
+    }
+
+    let mut titles = split_cells(header, separator, usize::MAX);
+    // Any excess cells become part of the last column.
+    let limit = if header.is_empty() { usize::MAX } else { titles.len() };
+    let texts = split_cells(line, separator, limit);
+    if titles.len() < texts.len() {
+        titles = guess_titles(&texts);
+    }
+    let cells: Vec<_> =
+        titles.iter().zip(texts).map(|(title, text)| TitledCell::new(title, text)).collect();
+    services_in_row(&cells, line)
+}
+
+/// Infers column titles from the content of a row. Returns no titles if it finds no host.
+///
+/// The host is the first cell with an address or, failing that, the cell before the first port.
+fn guess_titles(texts: &[&str]) -> Vec<&'static str> {
+    let address_index = texts.iter().position(|text| find_address(text).is_some());
+    let Some(host_index) = address_index.or_else(|| Some(find_port_index(texts, 1)? - 1)) else {
+        return Vec::new();
+    };
+
+    let mut titles = vec![""; texts.len()];
+    titles[host_index] = "host";
+    if let Some(port_index) = find_port_index(texts, host_index + 1) {
+        titles[port_index] = "port";
+    }
+    titles
+}
+
+/// Returns the index of the first cell at or after `start` that contains only ports.
+fn find_port_index(texts: &[&str], start: usize) -> Option<usize> {
+    (start..texts.len()).find(|index| is_port_list(trim_markup(texts[*index])))
+}
+
+/// Splits a line without cell separators into name, host and port cells. Returns no cells unless
+/// the line looks like `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
+fn parse_free_form(line: &str) -> Vec<TitledCell<'_>> {
+    let (name, rest) = split_name(strip_bullet(line.trim()));
+    let has_several_hosts = rest.split(", ").skip(1).any(|part| find_address(part).is_some());
+    let (host, ports) = if has_several_hosts { (rest, "") } else { split_first_word(rest) };
+    // Drop a trailing remark in parentheses.
+    let ports = ports.split('(').next().unwrap_or_default().trim();
+
+    let has_no_other_text = ports.is_empty() || find_protocol(ports).is_some();
+    if is_port_list(ports) || (has_no_other_text && find_address(host).is_some()) {
+        vec![
+            TitledCell::new("name", name),
+            TitledCell::new("host", host),
+            TitledCell::new("port", ports),
+        ]
+    } else {
+        Vec::new()
+    }
+}
+
+/// Splits a free-form line into its leading name, which may be empty, and the rest.
+fn split_name(line: &str) -> (&str, &str) {
+    if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
+        // A colon before the `=` suggests that it is part of a URL.
+        if !name.contains(':') {
+            return (name, rest);
+        }
+    }
+
+    let (first_word, rest) = split_first_word(line);
+    let (second_word, _) = split_first_word(rest);
+    let starts_with_host = is_port_list(second_word) || !line.contains(' ');
+    if starts_with_host { ("", line) } else { (first_word, rest) }
+}
+
+/// Trims whitespace, quotes and Markdown emphasis from both ends of `text`.
+fn trim_markup(text: &str) -> &str {
+    text.trim_matches(|c| " \t`*".contains(c) || QUOTES.contains(&c))
+}
+
+fn split_first_word(text: &str) -> (&str, &str) {
+    text.trim().split_once(char::is_whitespace).unwrap_or((text.trim(), ""))
+}
+
+/// Removes a leading bullet or item number, such as `-` or `3.`.
+fn strip_bullet(line: &str) -> &str {
+    let (first, rest) = line.split_once(' ').unwrap_or(("", line));
+    let number = first.trim_end_matches(['.', ')']);
+    let is_number = number != first && number.bytes().all(|b| b.is_ascii_digit());
+    let is_bullet = ["-", "*", "•", "–", ">"].contains(&first);
+    if is_bullet || is_number { rest.trim_start() } else { line }
+}
+
+/// Returns whether `cell` looks like one or more ports, such as `443`, `53/udp` or `80, 443`. The
+/// numbers are not validated.
+fn is_port_list(cell: &str) -> bool {
+    if !has_digit(cell) || find_address(cell).is_some() {
+        return false;
+    }
+    cell.split([' ', ',', '/', '&', '+']).all(|part| {
+        let is_number = part.starts_with(|c: char| c.is_ascii_digit()) && !part.contains(':');
+        is_number || matches!(part, "" | "open") || find_protocol(part).is_some()
+    })
+}
+
+fn has_digit(text: &str) -> bool {
+    text.contains(|c: char| c.is_ascii_digit())
+}
+
+/// Returns the first IP address, `HOST:PORT` or URL in `text`. A prefix length such as `/24` is
+/// dropped from an IP address.
+fn find_address(text: &str) -> Option<&str> {
+    for word in text.split_whitespace() {
+        let url = word.trim_matches(['(', ')', '<', '>', '`']);
+        let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
+
+        // Neither a network (`10.0.0.0/24`) nor a list (`10.0.0.1/.2`) is a single host.
+        let (ip, suffix) = word.split_once('/').unwrap_or((word, ""));
+        let is_network = !suffix.is_empty() && ip.ends_with(".0");
+        if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
+            return Some(ip);
+        }
+        if word.parse::<HostPort>().is_ok() {
+            return Some(word);
+        }
+        if url.contains("://") {
+            return Some(url);
+        }
+    }
+    None
+}
+
+/// Returns the protocol that `text` mentions. TCP takes precedence, as in `TCP/UDP`.
+fn find_protocol(text: &str) -> Option<Protocol> {
+    const KEYWORDS: [(&str, Protocol); 4] = [
+        ("tcp", Protocol::Tcp),
+        ("udp", Protocol::Udp),
+        ("icmp", Protocol::Icmp),
+        ("ping", Protocol::Icmp),
+    ];
+    let words: Vec<String> =
+        text.split(|c: char| !c.is_alphanumeric() && c != '.').map(str::to_lowercase).collect();
+    KEYWORDS
+        .into_iter()
+        .find(|(keyword, _)| words.iter().any(|word| word == keyword))
+        .map(|(_, protocol)| protocol)
+}
+
+/// Returns one service for each combination of host and port in a row. `cells` is empty if `line`
+/// could not be split into cells.
+fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
+    let (port_cells, other_cells): (Vec<&TitledCell>, Vec<&TitledCell>) =
+        cells.iter().partition(|cell| {
+            cell.title_matches(PORT_TITLES)
+                && has_digit(cell.text)
+                && find_address(cell.text).is_none()
+        });
+    let host_cell = choose_host_cell(&other_cells, !port_cells.is_empty());
+    let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
+    let is_blocked = other_cells.iter().any(|cell| {
+        cell.title_matches(STATUS_TITLES)
+            && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
+    });
+
+    let protocol = row_protocol(&other_cells);
+    let ports = match choose_port_cell(&port_cells, host_cell) {
+        Some(cell) => parse_ports(cell.text, protocol),
+        None => vec![ListedPort { number: "", protocol }],
+    };
+
+    let mut services = Vec::new();
+    for host in hosts_in_cell(host_cell) {
+        for port in &ports {
+            let found = match host {
+                None if cells.is_empty() => Err(Lack::Unclear(parse_error(line))),
+                None => Err(Lack::Other("has no host")),
+                Some(_) if is_blocked => Err(Lack::Other("is blocked")),
+                Some(host) => to_endpoint(host, *port),
+            };
+            let text = match (host, &found) {
+                (Some(host), Err(Lack::Other(_))) => host,
+                _ => line,
+            };
+            services.push(Service {
+                text: text.to_string(),
+                names: names.clone(),
+                is_named: false,
+                group: None,
+                found,
+            });
+        }
+    }
+    services
+}
+
+/// Returns the protocol that a row specifies outside its port column. Cells of more than three words
+/// are treated as prose and ignored.
+fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
+    let short_texts: Vec<&str> =
+        cells.iter().map(|cell| cell.text).filter(|text| text.split(' ').count() <= 3).collect();
+    find_protocol(&short_texts.join(" "))
+}
+
+/// Combines a host and a port into something that can be probed.
+fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), Lack> {
+    match port.protocol {
+        Some(Protocol::Udp) => return Err(Lack::Other("is UDP")),
+        Some(Protocol::Icmp) => return Err(Lack::Other("is only pinged")),
+        None if UDP_PORTS.contains(&port.number) => return Err(Lack::Other("is UDP")),
+        Some(Protocol::Tcp) | None => {}
+    }
+
+    if port.number.contains('-') {
+        Err(Lack::Other("has a range of ports"))
+    } else if !port.number.is_empty() {
+        parse_host_and_port(host, port.number).map_err(Lack::Unclear)
+    } else if host.contains(':') {
+        parse_address(host).map_err(Lack::Unclear)
+    } else {
+        Err(Lack::Other("has no port"))
+    }
+}
+
+/// Chooses among several port columns.
+///
+/// A title that starts with the same word as the host's title wins, so `Internal port` goes with
+/// `Internal IP`. Otherwise, the first column that is neither a source nor an internal port wins.
+fn choose_port_cell<'c, 'a>(
+    port_cells: &[&'c TitledCell<'a>],
+    host_cell: Option<&TitledCell>,
+) -> Option<&'c TitledCell<'a>> {
+    let host_qualifier = host_cell.and_then(|cell| cell.title.split_whitespace().next());
+    port_cells.iter().copied().min_by_key(|cell| {
+        let matches_host = cell.title.split_whitespace().next() == host_qualifier;
+        let is_secondary = cell.title_matches(SOURCE_TITLES) || cell.title_matches(INTERNAL_TITLES);
+        (!matches_host, is_secondary)
+    })
+}
+
+/// Returns the error for an unparsable line. If its last word resembles an address, the error
+/// explains what is wrong with that address.
+fn parse_error(line: &str) -> String {
+    let last_word = line.split_whitespace().next_back().unwrap_or_default();
+    if last_word.contains(':') {
+        if let Err(error) = parse_address(last_word) {
+            return error;
+        }
+    }
+    EXPECTED.to_string()
+}
+
+/// Chooses the cell that holds the host. If the row has a port column, a bare IP address or host
+/// name is preferred. Otherwise, an address that includes a port is.
+fn choose_host_cell<'c, 'a>(
+    cells: &[&'c TitledCell<'a>],
+    has_port: bool,
+) -> Option<&'c TitledCell<'a>> {
+    let mut ip = None;
+    let mut full_address = None;
+    let mut host_name = None;
+    for &cell in cells {
+        if cell.title_matches(SOURCE_TITLES) {
+            continue;
+        }
+        match find_address(cell.text) {
+            Some(address) if address.parse::<IpAddr>().is_ok() => ip = ip.or(Some(cell)),
+            Some(_) => full_address = full_address.or(Some(cell)),
+            None => {}
+        }
+        // The last host name wins, because a label such as `Server` tends to precede the address.
+        if cell.title_matches(HOST_TITLES) && is_host_name(cell.text) {
+            host_name = Some(cell);
+        }
+    }
+    if has_port { ip.or(host_name).or(full_address) } else { full_address.or(ip).or(host_name) }
+}
+
+fn is_host_name(text: &str) -> bool {
+    text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_host_placeholder(text)
+}
+
+/// Returns the comma-separated addresses in the host cell, or else its whole text. If there is no
+/// such cell, returns a single `None`, so that the row is still reported.
+fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
+    let Some(cell) = cell else {
+        return vec![None];
+    };
+    let addresses: Vec<_> = cell.text.split(", ").filter_map(find_address).map(Some).collect();
+    if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
+}
+
+/// Returns possible names for a row's services, starting with the cells of name columns. The host
+/// name is only included if it comes first and there are other candidates.
+fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut other_labels = Vec::new();
+    for cell in cells {
+        if cell.title_matches(STATUS_TITLES) {
+            continue;
+        }
+        let words: Vec<_> =
+            cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
+        let label = words.join(" ").trim_end_matches(['=', ':']).to_string();
+
+        if cell.title_matches(NAME_TITLES) {
+            // In a name column, even a number or an address is a name.
+            if !label.is_empty() {
+                names.push(label);
+            } else if !cell.text.is_empty() {
+                names.push(cell.text.to_string());
+            }
+        } else if label.contains(char::is_alphabetic) && find_protocol(&label).is_none() {
+            other_labels.push(label);
+        }
+    }
+    names.append(&mut other_labels);
+
+    let has_several = names.len() > 1;
+    names
+        .into_iter()
+        .enumerate()
+        .filter(|(index, name)| Some(name.as_str()) != host || (*index == 0 && has_several))
+        .map(|(_, name)| name)
+        .collect()
+}
+
+/// Parses a cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` applies to
+/// all ports, unless the cell specifies a different one before them.
+fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>> {
+    let mut ports = Vec::<ListedPort>::new();
+    let mut in_parentheses = false;
+    for word in cell.split([' ', ',', '/', '&', '+', '\n']).map(trim_markup) {
+        // A remark in parentheses after a port can specify a protocol, but not another port.
+        if word.starts_with('(') && !ports.is_empty() {
+            in_parentheses = true;
+        }
+        let number = if in_parentheses { None } else { external_port(word) };
+        if word.ends_with(')') {
+            in_parentheses = false;
+        }
+
+        match (number, ports.last_mut()) {
+            (Some(number), _) => ports.push(ListedPort { number, protocol }),
+            // A protocol applies to the preceding port if that has none, or else to later ports.
+            (None, Some(last)) if last.protocol.is_none() => last.protocol = find_protocol(word),
+            _ => protocol = find_protocol(word).or(protocol),
+        }
+    }
+    ports
+}
+
+/// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, that is the first one.
+fn external_port(word: &str) -> Option<&str> {
+    let external = word.split("->").next().unwrap_or_default();
+    external.split(':').find(|part| has_digit(part) && !part.ends_with(')'))
+}

@@ -1,0 +1,94 @@
+//! The `maintenance` section of a fleet file: weekly or one-off windows in which targets are muted.
+
+use crate::base::json::quote;
+use crate::base::units::{parse_utc, utc_text};
+use crate::model::Wall;
+use crate::model::config::parse_context::Spot;
+use crate::model::config::schema::{Entry, Keys};
+use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
+use crate::model::maintenance::{Maintenance, Span, Weekly, Zone};
+
+impl Default for Maintenance {
+    fn default() -> Maintenance {
+        Maintenance {
+            comment: None,
+            targets: Vec::new(),
+            weekly: None,
+            span: Span::ALL,
+            zone: None,
+            clock: None,
+            exclude: false,
+        }
+    }
+}
+
+impl Entry for Maintenance {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.require(&["targets"]);
+        keys.means("the targets to mute: names or patterns");
+        keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
+
+        let mut from = None;
+        let mut until = None;
+        if self.weekly.is_none() {
+            from = Some(self.span.from);
+            until = Some(self.span.until);
+        }
+        keys.means("when to mute, every week; also `\"Mon-Fri 22:00-06:00\"`");
+        keys.text::<Weekly>(
+            "weekly",
+            &mut self.weekly,
+            "days and times such as \"Sun 02:00-04:00\"",
+        );
+        keys.means("whose times these are; by default UTC");
+        let expected = "a time zone such as \"Europe/Berlin\"";
+        keys.checked("zone", &mut self.zone, expected, Zone::check);
+        self.clock = self.zone.as_deref().and_then(Zone::of_rule);
+
+        // An invalid zone still makes the times local, which avoids misleading follow-up errors.
+        let is_local = self.zone.is_some() || keys.given("zone").is_some();
+        keys.means("the beginning of a single window, instead of `weekly`");
+        keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
+        keys.means("the end of that window");
+        keys.key("to", &mut until, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
+        if let (None, Some(from), Some(until)) = (self.weekly, from, until) {
+            self.span = Span { from, until };
+        }
+
+        keys.means("whether reports exclude this time");
+        keys.flag("exclude", &mut self.exclude);
+        keys.comment(&mut self.comment);
+    }
+
+    fn check(&self, object: &mut Spot<'_, '_>) {
+        let [has_weekly, has_from, has_to] =
+            ["weekly", "from", "to"].map(|key| object.value.get(key).is_some());
+        let is_weekly = has_weekly && !has_from && !has_to;
+        let is_one_off = !has_weekly && has_from && has_to;
+        if !is_weekly && !is_one_off {
+            object.problem("expected either \"weekly\", or \"from\" and \"to\"");
+        }
+        if self.span.until <= self.span.from {
+            object.problem_of("to", "expected a time after \"from\"");
+        }
+    }
+}
+
+/// Reads a timestamp. If `is_local`, it must have no `Z` suffix, and is stored as if it were UTC;
+/// the window's time zone is applied when the window is evaluated.
+fn read_time(cx: &mut Spot<'_, '_>, is_local: bool) -> Option<Wall> {
+    cx.string("a time in UTC such as \"2026-12-01T22:00Z\"", |text| {
+        if !is_local {
+            return parse_utc(text);
+        }
+        // A date without a time of day takes no suffix.
+        let suffix = if text.len() > "YYYY-MM-DD".len() { "Z" } else { "" };
+        parse_utc(&format!("{text}{suffix}"))
+            .map_err(|_| "expected a time in the zone such as \"2026-12-01T22:00\"".to_string())
+    })
+}
+
+fn write_time(at: Wall, is_local: bool) -> String {
+    let text = utc_text(at);
+    quote(if is_local { text.trim_end_matches('Z') } else { &text })
+}

@@ -1,0 +1,291 @@
+//! The fleet file, which describes what is monitored, from where, and who is alerted.
+//!
+//! [`parse_fleet`] first parses the individual keys and then validates the rules that span several
+//! entries, so every [`Fleet`] that it returns is valid. To validate a fleet that was built or
+//! modified in code, serialize it with [`Fleet::to_json`] and parse the result.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::parse_context::{Problem, parse, problems_at};
+use super::schema::{Entry, Keys, explicit};
+use super::{
+    AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
+    TARGETS_MAX, TIMEOUT_DEFAULT,
+};
+use crate::model::alert::AlertRule;
+use crate::model::influx::ExportRule;
+use crate::model::maintenance::{GROUP, Maintenance};
+use crate::model::script::PATIENCE;
+use crate::model::{CheckKind, Name, Target, Terms, TermsSeen, Want};
+
+mod agents;
+mod diff;
+mod edits;
+mod groups;
+mod import;
+mod maintenance;
+mod receivers;
+mod rules;
+mod settings;
+mod target_address;
+mod targets;
+mod validate;
+
+pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, key_needed};
+pub use edits::{Edits, NameHistory};
+pub use groups::{FleetGroup, Part};
+pub use import::{Lack, Service, rows};
+pub use settings::{Defaults, PageSettings, Settings};
+pub use target_address::name_of;
+pub use targets::FleetTarget;
+
+/// The contents of a fleet file.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Fleet {
+    pub comment: Option<String>,
+    /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
+    pub agents: Vec<FleetAgent>,
+    /// Agents that were invited but have not joined yet. They take no part in monitoring.
+    pub invited: Vec<FleetAgent>,
+    pub defaults: Defaults,
+    pub groups: Vec<FleetGroup>,
+    pub targets: Vec<FleetTarget>,
+    pub maintenance: Vec<Maintenance>,
+    pub alerts: Vec<AlertRule>,
+    pub export: Vec<ExportRule>,
+    pub page: PageSettings,
+    /// The directory against which relative paths in the file are resolved.
+    pub base: PathBuf,
+    /// The history of edits, which is needed to evaluate old results under the rules of their time.
+    pub edits: Arc<Edits>,
+}
+
+impl Default for Fleet {
+    /// Returns the equivalent of an empty fleet file: the built-in agent and no targets.
+    fn default() -> Fleet {
+        Fleet {
+            comment: None,
+            agents: vec![FleetAgent::built_in()],
+            invited: Vec::new(),
+            defaults: Defaults::default(),
+            groups: Vec::new(),
+            targets: Vec::new(),
+            maintenance: Vec::new(),
+            alerts: Vec::new(),
+            export: Vec::new(),
+            page: PageSettings::default(),
+            base: PathBuf::new(),
+            edits: Arc::default(),
+        }
+    }
+}
+
+impl Entry for Fleet {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.always(&["targets"]);
+        keys.comment(&mut self.comment);
+        self.visit_agent_keys(keys);
+        keys.means("settings for all targets and agents without their own");
+        keys.object("defaults", &mut self.defaults);
+        keys.means("what belongs together: the agents of groups of targets");
+        keys.entries("groups", &mut self.groups, AGENTS_MAX);
+        keys.means("what to probe. Short: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
+        keys.entries("targets", &mut self.targets, TARGETS_MAX);
+        keys.means("when targets are muted");
+        keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
+        keys.means("who is notified");
+        keys.entries("alerts", &mut self.alerts, ALERTS_MAX);
+        keys.means("time-series databases that get every result");
+        keys.entries("export", &mut self.export, EXPORTS_MAX);
+        keys.means("the title of the status page, and what it hides");
+        keys.object("page", &mut self.page);
+    }
+}
+
+/// Parses and validates a fleet file. `rule` determines whether agents on non-loopback addresses
+/// must have a key.
+///
+/// # Errors
+///
+/// Returns the problems with individual keys or, if there are none, the violations of rules that
+/// span several entries.
+pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
+    let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
+    fleet.inherit_group_agents();
+    let problems = validate::validate(&fleet, rule);
+    if problems.is_empty() { Ok(fleet) } else { Err(problems_at(text, problems)) }
+}
+
+impl Fleet {
+    /// Visits the `agents` and `local` keys, which together determine [`Fleet::agents`].
+    ///
+    /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
+    /// only written to the list if it has settings of its own.
+    fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        // Split the field into the two keys, for serialization.
+        let count = self.agents.len();
+        self.agents.retain(|agent| *agent != FleetAgent::built_in());
+        let has_built_in = self.agents.len() < count;
+        let (mut listed, mut local) = match (has_built_in, self.agents.is_empty()) {
+            (true, true) => (None, None),
+            (true, false) => (Some(std::mem::take(&mut self.agents)), Some(true)),
+            (false, _) => (Some(std::mem::take(&mut self.agents)), None),
+        };
+
+        keys.means("where to probe from. Without it, only the manager probes, as `local`");
+        keys.entries("agents", &mut listed, AGENTS_MAX);
+        keys.means("whether the manager also probes when there are `agents`");
+        keys.flag("local", &mut local);
+
+        // Rebuild the field from the two keys, for parsing.
+        let wants_built_in = local.unwrap_or(listed.is_none());
+        self.agents = listed.unwrap_or_default();
+        if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
+            self.agents.push(FleetAgent::built_in());
+        }
+    }
+
+    /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
+    /// deterministic and round-trips through [`parse_fleet`].
+    pub fn to_json(&self) -> String {
+        let mut members = Vec::new();
+        for (name, json) in explicit(std::iter::once(self.clone())).flatten() {
+            let label = format!("  {:<11} ", format!("\"{name}\":"));
+            // Newlines inside strings are escaped, so every raw newline separates two list items.
+            let indented_newline = format!("\n{:1$}", "", label.len() + 2);
+            members.push(label + &json.replace('\n', &indented_newline));
+        }
+        format!("{{\n{}\n}}\n", members.join(",\n"))
+    }
+
+    pub fn target(&self, name: &Name) -> Option<&FleetTarget> {
+        self.targets.iter().find(|target| target.name == *name)
+    }
+
+    /// Repartitions all agents into [`Fleet::invited`] and [`Fleet::agents`].
+    pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
+        self.agents.append(&mut self.invited);
+        self.agents.sort_by_key(FleetAgent::is_built_in);
+        (self.invited, self.agents) = self.agents.drain(..).partition(is_invited);
+    }
+
+    /// Removes an agent and all references to it from targets and groups, and returns whether it
+    /// existed. If no agent remains, the built-in agent takes over.
+    ///
+    /// # Errors
+    ///
+    /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
+    /// there is no other.
+    pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
+        let orphans = self.probed_only_by(name);
+        if !orphans.is_empty() {
+            let orphans = orphans.join(", ");
+            return Err(format!("only {name} probes {orphans}: change \"agents\" there first"));
+        }
+
+        for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
+            agents.retain(|agent| agent != name);
+        }
+        for group in &mut self.groups {
+            group.agents.retain(|agent| agent != name);
+        }
+
+        let count = self.agents.len();
+        self.agents.retain(|agent| agent.name != *name);
+        let existed = self.agents.len() < count;
+        if existed && self.agents.is_empty() {
+            if name.as_str() == BUILT_IN {
+                return Err(format!(
+                    "{name} is the only agent: let another one join first, with tcpmon-manager invite NAME"
+                ));
+            }
+            self.agents.push(FleetAgent::built_in());
+        }
+        Ok(existed)
+    }
+
+    /// Returns the targets and groups (as `group:NAME`) that list `agent` as their only agent.
+    fn probed_only_by(&self, agent: &Name) -> Vec<String> {
+        let only_agent = std::slice::from_ref(agent);
+        let mut names = Vec::new();
+        for target in &self.targets {
+            if target.agents.as_deref() == Some(only_agent) {
+                names.push(target.name.to_string());
+            }
+        }
+        for group in &self.groups {
+            if group.agents == only_agent {
+                names.push(format!("{GROUP}{}", group.name));
+            }
+        }
+        names
+    }
+
+    /// Returns the target's settings, falling back to the fleet's `defaults`.
+    fn settings_of(&self, target: &FleetTarget) -> Settings {
+        target.settings.or(self.defaults.settings)
+    }
+
+    /// Converts a target to the form that is sent to agents. All defaults are filled in, and an
+    /// inherited timeout is capped at the target's interval.
+    pub fn resolved(&self, target: &FleetTarget) -> Target {
+        let settings = self.settings_of(target);
+        let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
+        let script = target.exchange.expand(&target.address);
+        let default_timeout = if script.steps.is_empty() { TIMEOUT_DEFAULT } else { PATIENCE };
+        let timeout = settings.timeout.unwrap_or(default_timeout);
+        Target::new(
+            target.name.clone(),
+            target.address.clone(),
+            Terms {
+                kind: CheckKind::Tcp,
+                interval,
+                timeout: timeout.min(interval),
+                // Retrying is pointless for a port that is expected to be closed.
+                retries: match target.want {
+                    Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
+                    Want::Refused | Want::Closed => 0,
+                },
+                family: target.family,
+                want: target.want,
+                script,
+                recheck: self.recheck_of(target),
+            },
+        )
+    }
+
+    /// Returns the resolved targets that make up the configuration of `agent`.
+    pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
+        let mut interner = TermsSeen::default();
+        let mut targets = Vec::new();
+        for entry in self.probed_by(agent) {
+            let mut target = self.resolved(entry);
+            interner.share(&mut target);
+            targets.push(target);
+        }
+        targets
+    }
+
+    /// Returns the targets that `agent` probes, in file order.
+    pub fn probed_by(&self, agent: &Name) -> impl Iterator<Item = &FleetTarget> {
+        self.targets.iter().filter(|target| target.probed_by(agent))
+    }
+
+    /// Returns the path of the agent's key file as written in the fleet file, falling back to the
+    /// one in `defaults`. The built-in agent has no key.
+    pub fn key_file_of<'a>(&'a self, agent: &'a FleetAgent) -> Option<&'a str> {
+        if agent.is_built_in() {
+            return None;
+        }
+        agent.key_file.as_deref().or(self.defaults.key_file.as_deref())
+    }
+
+    /// Returns a warning if the fleet has targets but no agent to probe them.
+    pub fn unprobed(&self) -> Option<String> {
+        if self.agents.is_empty() && !self.targets.is_empty() {
+            return Some("there is no agent to probe the targets".to_string());
+        }
+        None
+    }
+}

@@ -1,0 +1,179 @@
+//! The `defaults` and `page` sections of a fleet file, and the settings that a target can inherit
+//! from `defaults`.
+
+use std::time::Duration;
+
+use crate::base::json::quote;
+use crate::model::DownWhen;
+use crate::model::config::parse_context::Spot;
+use crate::model::config::schema::{Entry, Keys};
+use crate::model::config::{
+    AGENTS_MAX, CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED,
+    TIMEOUT,
+};
+use crate::model::maintenance::Pattern;
+
+/// Settings that can appear both in `defaults` and in a target. A field is `None` if its key is
+/// absent. The fields are described where their keys are declared, below.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub struct Settings {
+    pub interval: Option<Duration>,
+    pub timeout: Option<Duration>,
+    pub retries: Option<u32>,
+    pub slow: Option<Duration>,
+    pub loss: Option<u32>,
+    pub down_after: Option<u32>,
+    pub up_after: Option<u32>,
+    pub retry_interval: Option<Duration>,
+    pub down_when: Option<DownWhen>,
+    pub cert_days: Option<u32>,
+}
+
+impl Settings {
+    /// Visits the keys that control how a target is probed.
+    pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.means("time from one probe to the next");
+        keys.duration("interval", &mut self.interval, INTERVAL);
+        keys.means("time limit of a probe with all its tries; at most the interval");
+        keys.duration("timeout", &mut self.timeout, TIMEOUT);
+        keys.means("further tries within a probe");
+        keys.number("retries", &mut self.retries, RETRIES);
+    }
+
+    /// Visits the keys that control how results determine a target's state.
+    pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.means("an answer that takes longer is slow");
+        keys.duration("slow", &mut self.slow, SLOW);
+        keys.means("packet loss that makes a target slow: in so many percent of connections");
+        keys.number("loss", &mut self.loss, 1..=100);
+        keys.means("failures in a row until a target is down");
+        keys.number("down_after", &mut self.down_after, RESULTS);
+        keys.means("answers in a row until it is up again");
+        keys.number("up_after", &mut self.up_after, RESULTS);
+        keys.means("the interval after a changed result; by default a quarter of `interval`");
+        keys.duration("retry_interval", &mut self.retry_interval, INTERVAL);
+        keys.means("how many agents must see it down. Agents without results do not count");
+        keys.key("down_when", &mut self.down_when, read_down_when, write_down_when);
+        keys.means("days of notice before a certificate ends; usually at most a quarter of its life; `0`: none");
+        keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
+    }
+
+    /// Fills in unset fields from `fallback`.
+    pub fn or(self, fallback: Settings) -> Settings {
+        Settings {
+            interval: self.interval.or(fallback.interval),
+            timeout: self.timeout.or(fallback.timeout),
+            retries: self.retries.or(fallback.retries),
+            slow: self.slow.or(fallback.slow),
+            loss: self.loss.or(fallback.loss),
+            down_after: self.down_after.or(fallback.down_after),
+            up_after: self.up_after.or(fallback.up_after),
+            retry_interval: self.retry_interval.or(fallback.retry_interval),
+            down_when: self.down_when.or(fallback.down_when),
+            cert_days: self.cert_days.or(fallback.cert_days),
+        }
+    }
+}
+
+/// The `defaults` section: fallback values for targets and agents.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Defaults {
+    pub comment: Option<String>,
+    pub settings: Settings,
+    pub key_file: Option<String>,
+}
+
+impl Entry for Defaults {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        self.settings.visit_probe_keys(keys);
+        self.settings.visit_rule_keys(keys);
+        keys.means("the key file of agents that name none");
+        keys.path("key_file", &mut self.key_file);
+        keys.comment(&mut self.comment);
+    }
+}
+
+/// Maximum length of the page title, in bytes.
+const TITLE_LEN_MAX: usize = 100;
+/// Maximum length of the note below the title, in bytes.
+const NOTE_LEN_MAX: usize = 500;
+
+/// The `page` section: the heading of the status page, and the targets hidden from the public.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PageSettings {
+    pub comment: Option<String>,
+    /// The page title. Defaults to the program's name.
+    pub title: Option<String>,
+    pub note: String,
+    pub hide: Vec<Pattern>,
+}
+
+impl Entry for PageSettings {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        let expected = "a text in quotes";
+        keys.means("the page's title");
+        keys.checked("title", &mut self.title, expected, |text| {
+            check_single_line(text, TITLE_LEN_MAX)
+        });
+        keys.means("a line below it");
+        keys.checked("note", &mut self.note, expected, |text| {
+            check_single_line(text, NOTE_LEN_MAX)
+        });
+        keys.means("targets that the public page does not show");
+        keys.texts("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.comment(&mut self.comment);
+    }
+}
+
+fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {
+    if text.len() > len_max || text.contains(char::is_control) {
+        return Err(format!("expected one line of at most {len_max} bytes"));
+    }
+    Ok(text.to_string())
+}
+
+fn read_down_when(cx: &mut Spot<'_, '_>) -> Option<DownWhen> {
+    let value = cx.value;
+    match (value.str().as_deref(), value.u64()) {
+        (Some("all"), _) => Some(DownWhen::All),
+        (Some("majority"), _) => Some(DownWhen::Majority),
+        (Some("any"), _) => Some(DownWhen::Any),
+        (_, Some(count)) if (1..=AGENTS_MAX as u64).contains(&count) => {
+            Some(DownWhen::AtLeast(count as u32))
+        }
+        _ => {
+            cx.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
+            None
+        }
+    }
+}
+
+fn write_down_when(value: &DownWhen) -> String {
+    match value {
+        DownWhen::All => quote("all"),
+        DownWhen::Majority => quote("majority"),
+        DownWhen::Any => quote("any"),
+        DownWhen::AtLeast(count) => count.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::schema::{changed, settings};
+
+    #[test]
+    fn a_targets_own_settings_override_the_defaults() {
+        let values = ["5s", "1s", "7", "2s", "9", "4", "5", "9s", "all", "30"];
+        let keys = settings(&Defaults::default()).into_iter().map(|[key, ..]| key);
+        let mut whole = Defaults::default();
+        for (key, value) in keys.zip(values) {
+            let one = changed(&Defaults::default(), &key, value).unwrap().settings;
+            assert_ne!(one, Settings::default(), "{key}");
+            assert_eq!(one.or(Settings::default()), one, "{key}");
+            whole = changed(&whole, &key, value).unwrap();
+            assert_eq!(whole.settings.or(one), whole.settings);
+        }
+        assert_eq!(Settings::default().or(whole.settings), whole.settings);
+    }
+}

@@ -1,0 +1,236 @@
+//! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
+//! also determine the script.
+
+use crate::base::units::{HostPort, dns_name};
+use crate::model::config::script::{Begin, Exchange, FleetScript, path as check_path};
+use crate::model::script::preset::{NAMES, Preset};
+
+/// The error for a line that is not recognizable as a target.
+pub const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
+
+/// A URL scheme with a well-known port.
+struct Scheme {
+    name: &'static str,
+    /// The preset that checks this protocol. Without one, the probe only connects.
+    preset: Option<&'static str>,
+    port: u16,
+    /// The port of the TLS variant, whose name has an `s` appended, as in `imaps`.
+    tls_port: Option<u16>,
+}
+
+const SCHEMES: &[Scheme] = &[
+    Scheme { name: "https", preset: Some("https"), port: 443, tls_port: None },
+    Scheme { name: "http", preset: Some("http"), port: 80, tls_port: None },
+    Scheme { name: "ws", preset: None, port: 80, tls_port: Some(443) },
+    Scheme { name: "ssh", preset: Some("ssh"), port: 22, tls_port: None },
+    Scheme { name: "sftp", preset: Some("ssh"), port: 22, tls_port: None },
+    Scheme { name: "smtp", preset: Some("smtp"), port: 25, tls_port: Some(465) },
+    Scheme { name: "submission", preset: Some("smtp"), port: 587, tls_port: None },
+    Scheme { name: "imap", preset: Some("imap"), port: 143, tls_port: Some(993) },
+    Scheme { name: "pop3", preset: Some("pop3"), port: 110, tls_port: Some(995) },
+    Scheme { name: "ftp", preset: Some("ftp"), port: 21, tls_port: Some(990) },
+    Scheme { name: "redis", preset: Some("redis"), port: 6379, tls_port: Some(6379) },
+    Scheme { name: "mysql", preset: Some("mysql"), port: 3306, tls_port: None },
+    Scheme { name: "mariadb", preset: Some("mysql"), port: 3306, tls_port: None },
+    Scheme { name: "postgres", preset: Some("postgres"), port: 5432, tls_port: None },
+    Scheme { name: "postgresql", preset: Some("postgres"), port: 5432, tls_port: None },
+    Scheme { name: "ldap", preset: None, port: 389, tls_port: Some(636) },
+    Scheme { name: "mqtt", preset: None, port: 1883, tls_port: Some(8883) },
+    Scheme { name: "amqp", preset: None, port: 5672, tls_port: Some(5671) },
+    Scheme { name: "mongodb", preset: None, port: 27017, tls_port: None },
+    Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
+];
+
+/// The probe settings that a URL scheme implies.
+#[derive(Default)]
+struct SchemeDefaults {
+    preset: Option<&'static str>,
+    port: Option<u16>,
+    /// Whether to wrap the connection in TLS. The `https` preset does that by itself.
+    uses_tls: bool,
+}
+
+/// Looks up a lowercase scheme. An unknown scheme implies a plain TCP probe and no default port.
+fn scheme_defaults(name: &str) -> SchemeDefaults {
+    if name == "tls" {
+        return SchemeDefaults { preset: None, port: Some(443), uses_tls: true };
+    }
+    for scheme in SCHEMES {
+        let preset = scheme.preset;
+        if name == scheme.name {
+            return SchemeDefaults { preset, port: Some(scheme.port), uses_tls: false };
+        }
+        if scheme.tls_port.is_some() && name.strip_suffix('s') == Some(scheme.name) {
+            return SchemeDefaults { preset, port: scheme.tls_port, uses_tls: true };
+        }
+    }
+    SchemeDefaults::default()
+}
+
+/// Parses `HOST:PORT` or a URL.
+pub fn parse_address(text: &str) -> Result<(HostPort, Exchange), String> {
+    let Some((scheme, rest)) = text.split_once("://") else {
+        return Ok((text.parse()?, Exchange::default()));
+    };
+    // These separators are legal in a URL, so they only count if another address follows.
+    let mut later_parts = rest.split([',', ';', '|']).skip(1);
+    if later_parts.any(|part| part.contains("://") || part.parse::<HostPort>().is_ok()) {
+        return Err("expected one target, not several".to_string());
+    }
+    parse_url(&scheme.to_ascii_lowercase(), rest)
+}
+
+/// Parses a host and a port that are given separately. If `host` is itself `HOST:PORT` or a URL,
+/// the two ports must agree.
+pub fn parse_host_and_port(host: &str, port: &str) -> Result<(HostPort, Exchange), String> {
+    // Spreadsheets may export the number 443 as `443.0`.
+    let Ok(port @ 1..) = port.trim_end_matches(".0").parse::<u16>() else {
+        return Err(format!("expected a port from 1 to 65535, not {port}"));
+    };
+    match parse_address(host) {
+        Ok((address, exchange)) if address.port == port => Ok((address, exchange)),
+        Ok((address, _)) => Err(format!("expected one port, not {} and {port}", address.port)),
+        Err(_) => Ok((HostPort { host: (&*dns_name(host)).into(), port }, Exchange::default())),
+    }
+}
+
+/// Parses a URL that has been split at `://`. Credentials and the fragment are ignored.
+fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
+    let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+    let (authority, path) = rest.split_at(authority_end);
+    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
+    let path = path.split('#').next().unwrap_or_default();
+    let defaults = scheme_defaults(scheme);
+
+    // Colons inside the brackets of an IPv6 address do not introduce a port.
+    let after_brackets = host.rsplit_once(']').map_or(host, |(_, after)| after);
+    let host_and_port = if after_brackets.contains(':') {
+        host.to_string()
+    } else if let Some(port) = defaults.port {
+        format!("{host}:{port}")
+    } else {
+        return Err(format!("expected a port: {scheme}://{host}:PORT"));
+    };
+    let address = host_and_port.parse()?;
+
+    let mut exchange = Exchange::default();
+    if defaults.uses_tls {
+        exchange.tls = Some(Begin::AtOnce);
+    }
+    if let Some(name) = NAMES.into_iter().find(|name| Some(*name) == defaults.preset) {
+        let mut preset = Preset::new(name);
+        if preset.is_http() && !matches!(path, "" | "/") {
+            preset.path = Some(check_path(&encode_path(path))?);
+        }
+        exchange.script = Some(FleetScript::Preset(preset.into()));
+    }
+    Ok((address, exchange))
+}
+
+/// Converts a URL's path and query to an HTTP request target, percent-encoding every byte that is
+/// not visible ASCII.
+fn encode_path(path: &str) -> String {
+    let mut encoded = String::new();
+    if path.starts_with('?') {
+        encoded.push('/');
+    }
+    for byte in path.bytes() {
+        if byte.is_ascii_graphic() {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    encoded
+}
+
+/// Returns the default name for a target at `address`, such as `10.0.0.7-443`.
+pub fn name_of(address: &HostPort) -> String {
+    format!("{}-{}", address.host, address.port).replace(':', "-")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{Fleet, FleetTarget};
+
+    const NAME: &str = "expected a name of 1 to 128 letters, digits, '.', '_' or '-'";
+
+    #[test]
+    fn targets_are_read_as_people_write_them() {
+        for (text, expected) in [
+            ("nas=10.0.0.7:445", "nas 10.0.0.7:445"),
+            ("nas 10.0.0.7:445", "nas 10.0.0.7:445"),
+            (" nas \t 10.0.0.7:445 ", "nas 10.0.0.7:445"),
+            ("nas 10.0.0.7 445", "nas 10.0.0.7:445"),
+            ("nas= 10.0.0.7 445", "nas 10.0.0.7:445"),
+            ("www.example.org:443", "www.example.org-443 www.example.org:443"),
+            ("www.example.org 443", "www.example.org-443 www.example.org:443"),
+            ("[2001:db8::7]:22", "2001-db8--7-22 [2001:db8::7]:22"),
+            ("2001:db8::7 22", "2001-db8--7-22 [2001:db8::7]:22"),
+            ("nas\t\t10.0.0.7:445", "nas 10.0.0.7:445"),
+            ("nas=\t10.0.0.7:445", "nas 10.0.0.7:445"),
+            ("1.0 h:80", "1.0 h:80"),
+            ("10.0.0.7;nas;445", "nas 10.0.0.7:445"),
+            ("10.0.0.7 nas.lan nas", EXPECTED),
+            ("10.0.0.7 10.0.0.7:445", "10.0.0.7 10.0.0.7:445"),
+            ("nas: 10.0.0.7:445,", "nas 10.0.0.7:445"),
+            ("\"nas 10.0.0.7:445\",\u{200b}", "nas 10.0.0.7:445"),
+            (";h;80", "h-80 h:80"),
+            ("'nas' '10.0.0.7:445'", "nas 10.0.0.7:445"),
+            ("Table 1,,", EXPECTED),
+            ("nas;https://h/a;;", "nas h:443"),
+            ("nas\t\t445", "it has no host"),
+            ("10.0.0.7\t\t445", "10.0.0.7-445 10.0.0.7:445"),
+            ("https://a/x,https://b/y", "expected one target, not several"),
+            ("https://a/x;h:80", "expected one target, not several"),
+            ("https://a/x?next=https://b/y,z", "a-443 a:443"),
+            ("nas;https://h;8443", "expected one port, not 443 and 8443"),
+            ("nas;10.0.0.7;8.443", "expected a port from 1 to 65535, not 8.443"),
+            ("nas;10.0.0.7;445;;", "nas 10.0.0.7:445"),
+            ("nas,10.0.0.7:445", "nas 10.0.0.7:445"),
+            ("\"nas\",\"10.0.0.7\",\"445\"", "nas 10.0.0.7:445"),
+            ("nas\t10.0.0.7\t445", "nas 10.0.0.7:445"),
+            ("tcp://10.0.0.7:445", "10.0.0.7-445 10.0.0.7:445"),
+            ("https://www.example.org/health?a=b#top", "www.example.org-443 www.example.org:443"),
+            ("nas", EXPECTED),
+            ("nas:10.0.0.7:445", "expected HOST:PORT such as \"10.0.0.7:443\""),
+            ("", EXPECTED),
+            ("my nas=10.0.0.7:445", NAME),
+            ("my nas 10.0.0.7:445", EXPECTED),
+            ("a;b;c;d;5", "a d:5"),
+            ("::1:80", "expected HOST:PORT with an IPv6 address in brackets"),
+            ("nas=h:0", "expected HOST:PORT with a port from 1 to 65535"),
+            ("n/s=h:1", NAME),
+            ("=h:1", "h-1 h:1"),
+            ("gopher://h", "expected a port: gopher://h:PORT"),
+            ("bücher=https://bücher.example/", NAME),
+            ("b=https://bücher.example/", "b xn--bcher-kva.example:443"),
+        ] {
+            let read = text.parse::<FleetTarget>().map(|t| format!("{} {}", t.name, t.address));
+            assert_eq!(read.unwrap_or_else(|problem| problem), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_scheme_of_a_url_chooses_port_and_script() {
+        for (text, expected) in [
+            (
+                "https://h/health",
+                r#""address":"h:443","script":{"preset":"https","path":"/health"}"#,
+            ),
+            ("https://h/", r#""address":"h:443","script":"https""#),
+            ("https://h/a,", r#""script":{"preset":"https","path":"/a,"}"#),
+            ("http://h:8080?x", r#""address":"h:8080","script":{"preset":"http","path":"/?x"}"#),
+            ("postgres://me:secret@db/x", r#""address":"db:5432","script":"postgres""#),
+            ("imaps://mx", r#""address":"mx:993","tls":true,"script":"imap""#),
+            ("LDAPS://[::1]", r#""address":"[::1]:636","tls":true"#),
+        ] {
+            let targets = vec![text.parse().unwrap()];
+            let json = Fleet { targets, ..Fleet::default() }.to_json();
+            let json =
+                json.replace(": ", ":").replace(", ", ",").replace("{ ", "{").replace(" }", "}");
+            assert!(json.contains(expected), "{text}: {json}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Validation of the rules that span several keys or entries of a fleet file: names are unique,
+//! references resolve, timeouts fit their intervals, and remote agents have keys.
+
+use std::collections::{HashMap, HashSet};
+
+use super::{Contact, Fleet, FleetTarget, KeyRule, key_needed};
+use crate::base::units::duration_text;
+use crate::model::config::INTERVAL_DEFAULT;
+use crate::model::config::parse_context::{Problems, unknown};
+use crate::model::maintenance::Pattern;
+use crate::model::{DownWhen, Name};
+
+/// Maximum length of a `depends_on` chain.
+const DEPENDS_MAX: usize = 16;
+
+/// Maps each target's name to its index in [`Fleet::targets`].
+type TargetIndex<'a> = HashMap<&'a Name, usize>;
+
+/// Validates a fleet whose individual keys were parsed successfully.
+pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
+    let mut problems = Problems::default();
+    check_unique("agents", fleet.agents.iter().map(|agent| &agent.name), &mut problems);
+    check_unique("groups", fleet.groups.iter().map(|group| &group.name), &mut problems);
+    check_unique("targets", fleet.targets.iter().map(|target| &target.name), &mut problems);
+    check_unique("alerts", fleet.alerts.iter().map(|alert| &alert.name), &mut problems);
+    check_unique("export", fleet.export.iter().map(|export| &export.name), &mut problems);
+
+    let defaults = &fleet.defaults.settings;
+    if defaults.timeout > Some(defaults.interval.unwrap_or(INTERVAL_DEFAULT)) {
+        problems.report("defaults.timeout", || "it is longer than the interval".into());
+    }
+
+    let target_index: TargetIndex =
+        fleet.targets.iter().enumerate().map(|(index, target)| (&target.name, index)).collect();
+    check_agents(fleet, rule, &target_index, &mut problems);
+    check_targets(fleet, &target_index, &mut problems);
+    check_all_patterns(fleet, &mut problems);
+    problems
+}
+
+/// Reports duplicate names in the top-level list called `list`.
+fn check_unique<'n>(list: &str, names: impl Iterator<Item = &'n Name>, problems: &mut Problems) {
+    let mut seen = HashMap::new();
+    for (index, name) in names.enumerate() {
+        if let Some(previous) = seen.insert(name, index) {
+            problems.report(format_args!("{list}[{index}].name"), || {
+                format!("{list}[{previous}] has \"{name}\" already")
+            });
+        }
+    }
+}
+
+fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, problems: &mut Problems) {
+    for (index, agent) in fleet.agents.iter().enumerate() {
+        let name = &agent.name;
+        if let Contact::Dial(address) = &agent.contact {
+            let needs_key = rule == KeyRule::Required && !address.is_loopback();
+            if needs_key && fleet.key_file_of(agent).is_none() {
+                problems.report(format_args!("agents[{index}].address"), || {
+                    format!(
+                        "{}: instead of this entry run tcpmon-manager invite {name}, or add \"key_file\" here or in \"defaults\"",
+                        key_needed(address)
+                    )
+                });
+            }
+        }
+
+        for (i, anchor) in agent.anchors.iter().enumerate() {
+            let path = format!("agents[{index}].anchors[{i}]");
+            match target_index.get(anchor).map(|target| &fleet.targets[*target]) {
+                None => problems.report(path, || fleet.unknown(anchor.as_str())),
+                Some(target) if !target.probed_by(name) => {
+                    problems.report(path, || format!("this agent does not probe \"{anchor}\""));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+}
+
+fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Problems) {
+    let agents: HashSet<&Name> = fleet.agents.iter().map(|agent| &agent.name).collect();
+    let is_bounded = find_bounded_dependencies(&fleet.targets, target_index);
+    for (index, target) in fleet.targets.iter().enumerate() {
+        let interval = fleet.resolved(target).interval;
+        if let Some(timeout) = target.settings.timeout.filter(|timeout| *timeout > interval) {
+            problems.report(format_args!("targets[{index}].timeout"), || {
+                let timeout = duration_text(timeout);
+                format!("{timeout} is longer than the interval of {}", duration_text(interval))
+            });
+        }
+
+        for (i, agent) in target.probers().unwrap_or_default().iter().enumerate() {
+            if !agents.contains(agent) {
+                problems.report(format_args!("targets[{index}].agents[{i}]"), || {
+                    unknown("agent", agent.as_str(), agents.iter().map(|name| name.as_str()))
+                });
+            }
+        }
+
+        let agent_count = target.probers().map_or(agents.len(), <[Name]>::len);
+        if let Some(DownWhen::AtLeast(quorum)) = target.settings.down_when {
+            if quorum as usize > agent_count {
+                problems.report(format_args!("targets[{index}].down_when"), || {
+                    format!("expected at most {agent_count}, as many as probe it")
+                });
+            }
+        }
+
+        for (i, parent) in target.depends_on.iter().enumerate() {
+            if !target_index.contains_key(parent) {
+                problems.report(format_args!("targets[{index}].depends_on[{i}]"), || {
+                    fleet.unknown(parent.as_str())
+                });
+            }
+        }
+        if !is_bounded[index] {
+            problems.report(format_args!("targets[{index}].depends_on"), || {
+                format!("it depends on itself, or on over {DEPENDS_MAX} targets in a row")
+            });
+        }
+    }
+}
+
+/// Returns, for each target, whether all of its `depends_on` chains end within [`DEPENDS_MAX`]
+/// steps.
+///
+/// Each round marks the targets whose dependencies were all marked in the previous round, so a
+/// target that leads into a cycle is never marked. Unknown names are reported separately and end a
+/// chain here.
+fn find_bounded_dependencies(targets: &[FleetTarget], target_index: &TargetIndex) -> Vec<bool> {
+    let mut is_bounded = vec![false; targets.len()];
+    for _ in 0..=DEPENDS_MAX {
+        let previous = is_bounded.clone();
+        for (index, target) in targets.iter().enumerate() {
+            is_bounded[index] = target
+                .depends_on
+                .iter()
+                .all(|name| target_index.get(name).is_none_or(|parent| previous[*parent]));
+        }
+    }
+    is_bounded
+}
+
+fn check_all_patterns(fleet: &Fleet, problems: &mut Problems) {
+    for (index, window) in fleet.maintenance.iter().enumerate() {
+        check_patterns(fleet, &format!("maintenance[{index}].targets"), &window.targets, problems);
+    }
+    for (index, alert) in fleet.alerts.iter().enumerate() {
+        check_patterns(fleet, &format!("alerts[{index}].targets"), &alert.targets, problems);
+    }
+    for (index, export) in fleet.export.iter().enumerate() {
+        check_patterns(fleet, &format!("export[{index}].targets"), &export.targets, problems);
+    }
+    check_patterns(fleet, "page.hide", &fleet.page.hide, problems);
+}
+
+/// Reports each pattern that matches no target or group. `*` is valid even in an empty fleet.
+fn check_patterns(fleet: &Fleet, path: &str, patterns: &[Pattern], problems: &mut Problems) {
+    for (index, pattern) in patterns.iter().enumerate() {
+        if pattern.as_str() != "*" && !fleet.has(pattern) {
+            problems.report(format_args!("{path}[{index}]"), || fleet.unknown(pattern.as_str()));
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Parsing, validation and serialization of configurations.
+//!
+//! There are three formats: the fleet file that users write ([`Fleet`]), the list of targets that a
+//! manager sends to an agent ([`parse_agent_config`]), and the modules of an agent's probe endpoint
+//! ([`ProbeModule`]). This module performs no I/O.
+//!
+//! Parsing reports every problem with its line and column, and only ever returns a valid
+//! configuration. Each type declares its keys once, in [`Entry::keys`], which drives parsing,
+//! serialization and the reference documentation.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use crate::base::units::duration_text;
+use crate::model::{RESULTS_MAX, RETRIES_MAX};
+
+mod agent;
+mod fleet;
+mod parse_context;
+mod probe_modules;
+mod schema;
+mod script;
+
+pub use agent::{agent_config_json, parse_agent_config};
+pub use fleet::{
+    BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, Lack,
+    NameHistory, PageSettings, Part, Service, Settings, key_needed, name_of, parse_fleet, rows,
+};
+pub use parse_context::{Problem, Problems, problems_at, quoted, unknown};
+pub use probe_modules::{
+    MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,
+};
+pub use schema::{Entry, changed, settings};
+pub use script::{Draft, Exchange, script_json};
+
+pub const AGENTS_MAX: usize = 1_000;
+/// Maximum number of targets, both per fleet and per agent.
+pub const TARGETS_MAX: usize = 100_000;
+/// Maximum size of a fleet file, in bytes. The caller that reads the file must enforce it.
+pub const FLEET_BYTES_MAX: usize = 16 << 20;
+/// Maximum number of problems listed per configuration. Any others are only counted.
+pub const PROBLEMS_MAX: usize = 20;
+
+pub const AGENT_CONFIG_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+pub use crate::model::{INTERVAL_DEFAULT, INTERVAL_MAX, INTERVAL_MIN};
+/// Minimum probe timeout. The maximum is the target's interval.
+pub const TIMEOUT_MIN: Duration = Duration::from_millis(10);
+/// Minimum value of the `slow` threshold.
+pub const SLOW_MIN: Duration = Duration::from_millis(1);
+
+/// Default timeout of a probe without a script. It is capped at the target's interval.
+pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(3);
+/// Default number of retries within one probe.
+pub const RETRIES_DEFAULT: u32 = 1;
+
+/// Maximum number of names in an `anchors`, `tags` or `depends_on` list.
+pub const NAMES_MAX: usize = 16;
+/// Maximum number of target patterns in one list.
+pub const PATTERNS_MAX: usize = 64;
+/// Describes a valid target pattern in error messages.
+const TARGETS_EXPECTED: &str =
+    "a target's name in quotes, a pattern such as \"db*\", or \"group:NAME\"";
+pub const MAINTENANCE_MAX: usize = 1_000;
+pub const ALERTS_MAX: usize = 64;
+
+pub const EXPORTS_MAX: usize = 16;
+const INTERVAL: RangeInclusive<Duration> = INTERVAL_MIN..=INTERVAL_MAX;
+/// Valid timeouts. A separate check compares the timeout with the target's interval.
+const TIMEOUT: RangeInclusive<Duration> = TIMEOUT_MIN..=INTERVAL_MAX;
+const RETRIES: RangeInclusive<u32> = 0..=RETRIES_MAX;
+const SLOW: RangeInclusive<Duration> = SLOW_MIN..=INTERVAL_MAX;
+const RESULTS: RangeInclusive<u32> = 1..=RESULTS_MAX;
+const CERT_DAYS: RangeInclusive<u32> = 0..=365;
+
+/// Converts `value` to a `T` within `range`. `None` stands for a JSON value that is not an integer.
+fn integer_in_range<T: TryFrom<u64> + PartialOrd + Display>(
+    value: Option<u64>,
+    range: RangeInclusive<T>,
+) -> Result<T, String> {
+    match value.map(T::try_from) {
+        Some(Ok(value)) if range.contains(&value) => Ok(value),
+        _ => Err(format!("expected a whole number from {} to {}", range.start(), range.end())),
+    }
+}
+
+fn duration_in_range(value: Duration, range: RangeInclusive<Duration>) -> Result<Duration, String> {
+    if range.contains(&value) {
+        return Ok(value);
+    }
+    Err(format!("expected {} to {}", duration_text(*range.start()), duration_text(*range.end())))
+}
+
+#[cfg(test)]
+pub mod tests;

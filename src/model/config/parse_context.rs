@@ -1,0 +1,260 @@
+//! Reading of JSON values with error reporting: each problem gets a key path and a source position.
+//!
+//! This module is independent of any particular configuration key. Those are declared by the
+//! implementations of [`Entry`](super::Entry).
+
+use std::fmt;
+
+use super::PROBLEMS_MAX;
+use crate::base::json::{self, Kind, Value, line_column};
+use crate::base::text::{self, encoding};
+use crate::base::units::count_text;
+
+/// An error in a configuration.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Problem {
+    /// The 1-based line number, or 0 if the problem has no source position.
+    pub line: usize,
+    /// The 1-based column, counted in characters.
+    pub column: usize,
+    /// The key path, such as `targets[3].interval`. Empty if the problem concerns the whole file.
+    pub path: String,
+    /// The message. It starts in lowercase, has no trailing period, and is safe to print.
+    pub text: String,
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.line > 0 {
+            write!(f, "{}:{}: ", self.line, self.column)?;
+        }
+        if !self.path.is_empty() {
+            write!(f, "{}: ", self.path)?;
+        }
+        f.write_str(&self.text)
+    }
+}
+
+/// Collects the first [`PROBLEMS_MAX`] problems in a configuration and counts the rest.
+#[derive(Debug, Default)]
+pub struct Problems {
+    /// The collected problems, each with its byte offset in the source.
+    collected: Vec<(usize, Problem)>,
+    omitted: usize,
+}
+
+impl Problems {
+    /// Adds a problem at a byte offset in the source. The message is built lazily, because a large
+    /// file can have millions of problems that are never listed.
+    pub fn add(&mut self, offset: usize, path: impl fmt::Display, text: impl FnOnce() -> String) {
+        if self.collected.len() < PROBLEMS_MAX {
+            let problem = Problem { path: path.to_string(), text: text(), ..Problem::default() };
+            self.collected.push((offset, problem));
+        } else {
+            self.omitted += 1;
+        }
+    }
+
+    /// Adds a problem that was found after parsing and so has no offset. [`problems_at`] can look
+    /// up its position from `path`.
+    pub fn report(&mut self, path: impl fmt::Display, text: impl FnOnce() -> String) {
+        self.add(0, path, text);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.collected.is_empty()
+    }
+
+    /// Returns the problems in source order, followed by a count of any that were omitted. Lines
+    /// and columns are only filled in if `source` is given.
+    pub fn listed(mut self, source: Option<&[u8]>) -> Vec<Problem> {
+        self.collected.sort_by_key(|(offset, _)| *offset);
+        let mut list = Vec::new();
+        for (offset, mut problem) in self.collected {
+            if let Some(source) = source {
+                (problem.line, problem.column) = line_column(source, offset);
+            }
+            list.push(problem);
+        }
+        if self.omitted > 0 {
+            let text = format!("problems that are not listed: {}", count_text(self.omitted as u64));
+            list.push(Problem { text, ..Problem::default() });
+        }
+        list
+    }
+}
+
+/// The path to a JSON value, as a linked list on the stack. It is only formatted when a problem is
+/// reported.
+#[derive(Debug, Clone, Copy)]
+pub enum KeyPath<'p> {
+    Root,
+    Key(&'p KeyPath<'p>, &'p str),
+    Index(&'p KeyPath<'p>, usize),
+}
+
+impl fmt::Display for KeyPath<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            KeyPath::Root => Ok(()),
+            KeyPath::Key(KeyPath::Root, key) => f.write_str(key),
+            KeyPath::Key(parent, key) => write!(f, "{parent}.{key}"),
+            KeyPath::Index(parent, index) => write!(f, "{parent}[{index}]"),
+        }
+    }
+}
+
+/// A JSON value that is being parsed, together with its path and the collector for problems.
+pub struct Spot<'s, 'v> {
+    pub value: Value<'v>,
+    pub path: KeyPath<'s>,
+    pub problems: &'s mut Problems,
+}
+
+impl<'v> Spot<'_, 'v> {
+    /// Reports a problem with this value.
+    pub fn problem(&mut self, text: impl Into<String>) {
+        self.problems.add(self.value.at, self.path, || text.into());
+    }
+
+    /// Reports a problem with the value of `key`. Does nothing if this object has no such key.
+    pub fn problem_of(&mut self, key: &str, text: &str) {
+        if let Some(value) = self.value.get(key) {
+            self.below(key, value).problem(text);
+        }
+    }
+
+    /// Reports a problem of the form "expected X, found Y". `expected` is the part before the comma.
+    pub fn unexpected(&mut self, expected: &str) {
+        let value = self.value;
+        self.problems.add(value.at, self.path, || format!("{expected}, found {}", value.brief()));
+    }
+
+    /// Reads this value as a list, skipping items for which `read_item` returns `None`.
+    ///
+    /// A list with more than `len_max` items is reported; the excess items are validated but not
+    /// returned. If the value is not a list, reports that and returns `None`.
+    pub fn list<T>(
+        &mut self,
+        len_max: usize,
+        mut read_item: impl FnMut(&mut Spot<'_, 'v>) -> Option<T>,
+    ) -> Option<Vec<T>> {
+        if self.value.kind() != Kind::Array {
+            self.unexpected("expected a list");
+            return None;
+        }
+
+        let mut count = 0;
+        self.value.each_item(|_| count += 1);
+        if count > len_max {
+            self.problem(format!("expected at most {len_max} entries, found {count}"));
+        }
+
+        let mut list = Vec::new();
+        let mut index = 0;
+        self.value.each_item(|value| {
+            let path = KeyPath::Index(&self.path, index);
+            let item = read_item(&mut Spot { value, path, problems: self.problems });
+            if index < len_max {
+                list.extend(item);
+            }
+            index += 1;
+        });
+        list.shrink_to_fit();
+        Some(list)
+    }
+
+    /// Returns the context for `value`, which is this object's member `key`.
+    pub fn below<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> Spot<'c, 'v> {
+        Spot { value, path: KeyPath::Key(&self.path, key), problems: self.problems }
+    }
+
+    /// Reads this value as a string and converts it with `parse`, reporting any failure.
+    ///
+    /// `expected` describes a valid value, for the case that this one is not a string. Errors from
+    /// `parse` should start with "expected".
+    pub fn string<T>(
+        &mut self,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Option<T> {
+        let parsed = match self.value.str() {
+            Some(text) => parse(&text),
+            None => Err(format!("expected {expected}")),
+        };
+        self.or_report(parsed)
+    }
+
+    /// Converts `result` to an `Option`, reporting an error with [`Self::unexpected`].
+    pub fn or_report<T>(&mut self, result: Result<T, impl AsRef<str>>) -> Option<T> {
+        match result {
+            Ok(value) => Some(value),
+            Err(expected) => {
+                self.unexpected(expected.as_ref());
+                None
+            }
+        }
+    }
+}
+
+/// Parses `text` as JSON and converts the root value with `read`.
+///
+/// # Errors
+///
+/// Returns the problems that `read` reported, as listed by [`Problems::listed`]. A JSON syntax
+/// error is returned as the only problem.
+pub fn parse<T>(text: &[u8], read: impl FnOnce(&mut Spot<'_, '_>) -> T) -> Result<T, Vec<Problem>> {
+    let text = encoding::json(text);
+    let mut problems = Problems::default();
+    match json::parse(&text) {
+        Ok(value) => {
+            let item = read(&mut Spot { value, path: KeyPath::Root, problems: &mut problems });
+            if problems.is_empty() {
+                return Ok(item);
+            }
+        }
+        Err(error) => problems.add(error.at, "", || format!("not valid JSON: {error}")),
+    }
+    Err(problems.listed(Some(&text)))
+}
+
+/// Lists problems that were found after parsing, locating each one in `text` by its key path.
+pub fn problems_at(text: &[u8], mut problems: Problems) -> Vec<Problem> {
+    let text = encoding::json(text);
+    if let Ok(root) = json::parse(&text) {
+        for (offset, problem) in &mut problems.collected {
+            *offset = find_by_path(root, &problem.path).at;
+        }
+    }
+    problems.listed(Some(&text))
+}
+
+/// Returns the value at a path such as `agents[1].key_file`, or its nearest existing ancestor.
+fn find_by_path<'a>(root: Value<'a>, path: &str) -> Value<'a> {
+    let mut current = root;
+    for segment in path.split(['.', '[']) {
+        let child = match segment.strip_suffix(']') {
+            Some(index) => {
+                index.parse::<usize>().ok().and_then(|index| current.array()?.get(index).copied())
+            }
+            None => current.get(segment),
+        };
+        let Some(child) = child else { break };
+        current = child;
+    }
+    current
+}
+
+/// Returns the message for an unknown name, with a suggestion if one of the `known` names is
+/// similar. For example: `no target is named ruoter: did you mean router?`
+pub fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
+    match text::nearest(&name.replace('*', ""), known) {
+        Some(similar) => format!("no {kind} is named {name}: did you mean {similar}?"),
+        None => format!("no {kind} is named {name}"),
+    }
+}
+
+/// Quotes and escapes `text` for an error message, truncating it if it is long.
+pub fn quoted(text: &str) -> String {
+    json::brief_text(text, "\"")
+}

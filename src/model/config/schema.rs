@@ -1,0 +1,525 @@
+//! Declarative mapping between configuration structs and JSON objects.
+//!
+//! A struct implements [`Entry::keys`] by calling one method of the [`Keys`] visitor per key,
+//! passing a mutable reference to the corresponding field. When parsing, the visitor fills the
+//! field from the JSON object. When serializing, it reads the field and collects its JSON. In both
+//! modes it records the key's name and description, which are used to detect unknown keys and to
+//! generate documentation. Parser, serializer and reference therefore always agree.
+
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::parse_context::{KeyPath, Spot, parse, quoted};
+use super::{Problem, duration_in_range, integer_in_range};
+use crate::base::json::{self, Field, Kind, Value, quote};
+use crate::base::text::nearest;
+use crate::base::units::{HostPort, HttpUrl, duration_text, parse_duration};
+use crate::model::Name;
+
+/// A configuration struct that maps to a JSON object.
+///
+/// The `Default` value has placeholders for required keys. Parsing never returns them, because it
+/// fails if a required key is missing.
+pub trait Entry: Clone + Default {
+    /// Visits each key once, in the order in which keys are serialized.
+    fn keys(&mut self, keys: &mut Keys<'_, '_>);
+
+    /// Parses a shorthand form of the object, such as a plain string. Returns `false` if the value
+    /// is not a shorthand and should be parsed as an object.
+    fn short(&mut self, _cx: &mut Spot<'_, '_>) -> bool {
+        false
+    }
+
+    /// Reports invalid combinations of keys. Called after all keys have been read.
+    fn check(&self, _object: &mut Spot<'_, '_>) {}
+}
+
+/// A struct field that stores the value of a key, as either `T` or `Option<T>`.
+pub trait KeyField<T> {
+    /// Whether the field is an `Option`, in which case any `Some` value is serialized.
+    const OPTIONAL: bool;
+    fn set(&mut self, value: T);
+    fn value(&self) -> Option<&T>;
+}
+
+impl<T> KeyField<T> for T {
+    const OPTIONAL: bool = false;
+
+    fn set(&mut self, value: T) {
+        *self = value;
+    }
+
+    fn value(&self) -> Option<&T> {
+        Some(self)
+    }
+}
+
+impl<T> KeyField<T> for Option<T> {
+    const OPTIONAL: bool = true;
+
+    fn set(&mut self, value: T) {
+        *self = Some(value);
+    }
+
+    fn value(&self) -> Option<&T> {
+        self.as_ref()
+    }
+}
+
+/// A visitor that parses or serializes an [`Entry`] one key at a time.
+#[derive(Default)]
+pub struct Keys<'s, 'v> {
+    /// The names of the keys visited so far.
+    names: Vec<&'static str>,
+    /// The user-facing description of each key in `names`.
+    descriptions: Vec<&'static str>,
+    next_description: &'static str,
+    /// Keys that are serialized even if they have their default value.
+    always: &'static [&'static str],
+    /// The object being parsed, or `None` when serializing.
+    object: Option<Spot<'s, 'v>>,
+    /// The first [`MEMBERS_MAX`] members of `object`.
+    members: Vec<json::Member<'v>>,
+    /// The output when serializing.
+    written: Vec<WrittenKey>,
+}
+
+/// A key and its serialized value.
+#[derive(PartialEq)]
+struct WrittenKey {
+    name: &'static str,
+    json: String,
+    /// Whether to include the key even if it has its default value.
+    always: bool,
+}
+
+/// Maximum number of members read from one object. No valid object has this many, so beyond the
+/// limit only the key names are checked.
+const MEMBERS_MAX: usize = 64;
+
+impl<'v> Keys<'_, 'v> {
+    /// Returns the value of a key in the object being parsed. Always `None` when serializing.
+    pub fn given(&self, name: &str) -> Option<Value<'v>> {
+        let found = self.members.iter().rev().find(|member| member.key == name);
+        found.map(|member| member.value)
+    }
+
+    /// Sets the description of the next key, which is shown in the menu and the reference.
+    pub fn means(&mut self, description: &'static str) {
+        self.next_description = description;
+    }
+
+    /// Marks keys to be serialized even if they have their default values. Must be called before
+    /// those keys are visited.
+    pub fn always(&mut self, names: &'static [&'static str]) {
+        self.always = names;
+    }
+
+    /// Marks keys as required and reports any that are missing. Must be called before those keys
+    /// are visited.
+    pub fn require(&mut self, names: &'static [&'static str]) {
+        self.always(names);
+        for name in names {
+            if self.given(name).is_some() {
+                continue;
+            }
+            if let Some(object) = &mut self.object {
+                object
+                    .problems
+                    .add(object.value.at, object.path, || format!("\"{name}\" is missing"));
+            }
+        }
+    }
+
+    /// Visits a key of any type. `read` parses a value and reports its problems, and `write`
+    /// serializes a value as JSON.
+    pub fn key<T, S: KeyField<T>>(
+        &mut self,
+        name: &'static str,
+        slot: &mut S,
+        read: impl FnOnce(&mut Spot<'_, '_>) -> Option<T>,
+        write: impl FnOnce(&T) -> String,
+    ) {
+        self.names.push(name);
+        self.descriptions.push(std::mem::take(&mut self.next_description));
+
+        let given = self.given(name);
+        if let Some(object) = &mut self.object {
+            if let Some(value) = given.and_then(|value| read(&mut object.below(name, value))) {
+                S::set(slot, value);
+            }
+        } else if let Some(value) = S::value(slot) {
+            let always = S::OPTIONAL || self.always.contains(&name);
+            self.written.push(WrittenKey { name, json: write(value), always });
+        }
+    }
+
+    /// Visits a string that is parsed with [`FromStr`]. `expected` describes a valid value in the
+    /// error for any other JSON type.
+    pub fn text<T: FromStr<Err: Display> + Display>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<T>,
+        expected: &str,
+    ) {
+        self.key(name, slot, |cx| cx.string(expected, parsed::<T>), quoted_text);
+    }
+
+    /// Visits a URL. Errors do not quote the value, because it may contain a secret.
+    pub fn url(&mut self, name: &'static str, slot: &mut impl KeyField<HttpUrl>) {
+        self.key(name, slot, read_url, quoted_text);
+    }
+
+    /// Visits the `comment` key, which is preserved but has no effect.
+    pub fn comment(&mut self, slot: &mut Option<String>) {
+        self.text::<String>("comment", slot, "a text in quotes");
+    }
+
+    pub fn name(&mut self, slot: &mut Name) {
+        self.text("name", slot, "a name in quotes");
+    }
+
+    pub fn address(&mut self, slot: &mut impl KeyField<HostPort>) {
+        self.text("address", slot, "HOST:PORT in quotes");
+    }
+
+    pub fn path(&mut self, name: &'static str, slot: &mut impl KeyField<String>) {
+        self.text::<String>(name, slot, "a path in quotes");
+    }
+
+    /// Visits a string that is validated by `check`.
+    pub fn checked(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<String>,
+        expected: &str,
+        check: impl FnOnce(&str) -> Result<String, String>,
+    ) {
+        self.key(name, slot, |cx| cx.string(expected, check), |text| quote(text));
+    }
+
+    pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
+        let expected = "expected true or false";
+        self.key(name, slot, |cx| cx.or_report(cx.value.bool().ok_or(expected)), bool::to_string);
+    }
+
+    pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<T>,
+        range: RangeInclusive<T>,
+    ) {
+        self.key(
+            name,
+            slot,
+            |cx| cx.or_report(integer_in_range(cx.value.u64(), range)),
+            T::to_string,
+        );
+    }
+
+    /// Visits a duration that is written with a unit, such as `"10s"`.
+    pub fn duration(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<Duration>,
+        range: RangeInclusive<Duration>,
+    ) {
+        let expected = "a duration such as \"10s\"";
+        self.key(
+            name,
+            slot,
+            |cx| cx.string(expected, |text| duration_in_range(parse_duration(text)?, range)),
+            |value| quote(&duration_text(*value)),
+        );
+    }
+
+    /// Visits a duration that is written as a number of milliseconds, as in the wire format.
+    pub fn millis(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<Duration>,
+        range: RangeInclusive<Duration>,
+    ) {
+        self.key(name, slot, |cx| read_millis(cx, range), |value| value.as_millis().to_string());
+    }
+
+    /// Visits a list of at most `len_max` strings, each of which is parsed with [`FromStr`].
+    pub fn texts<T: FromStr<Err: Display> + Display>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<Vec<T>>,
+        len_max: usize,
+        expected: &str,
+    ) {
+        self.key(
+            name,
+            slot,
+            |cx| cx.list(len_max, |item| item.string(expected, parsed::<T>)),
+            |items| format!("[{}]", items.iter().map(quoted_text).collect::<Vec<_>>().join(", ")),
+        );
+    }
+
+    pub fn object<T: Entry>(&mut self, name: &'static str, slot: &mut T) {
+        self.key(name, slot, |cx| Some(cx.entry()), line);
+    }
+
+    /// Visits a list of at most `len_max` objects, which are serialized one per line.
+    pub fn entries<T: Entry>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<Vec<T>>,
+        len_max: usize,
+    ) {
+        self.key(name, slot, |cx| read_entries(cx, len_max), |items| write_entries(items));
+    }
+}
+
+fn read_url(cx: &mut Spot<'_, '_>) -> Option<HttpUrl> {
+    let Some(text) = cx.value.str() else {
+        cx.unexpected("expected a URL in quotes");
+        return None;
+    };
+    text.parse().map_err(|expected: String| cx.problem(expected)).ok()
+}
+
+fn read_millis(cx: &mut Spot<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
+    let duration = match cx.value.u64() {
+        Some(millis) => duration_in_range(Duration::from_millis(millis), range),
+        None => Err("expected whole milliseconds".to_string()),
+    };
+    cx.or_report(duration)
+}
+
+fn read_entries<T: Entry>(cx: &mut Spot<'_, '_>, len_max: usize) -> Option<Vec<T>> {
+    cx.list(len_max, |item| {
+        let entry = item.entry();
+        // One problem rejects the whole configuration, so further entries need not be stored.
+        if item.problems.is_empty() { Some(entry) } else { None }
+    })
+}
+
+fn write_entries<T: Entry>(items: &[T]) -> String {
+    if items.is_empty() {
+        return "[]".to_string();
+    }
+    format!("[ {} ]", to_json_lines(items).join(",\n"))
+}
+
+fn parsed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
+    text.parse().map_err(|expected: T::Err| expected.to_string())
+}
+
+fn quoted_text(value: &impl Display) -> String {
+    quote(&value.to_string())
+}
+
+impl<'v> Spot<'_, 'v> {
+    /// Parses this value as a `T`. If any problem is reported, the result may contain placeholders.
+    pub fn entry<T: Entry>(&mut self) -> T {
+        let mut item = T::default();
+        if item.short(self) {
+            return item;
+        }
+        if self.value.kind() != Kind::Object {
+            self.unexpected("expected an object");
+            return item;
+        }
+
+        let mut members = Vec::new();
+        self.value.each_member(|member| {
+            if members.len() < MEMBERS_MAX {
+                members.push(member);
+            }
+        });
+        let object = Spot { value: self.value, path: self.path, problems: self.problems };
+        let mut keys = Keys { object: Some(object), members, ..Keys::default() };
+        item.keys(&mut keys);
+
+        let names = keys.names;
+        self.check_members(&names);
+        item.check(self);
+        item
+    }
+
+    /// Reports unknown and duplicate keys.
+    fn check_members(&mut self, names: &[&str]) {
+        let mut seen = vec![false; names.len()];
+        self.value.each_member(|json::Member { at, key, .. }| {
+            match names.iter().position(|name| *name == key) {
+                None => self.problems.add(at, self.path, || unknown_key_message(&key, names)),
+                Some(index) if seen[index] => {
+                    let path = KeyPath::Key(&self.path, &key);
+                    self.problems.add(at, path, || "this key is given twice; remove one".into());
+                }
+                Some(index) => seen[index] = true,
+            }
+        });
+    }
+}
+
+fn unknown_key_message(key: &str, names: &[&str]) -> String {
+    let found = quoted(key);
+    match nearest(key, names.iter().copied()) {
+        Some(name) => format!("unknown key {found}: did you mean \"{name}\"?"),
+        None => {
+            let names: Vec<_> = names.iter().copied().filter(|name| *name != "comment").collect();
+            format!("unknown key {found}; the keys here are {}", names.join(", "))
+        }
+    }
+}
+
+/// Serializes `item` and returns the visitor that holds the output.
+fn serialize<T: Entry>(mut item: T) -> Keys<'static, 'static> {
+    let mut keys = Keys::default();
+    item.keys(&mut keys);
+    keys
+}
+
+/// Serializes each item as pairs of key and JSON value, omitting keys that have their default value.
+pub fn explicit<T: Entry>(
+    items: impl Iterator<Item = T>,
+) -> impl Iterator<Item = Vec<(&'static str, String)>> {
+    let mut defaults = None;
+    items.map(move |item| {
+        let defaults = defaults.get_or_insert_with(|| serialize(T::default()).written);
+        serialize(item)
+            .written
+            .into_iter()
+            .filter(|member| member.always || !defaults.contains(member))
+            .map(|member| (member.name, member.json))
+            .collect()
+    })
+}
+
+/// Serializes each item as a single line of JSON, with spaces for readability.
+fn to_json_lines<T: Entry>(items: &[T]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for members in explicit(items.iter().cloned()) {
+        let members: Vec<_> =
+            members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
+        lines.push(format!("{{ {} }}", members.join(", ")));
+    }
+    lines
+}
+
+/// Serializes `item` as a single line of JSON, with spaces for readability.
+pub fn line<T: Entry>(item: &T) -> String {
+    to_json_lines(std::slice::from_ref(item)).concat()
+}
+
+/// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
+/// users. A missing or empty value is shown as `-`.
+pub fn settings<T: Entry>(item: &T) -> Vec<[String; 3]> {
+    let Keys { names, descriptions, written, .. } = serialize(item.clone());
+    let mut rows = Vec::new();
+    for (name, description) in names.into_iter().zip(descriptions) {
+        if name == "comment" {
+            continue;
+        }
+        let member = written.iter().find(|member| member.name == name);
+        let value = member.map(|member| display_value(&member.json)).unwrap_or_default();
+        let value = if value.is_empty() { "-".to_string() } else { value };
+        rows.push([name.to_string(), value, description.to_string()]);
+    }
+    rows
+}
+
+/// Formats a JSON value the way a user would type it: strings and lists of strings lose their
+/// quotes and brackets.
+fn display_value(json: &str) -> String {
+    let Ok(value) = json::parse(json.as_bytes()) else { return json.to_string() };
+    if let Ok(strings) = Vec::<String>::read(&value) {
+        return strings.join(", ");
+    }
+    String::read(&value).unwrap_or_else(|_| json.to_string())
+}
+
+/// Returns a copy of `item` with `key` set to a value that a user typed.
+///
+/// Quotes and brackets are optional, so `30s`, `30` (seconds) and `attic, cellar` are all accepted.
+/// An empty value or `-` removes the key. References to other targets or agents are not validated.
+///
+/// # Errors
+///
+/// Fails if the key is unknown or no interpretation of the value is valid.
+pub fn changed<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
+    let names = serialize(T::default()).names;
+    if !names.contains(&key) {
+        return Err(unknown_key_message(key, &names));
+    }
+
+    let other_members: Vec<String> = explicit(std::iter::once(item.clone()))
+        .flatten()
+        .filter(|(name, _)| *name != key)
+        .map(|(name, json)| format!("{}:{json}", quote(name)))
+        .collect();
+    if matches!(value, "" | "-") {
+        return parse_members(&other_members, key);
+    }
+
+    let mut errors = Vec::new();
+    for json in json_interpretations(key, value) {
+        let mut members = other_members.clone();
+        members.push(format!("{}:{json}", quote(key)));
+        match parse_members(&members, key) {
+            Ok(item) => return Ok(item),
+            Err(error) => errors.push(error),
+        }
+    }
+
+    // Skip the error for raw JSON, which is usually a syntax error. Among the others, a violated
+    // rule is more informative than a type mismatch ("expected ...").
+    let errors = &errors[1..];
+    let violation = errors.iter().find(|error| !error.starts_with("expected"));
+    Err(violation.unwrap_or(&errors[0]).clone())
+}
+
+/// Returns the JSON values that a user's input could mean, in the order in which to try them: raw
+/// JSON, a string, a list of strings, and a number of seconds.
+fn json_interpretations(key: &str, value: &str) -> Vec<String> {
+    let words: Vec<_> =
+        value.split([',', ' ']).filter(|word| !word.is_empty()).map(quote).collect();
+    let mut candidates = vec![value.to_string(), quote(value), format!("[{}]", words.join(","))];
+    // For `slow`, a bare number more likely means milliseconds, so the unit is required.
+    if key != "slow" {
+        if let Ok(seconds) = value.parse::<u32>() {
+            candidates.push(quote(&format!("{seconds}s")));
+        }
+    }
+    candidates
+}
+
+/// Parses an object from its `"key":value` members. In the error, problems with any key other than
+/// `edited_key` are prefixed with their path.
+fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, String> {
+    let json = format!("{{{}}}", members.join(","));
+    let problems = match parse(json.as_bytes(), |cx| cx.entry()) {
+        Ok(item) => return Ok(item),
+        Err(problems) => problems,
+    };
+
+    let mut messages = Vec::new();
+    for Problem { path, text, .. } in problems {
+        if path.is_empty() || path.starts_with(edited_key) {
+            messages.push(text);
+        } else {
+            messages.push(format!("{path}: {text}"));
+        }
+    }
+    Err(messages.join("; "))
+}
+
+/// Serializes `items` as a JSON array without whitespace.
+pub fn compact<T: Entry>(items: impl Iterator<Item = T>) -> String {
+    let mut out = String::new();
+    json::array(&mut out, explicit(items), |out, members| {
+        json::object(out, |object| {
+            for (name, json) in &members {
+                object.raw(name, json);
+            }
+        });
+    });
+    out
+}

@@ -1,0 +1,89 @@
+//! Export rules, and the encoding of results in InfluxDB's line protocol.
+//!
+//! Each line is timestamped with the probe's start time from the record, so sending a line twice is
+//! idempotent.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use crate::base::units::HttpUrl;
+use crate::model::maintenance::{Pattern, means};
+use crate::model::record::{Body, Record, phase_keys};
+use crate::model::{Name, Sample, Wall};
+
+/// An endpoint to which the manager exports results.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExportRule {
+    pub comment: Option<String>,
+    pub name: Name,
+    pub url: HttpUrl,
+    /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
+    pub token_file: Option<String>,
+    pub targets: Vec<Pattern>,
+    /// How far back a new export starts. If `None`, it starts with the current results.
+    pub since: Option<Duration>,
+    pub timeout: Duration,
+}
+
+impl ExportRule {
+    /// Appends a line for each matching result in `record`, and returns the number of lines.
+    ///
+    /// `manager_time` converts the agent's timestamps to the manager's clock. `current_name` maps a
+    /// target's name at a given time to its current name and group.
+    pub fn write(
+        &self,
+        out: &mut String,
+        agent: &Name,
+        record: &Record,
+        manager_time: impl Fn(Wall) -> Wall,
+        current_name: impl Fn(&Name, Wall) -> (Name, Option<Name>),
+    ) -> u64 {
+        // Names need no escaping, because they cannot contain a comma, space, `=` or backslash.
+        let tags = |target: &Name| {
+            let (target, group) = current_name(target, manager_time(record.at));
+            if !means(&self.targets, (&target, group.as_ref())) {
+                return None;
+            }
+            let group = group.map_or(String::new(), |group| format!(",group={group}"));
+            Some(format!("tcpmon,agent={agent},target={target}{group}"))
+        };
+        let mut count = 0;
+        match &record.body {
+            Body::Result(sample) => {
+                let Some(tags) = tags(&sample.target) else { return 0 };
+                write_line(out, &tags, manager_time(sample.at), sample.us, Some(sample));
+                count += 1;
+            }
+            Body::Summary { of: summaries, .. } => {
+                for sums in summaries {
+                    let Some(tags) = tags(&sums.target) else { continue };
+                    for (at, us) in sums.results() {
+                        write_line(out, &tags, manager_time(at), us, None);
+                        count += 1;
+                    }
+                }
+            }
+            _ => {}
+        }
+        count
+    }
+}
+
+/// Writes one line. `sample` is `None` for a summarised result, which was a success with no further
+/// detail.
+fn write_line(out: &mut String, tags: &str, at: Wall, us: u64, sample: Option<&Sample>) {
+    let failure = sample.and_then(|sample| sample.failure.as_ref());
+    let _ = write!(out, "{tags} up={}i,us={us}i", u8::from(failure.is_none()));
+    for (name, us) in sample.iter().flat_map(|sample| phase_keys(&sample.phases)) {
+        if let Some(us) = us {
+            let _ = write!(out, ",{name}={us}i");
+        }
+    }
+    if let Some(failure) = failure {
+        let _ = write!(out, ",why=\"{}\"", failure.why.as_str());
+    }
+    let _ = writeln!(out, " {}000000", at.0);
+}
+
+#[cfg(test)]
+mod tests;

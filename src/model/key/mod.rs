@@ -1,0 +1,244 @@
+//! Pre-shared keys, identities and their file formats.
+//!
+//! A [`Key`] is a 32-byte secret with an owner and access rights. A manager's master key never
+//! leaves the manager. Each agent's key is derived from it and the agent's name, so the key
+//! authenticates only that agent. The owner and rights are inputs to every derivation, so editing
+//! them in a key file yields a different key.
+//!
+//! An [`Identity`] lets a program prove its ID, whether or not the link uses a key.
+//!
+//! Error messages and `Debug` output never include a secret.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::base::crypto::{
+    Hash, base64_decode, base64_encode, hkdf_expand, hmac_sha256, sha256, x25519_public,
+    x25519_shared,
+};
+use crate::base::keyword::words;
+use crate::base::text::encoding;
+use crate::model::{Id, KeyId, Name};
+
+pub const SECRET_LEN: usize = 32;
+/// Maximum number of keys in a file: the current key, and one more during a rotation.
+pub const KEYS_MAX: usize = 2;
+/// Maximum size of a key file in bytes, which is ample for [`KEYS_MAX`] keys.
+pub const FILE_BYTES_MAX: usize = 4096;
+
+/// The HKDF salt, which separates these derivations from any other use of the same secret.
+const SALT: &[u8] = b"tcpmon key 1";
+const LINE_PREFIX: &str = "tcpmon-key";
+
+words! {
+    /// The access to an agent that a key grants to a manager.
+    pub enum Rights {
+        /// The manager may receive results.
+        Read = "read",
+        /// The manager may also configure the agent.
+        Own = "own",
+    }
+}
+
+/// A pre-shared key.
+#[derive(Clone)]
+pub struct Key {
+    secret: [u8; SECRET_LEN],
+    pub rights: Rights,
+    /// The agent that the key belongs to, or `None` for a master key.
+    pub agent: Option<Name>,
+}
+
+impl Key {
+    pub fn master(secret: [u8; SECRET_LEN], rights: Rights) -> Key {
+        Key { secret, rights, agent: None }
+    }
+
+    /// Creates an agent's key that is not derived from a master key.
+    pub fn new(agent: Name, secret: [u8; SECRET_LEN]) -> Key {
+        Key { secret, rights: Rights::Own, agent: Some(agent) }
+    }
+
+    pub fn secret_text(&self) -> String {
+        base64(&self.secret)
+    }
+
+    /// Derives the key for the agent `name` from a master key. An agent's key is returned
+    /// unchanged.
+    pub fn of_agent(&self, name: &Name) -> Key {
+        if self.agent.is_some() {
+            return self.clone();
+        }
+        let mut key = Key { agent: Some(name.clone()), ..self.clone() };
+        key.secret = derive_secret(&self.secret, &key.attributes());
+        key
+    }
+
+    /// Returns an ID that identifies the key without revealing it.
+    pub fn id(&self) -> KeyId {
+        KeyId(first_64_bits(&derive_secret(&self.secret, &format!("id {}", self.attributes()))))
+    }
+
+    /// Returns the secret that the handshake mixes into the session keys.
+    pub fn link_secret(&self) -> [u8; 32] {
+        derive_secret(&self.secret, &format!("link {}", self.attributes()))
+    }
+
+    /// Returns the key's owner and rights as they appear in a key file.
+    fn attributes(&self) -> String {
+        let rights = self.rights.as_str();
+        match &self.agent {
+            Some(name) => format!("agent {name} {rights}"),
+            None => format!("master {rights}"),
+        }
+    }
+
+    /// Serializes the key as a line of a key file, including the newline.
+    pub fn line(&self) -> String {
+        format!("{LINE_PREFIX} {} {}\n", self.attributes(), base64(&self.secret))
+    }
+}
+
+fn derive_secret(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
+    let mut out = [0; 32];
+    hkdf_expand(Hash::Sha256, &hmac_sha256(SALT, secret), info.as_bytes(), &mut out);
+    out
+}
+
+/// A program's long-term X25519 private key, and the ID derived from it.
+///
+/// No other program can prove that ID, whichever pre-shared keys it has.
+#[derive(Clone)]
+pub struct Identity {
+    secret: [u8; SECRET_LEN],
+    pub id: Id,
+}
+
+impl Identity {
+    /// Creates an identity from 32 random bytes.
+    pub fn new(secret: [u8; SECRET_LEN]) -> Identity {
+        Identity { secret, id: id_of(&x25519_public(&secret)) }
+    }
+
+    /// Returns the public key from which the ID is derived.
+    pub fn public(&self) -> [u8; 32] {
+        x25519_public(&self.secret)
+    }
+
+    /// Computes the X25519 shared secret with a peer. Returns `None` if the peer's key is invalid.
+    pub fn shared_with(&self, theirs: &[u8; 32]) -> Option<[u8; 32]> {
+        x25519_shared(&self.secret, theirs)
+    }
+
+    /// Derives a value from `text` that only the owner of this identity can compute.
+    pub fn number(&self, text: &str) -> [u8; 32] {
+        derive_secret(&self.secret, text)
+    }
+
+    /// Serializes the identity, including its secret, as one line with a newline.
+    pub fn line(&self) -> String {
+        format!("{} {}\n", self.id, base64(&self.secret))
+    }
+}
+
+impl fmt::Debug for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "identity {}", self.id)
+    }
+}
+
+impl FromStr for Identity {
+    type Err = String;
+
+    fn from_str(line: &str) -> Result<Identity, String> {
+        let expected = "expected an id and its secret";
+        let (id, secret) = line.split_once(' ').ok_or(expected)?;
+        let identity = Identity::new(secret_from(secret).ok_or(expected)?);
+        if identity.id.to_string() != id {
+            return Err(expected.to_string());
+        }
+        Ok(identity)
+    }
+}
+
+/// Derives an ID from a public key.
+pub fn id_of(public: &[u8; 32]) -> Id {
+    Id(first_64_bits(&sha256(public)))
+}
+
+/// Returns the first 64 bits of a digest as a big-endian integer, for use as a short identifier.
+pub fn first_64_bits(digest: &[u8; 32]) -> u64 {
+    digest[..8].iter().fold(0, |id, b| id << 8 | u64::from(*b))
+}
+
+pub fn base64(bytes: &[u8]) -> String {
+    let mut text = Vec::new();
+    base64_encode(bytes, &mut text);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+/// Decodes a base64 secret. Returns `None` unless it is exactly 32 bytes long.
+pub fn secret_from(text: &str) -> Option<[u8; SECRET_LEN]> {
+    let mut bytes = Vec::new();
+    if !base64_decode(text.as_bytes(), &mut bytes) {
+        return None;
+    }
+    bytes.try_into().ok()
+}
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "key {}", self.id())
+    }
+}
+
+impl FromStr for Key {
+    /// An error message, which never quotes the input.
+    type Err = String;
+
+    fn from_str(line: &str) -> Result<Key, String> {
+        let words: Vec<&str> = line.split(' ').collect();
+        let (agent, rights, secret) = match words[..] {
+            [LINE_PREFIX, "master", rights, secret] => (None, rights, secret),
+            [LINE_PREFIX, "agent", name, rights, secret] => (Some(name), rights, secret),
+            _ => {
+                return Err(
+                    "not a key as tcpmon-manager keygen writes them: \"tcpmon-key master own SECRET\" or \"tcpmon-key agent NAME own SECRET\"".to_string(),
+                );
+            }
+        };
+        let Some(secret) = secret_from(secret) else {
+            return Err(format!("its secret is not {SECRET_LEN} bytes in base64"));
+        };
+        Ok(Key { secret, rights: rights.parse()?, agent: agent.map(str::parse).transpose()? })
+    }
+}
+
+/// Parses a key file, which lists the preferred key first and may be empty.
+///
+/// The keys must all be master keys, or all belong to the same agent.
+pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
+    let bytes = encoding::plain(bytes);
+    let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
+    let mut keys: Vec<Key> = Vec::new();
+    for (number, line) in (1..).zip(text.lines().map(str::trim_end)) {
+        if line.is_empty() {
+            continue;
+        }
+        let key: Key = line.parse().map_err(|text: String| format!("line {number}: {text}"))?;
+        if keys.iter().any(|k| k.id() == key.id()) {
+            return Err(format!("line {number}: the same key again"));
+        }
+        keys.push(key);
+    }
+    if keys.len() > KEYS_MAX {
+        return Err(format!("{} keys, at most {KEYS_MAX} are allowed", keys.len()));
+    }
+    if keys.windows(2).any(|pair| pair[0].agent != pair[1].agent) {
+        return Err("its keys are for different names".to_string());
+    }
+    Ok(keys)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,243 @@
+//! Maintenance windows, and the name patterns that select the targets to mute.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::base::json::text_fields;
+use crate::model::{NAME_LEN_MAX, Name, Wall};
+
+mod time_zone;
+
+pub use time_zone::Zone;
+use time_zone::number;
+
+const DAY_MS: u64 = 86_400_000;
+const WEEK_MS: u64 = 7 * DAY_MS;
+const MINUTE_MS: u64 = 60_000;
+/// The names of the weekdays, starting with Monday.
+const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+/// The start of the first Monday after the Unix epoch, which was a Thursday.
+const MONDAY_MS: u64 = 4 * DAY_MS;
+
+/// The prefix that makes a pattern match group names.
+pub const GROUP: &str = "group:";
+
+/// A glob pattern for target names, in which `*` matches zero or more characters. With the prefix
+/// `group:`, it matches group names instead.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pattern(Box<str>);
+
+impl Pattern {
+    pub fn any() -> Pattern {
+        Pattern("*".into())
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    pub fn is_group(&self) -> bool {
+        self.0.starts_with(GROUP)
+    }
+
+    /// Returns whether this is a group pattern that matches the group `name`.
+    pub fn means_group(&self, name: &Name) -> bool {
+        self.is_group() && self.matches(&format!("{GROUP}{name}"))
+    }
+
+    pub fn matches(&self, name: &str) -> bool {
+        let mut parts = self.0.split('*');
+        let first = parts.next().unwrap_or_default();
+        let Some(mut rest) = name.strip_prefix(first) else {
+            return false;
+        };
+        let Some(last) = parts.next_back() else {
+            return rest.is_empty();
+        };
+        for part in parts {
+            match rest.find(part) {
+                Some(at) => rest = &rest[at + part.len()..],
+                None => return false,
+            }
+        }
+        rest.ends_with(last)
+    }
+}
+
+impl FromStr for Pattern {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Pattern, String> {
+        let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-' | b'*');
+        let name = text.strip_prefix(GROUP).unwrap_or(text);
+        if name.is_empty() || name.len() > NAME_LEN_MAX || !name.bytes().all(allowed) {
+            return Err("expected a target's name, a pattern such as \"db*\", or \"group:NAME\""
+                .to_string());
+        }
+        Ok(Pattern(text.into()))
+    }
+}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+text_fields!(Pattern);
+
+/// A target's name and optional group.
+pub type Called<'n> = (&'n Name, Option<&'n Name>);
+
+/// Returns whether any pattern matches the target or its group.
+pub fn means(patterns: &[Pattern], (target, group): Called<'_>) -> bool {
+    patterns.iter().any(|pattern| {
+        pattern.matches(target.as_str()) || group.is_some_and(|group| pattern.means_group(group))
+    })
+}
+
+/// A weekly schedule such as `Sun 02:00-04:00`, `Mon-Fri 22:00-06:00` or `Sat,Sun 00:00-24:00`. If
+/// the end time is not after the start time, the window ends on the next day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Weekly {
+    /// A bit mask of the days on which the window starts. Bit 0 is Monday.
+    days: u8,
+    /// The start and end times, in minutes since midnight.
+    from: u16,
+    to: u16,
+}
+
+/// The half-open time interval `from..until`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Span {
+    pub from: Wall,
+    pub until: Wall,
+}
+
+impl Span {
+    pub const ALL: Span = Span { from: Wall(0), until: Wall(u64::MAX) };
+
+    /// Returns the intersection with `other`, or `None` if it is empty.
+    pub fn overlap(self, other: Span) -> Option<Span> {
+        let from = self.from.max(other.from);
+        let until = self.until.min(other.until);
+        (from < until).then_some(Span { from, until })
+    }
+
+    pub fn contains(&self, at: Wall) -> bool {
+        self.from <= at && at < self.until
+    }
+}
+
+impl Weekly {
+    /// Returns the first occurrence that ends after `at`. Times are in `zone`, or UTC if it is
+    /// `None`.
+    pub fn next(&self, at: Wall, zone: Option<&Zone>) -> Option<Span> {
+        let from_ms = u64::from(self.from) * MINUTE_MS;
+        let to_ms = u64::from(self.to) * MINUTE_MS;
+        let over_midnight = if self.to <= self.from { DAY_MS } else { 0 };
+        let duration_ms = to_ms + over_midnight - from_ms;
+
+        // Start the search at least four days back, because an earlier occurrence may still be in
+        // progress and local time differs from UTC.
+        let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
+        for day in 0..21 {
+            if self.days >> (day % 7) & 1 == 0 {
+                continue;
+            }
+            let from = monday + day * DAY_MS + from_ms;
+            let local = Span { from: Wall(from), until: Wall(from + duration_ms) };
+            let span = zone.map_or(local, |zone| zone.span(local));
+            if span.until > at {
+                return Some(span);
+            }
+        }
+        None
+    }
+
+    fn parse(text: &str) -> Option<Weekly> {
+        let (days, times) = text.split_once(' ')?;
+        let (from, to) = times.split_once('-')?;
+        let from = parse_minutes(from).filter(|minutes| *minutes < 24 * 60)?;
+        let to = parse_minutes(to)?;
+        Some(Weekly { days: parse_days(days)?, from, to })
+    }
+}
+
+fn day_index(name: &str) -> Option<usize> {
+    DAYS.iter().position(|day| *day == name)
+}
+
+/// Parses a list such as `Mon-Wed,Sat` into a bit mask. A range may wrap around the end of the
+/// week.
+fn parse_days(text: &str) -> Option<u8> {
+    let mut days = 0u8;
+    for part in text.split(',') {
+        let (first, last) = part.split_once('-').unwrap_or((part, part));
+        let first = day_index(first)?;
+        let last = day_index(last)?;
+        for offset in 0..=(last + 7 - first) % 7 {
+            days |= 1 << ((first + offset) % 7);
+        }
+    }
+    Some(days)
+}
+
+/// Parses `HH:MM`, up to and including `24:00`, into minutes since midnight.
+fn parse_minutes(text: &str) -> Option<u16> {
+    let (hours, minutes) = text.split_once(':')?;
+    if hours.len() != 2 || minutes.len() != 2 {
+        return None;
+    }
+    let total = number(hours, 0..=24)? * 60 + number(minutes, 0..=59)?;
+    (total <= 24 * 60).then_some(total)
+}
+
+impl FromStr for Weekly {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Weekly, String> {
+        let expected = "expected days and times such as \"Sun 02:00-04:00\" or \"Mon-Fri 22:00-06:00\", in UTC or in a \"zone\"";
+        Weekly::parse(text).ok_or_else(|| expected.to_string())
+    }
+}
+
+impl fmt::Display for Weekly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let days = (0..7).filter(|day| self.days >> day & 1 == 1).map(|day| DAYS[day]);
+        let time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
+        let days: Vec<&str> = days.collect();
+        write!(f, "{} {}-{}", days.join(","), time(self.from), time(self.to))
+    }
+}
+
+/// A maintenance window from the fleet file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Maintenance {
+    pub comment: Option<String>,
+    pub targets: Vec<Pattern>,
+    /// The weekly schedule, or `None` for a one-off window during `span`.
+    pub weekly: Option<Weekly>,
+    pub span: Span,
+    /// The time zone as written in the fleet file. `None` means UTC.
+    pub zone: Option<String>,
+    /// The rules of `zone`. `None` until the zone file has been loaded.
+    pub clock: Option<Zone>,
+    /// Whether downtime in this window is excluded from availability.
+    pub exclude: bool,
+}
+
+impl Maintenance {
+    /// Returns the first occurrence that ends after `at`, if any.
+    pub fn next(&self, at: Wall) -> Option<Span> {
+        let zone = self.clock.as_ref();
+        if let Some(weekly) = &self.weekly {
+            return weekly.next(at, zone);
+        }
+        let span = zone.map_or(self.span, |zone| zone.span(self.span));
+        (span.until > at).then_some(span)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,213 @@
+//! Cumulative counters for the results of a row, and their Prometheus metrics.
+
+use super::{Exposition, Metric, one, seconds};
+use crate::base::json::object_fields;
+use crate::model::record::{SkipWhy, Sums, phase_keys};
+use crate::model::{Certificate, Sample, Tls, Trust, Why};
+
+/// Upper bounds of the histogram buckets in microseconds. They range from LAN latencies to the
+/// longest common timeouts, with two or three per decade.
+const BOUNDS_US: [u64; 14] = [
+    500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
+    2_500_000, 5_000_000, 10_000_000,
+];
+
+/// The values of the `phase` label.
+pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match", "close"];
+
+/// The counters of one row. There may be 100,000 rows, so this must stay small.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// Successful probes per latency bucket. The last bucket has no upper bound.
+    answers: [u64; BOUNDS_US.len() + 1],
+    failures: [u64; Why::ALL.len()],
+    answers_us: u64,
+    /// The number of probes that went through each phase.
+    phases: [u64; PHASES.len()],
+    phases_us: [u64; PHASES.len()],
+    late_us: u64,
+    retransmits: u64,
+    skipped: [u64; SkipWhy::ALL.len()],
+    last_ms: u64,
+    /// The most recent TLS parameters and certificate.
+    tls: Option<Box<Tls>>,
+}
+
+object_fields!(Tally: answers, failures, answers_us, phases, phases_us, late_us, retransmits, skipped, last_ms; tls);
+
+impl Tally {
+    pub fn add(&mut self, sample: &Sample) {
+        match &sample.failure {
+            Some(failure) => self.failures[failure.why as usize] += 1,
+            None => self.add_success(sample.us),
+        }
+        if sample.tls.is_some() {
+            self.tls.clone_from(&sample.tls);
+        }
+        let phases = self.phases.iter_mut().zip(&mut self.phases_us);
+        for ((count, sum), (_, us)) in phases.zip(phase_keys(&sample.phases)) {
+            if let Some(us) = us {
+                *count += 1;
+                *sum = sum.saturating_add(us);
+            }
+        }
+        self.late_us = self.late_us.saturating_add(sample.late_us);
+        self.retransmits += u64::from(sample.is_resent());
+        self.last_ms = self.last_ms.max(sample.at.0);
+    }
+
+    /// Counts the results of a summary record, reconstructing them in the same way as reports do.
+    pub fn add_summary(&mut self, sums: &Sums) {
+        sums.results().for_each(|(_, us)| self.add_success(us));
+        self.last_ms = self.last_ms.max(sums.to.0);
+    }
+
+    fn add_success(&mut self, us: u64) {
+        self.answers[BOUNDS_US.partition_point(|bound| *bound < us)] += 1;
+        self.answers_us = self.answers_us.saturating_add(us);
+    }
+
+    /// Counts skipped probes.
+    pub fn skip(&mut self, count: u64, why: SkipWhy) {
+        let skipped = &mut self.skipped[why as usize];
+        *skipped = skipped.saturating_add(count);
+    }
+
+    pub fn skipped(&self) -> u64 {
+        self.skipped.iter().sum()
+    }
+
+    fn metrics(&self) -> Vec<Metric<'_>> {
+        let sample = |(why, count)| (Some(("reason", why)), count as f64);
+        let failures = Why::ALL.iter().map(|why| why.as_str()).zip(self.failures).map(sample);
+        let skipped = SkipWhy::ALL.iter().map(|why| why.as_str()).zip(self.skipped).map(sample);
+        let skipped = skipped.filter(|(_, count)| *count > 0.0);
+        let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
+        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, as when a SYN is lost.";
+        let latest = "tcpmon_probe_last_timestamp_seconds gauge When the latest probe began, by the clock of its agent.";
+        vec![
+            ("tcpmon_probe_failures counter Probes that failed, by reason.", failures.collect()),
+            ("tcpmon_probe_skipped counter Probes skipped, by reason.", skipped.collect()),
+            (retransmits, one(Some(self.retransmits as f64))),
+            (latest, one(last)),
+        ]
+    }
+
+    fn probes(&self) -> u64 {
+        self.answers.iter().chain(&self.failures).sum()
+    }
+}
+
+/// The labels and counters of a row.
+pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
+
+/// Writes the probe metrics of all rows.
+pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
+    out.family("tcpmon_probe_duration_seconds histogram How long successful probes took.");
+    for (labels, tally) in rows {
+        let bounds = BOUNDS_US.into_iter().map(seconds).chain([f64::INFINITY]);
+        out.histogram(labels, bounds.zip(tally.answers), seconds(tally.answers_us));
+    }
+    out.family("tcpmon_probe_phase_seconds summary How long each phase of probes took; first_byte and match count from the end of connect or tls, close follows the result.");
+    for (labels, tally) in rows {
+        for (phase, (count, sum)) in PHASES.iter().zip(tally.phases.iter().zip(tally.phases_us)) {
+            if *count > 0 {
+                out.sum(&[&labels[..], &[("phase", *phase)]].concat(), *count, seconds(sum));
+            }
+        }
+    }
+    out.family("tcpmon_probe_lateness_seconds summary How late probes began; less than 0.1 s counts as none.");
+    for (labels, tally) in rows {
+        out.sum(labels, tally.probes(), seconds(tally.late_us));
+    }
+    out.write(rows, |(labels, _)| labels.to_vec(), |(_, tally)| tally.metrics());
+    let tls_rows: Vec<_> =
+        rows.iter().filter_map(|(labels, tally)| Some((labels, tally.tls.as_deref()?))).collect();
+    out.write(&tls_rows, |(labels, _)| labels.to_vec(), |(_, tls)| of_tls(tls));
+}
+
+/// Returns a certificate's expiry as Unix time in seconds.
+fn expiry_seconds(certificate: &Certificate) -> f64 {
+    (certificate.until.0 / 1000) as f64
+}
+
+/// Returns the TLS metrics of a server, under the names that blackbox_exporter uses.
+pub fn of_tls(tls: &Tls) -> Vec<Metric<'_>> {
+    let presented = tls.certificate.as_ref();
+    let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
+    let earliest = "probe_ssl_earliest_cert_expiry gauge When the server's certificate ends, or one that it needs.";
+    let last = "probe_ssl_last_chain_expiry_timestamp_seconds gauge The same, if a trusted authority has signed it.";
+    let version = ("version", &*tls.version);
+    let cipher = ("cipher", &*tls.cipher);
+    vec![
+        (earliest, one(presented.map(expiry_seconds))),
+        (last, one(trusted.map(expiry_seconds))),
+        ("probe_tls_version_info gauge The version of TLS.", vec![(Some(version), 1.0)]),
+        ("probe_tls_cipher_info gauge The cipher suite.", vec![(Some(cipher), 1.0)]),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Failure, Phases, Wall};
+
+    fn sample(us: u64, why: Option<Why>) -> Sample {
+        Sample {
+            target: "web".parse().unwrap(),
+            at: Wall(us),
+            us,
+            phases: Phases { connect: Some(us / 2), ..Phases::default() },
+            failure: why.map(|why| Failure { why, text: String::new() }),
+            tries: 1,
+            late_us: 10,
+            network: None,
+            slow_addr: None,
+            addr: None,
+            tls: None,
+        }
+    }
+
+    #[test]
+    fn results_are_counted_in_the_metrics_of_their_row() {
+        let mut tally = Tally::default();
+        for us in [1, 500, 501, 10_000_000, 10_000_001] {
+            tally.add(&sample(us, None));
+        }
+        let [version, cipher] = ["TLS 1.3", "TLS_AES_128_GCM_SHA256"].map(str::to_string);
+        let certificate = Certificate {
+            until: Wall(5_000),
+            from: None,
+            issuer: String::new(),
+            flaw: None,
+            trust: None,
+        };
+        let tls = Some(Box::new(Tls { version, cipher, certificate: Some(certificate) }));
+        tally.add(&Sample { tls, ..sample(3_000_000, Some(Why::Timeout)) });
+        tally.skip(3, SkipWhy::Workers);
+        let mut out = Exposition::default();
+        write_rows(&mut out, &[([("target", "web"), ("agent", "a")], &tally)]);
+        let text = out.finish();
+        for line in [
+            "tcpmon_probe_duration_seconds_bucket{target=\"web\",agent=\"a\",le=\"0.0005\"} 2",
+            "tcpmon_probe_duration_seconds_bucket{target=\"web\",agent=\"a\",le=\"0.001\"} 3",
+            "tcpmon_probe_duration_seconds_bucket{target=\"web\",agent=\"a\",le=\"10\"} 4",
+            "tcpmon_probe_duration_seconds_bucket{target=\"web\",agent=\"a\",le=\"+Inf\"} 5",
+            "tcpmon_probe_duration_seconds_count{target=\"web\",agent=\"a\"} 5",
+            "tcpmon_probe_duration_seconds_sum{target=\"web\",agent=\"a\"} 20.001003",
+            "tcpmon_probe_phase_seconds_count{target=\"web\",agent=\"a\",phase=\"connect\"} 6",
+            "tcpmon_probe_failures_total{target=\"web\",agent=\"a\",reason=\"timeout\"} 1",
+            "tcpmon_probe_failures_total{target=\"web\",agent=\"a\",reason=\"refused\"} 0",
+            "tcpmon_probe_lateness_seconds_count{target=\"web\",agent=\"a\"} 6",
+            "tcpmon_probe_lateness_seconds_sum{target=\"web\",agent=\"a\"} 0.00006",
+            "tcpmon_probe_skipped_total{target=\"web\",agent=\"a\",reason=\"workers\"} 3",
+            "tcpmon_probe_retransmits_total{target=\"web\",agent=\"a\"} 3",
+            "tcpmon_probe_last_timestamp_seconds{target=\"web\",agent=\"a\"} 10000.001",
+            "probe_ssl_earliest_cert_expiry{target=\"web\",agent=\"a\"} 5",
+            "probe_tls_version_info{target=\"web\",agent=\"a\",version=\"TLS 1.3\"} 1",
+            "probe_tls_cipher_info{target=\"web\",agent=\"a\",cipher=\"TLS_AES_128_GCM_SHA256\"} 1",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line}\n{text}");
+        }
+    }
+}

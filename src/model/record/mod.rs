@@ -1,0 +1,443 @@
+//! The record format. A record is one line of JSON, and has the same bytes in the agent's spool, on
+//! the wire and in the manager's history.
+//!
+//! A record covers the sequence numbers `first..=seq`. Only gaps and summaries cover more than one.
+//! A line begins with `{"seq":N,`, followed by `"first":N,` for a gap or summary, so the range can
+//! be read without parsing the rest. The last key, `c`, is the CRC-32 of all preceding bytes.
+
+mod fast_parse;
+mod limits;
+mod summary;
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::base::crc32::crc32;
+use crate::base::json::{self, Member, Value, at_most, field_of};
+use crate::base::keyword::words;
+use crate::base::units::HostPort;
+use crate::model::{
+    Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NamesSeen, Phases, Sample, TEXT_LEN_MAX, Tls, Wall,
+    millis,
+};
+
+pub use limits::*;
+pub use summary::{Results, Sums};
+
+/// Maximum length in bytes of a record, message or base line, including the newline.
+pub const LINE_BYTES_MAX: usize = 64 * 1024;
+/// Minimum lateness of a probe, in microseconds, that is worth recording.
+pub const LATE_US_MIN: u64 = 100_000;
+
+/// Length of the checksum suffix, such as `"c":"9a0c44e1"}`.
+const CHECKSUM_LEN: usize = 15;
+
+/// One line of an agent's journal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Record {
+    /// The sequence number. Numbers start at 1 and are contiguous within an epoch.
+    pub seq: u64,
+    /// When the record was written or, for a result, when the probe started.
+    pub at: Wall,
+    pub body: Body,
+}
+
+/// The payload of a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Body {
+    /// The result of one probe. Its `at` equals the record's.
+    Result(Sample),
+    /// The agent started.
+    Start { version: String },
+    /// Relates the wall clock to the host's uptime. Written at startup and whenever the clock is
+    /// set.
+    Clock { boot: String, up_ms: u64 },
+    /// The agent began probing a target.
+    Began {
+        target: Name,
+        /// The address as configured, before name resolution.
+        address: HostPort,
+        interval: Duration,
+        /// Whether the agent was already probing the target before it restarted.
+        resumed: bool,
+    },
+    /// The agent stopped probing a target.
+    Ended {
+        target: Name,
+        /// The address from the matching `Began` record.
+        address: HostPort,
+    },
+    /// Scheduled probes of a target were skipped.
+    Skip { target: Name, count: u64, why: SkipWhy },
+    /// Replaces records `first..=seq`, which no longer exist.
+    Gap { first: u64, why: GapWhy },
+    /// Replaces the plain results `first..=seq` with statistics, to save space. If a period needs
+    /// several summaries, the first ones hold the statistics for all, and `of` is empty in the
+    /// rest.
+    Summary { first: u64, of: Vec<Sums> },
+}
+
+words! {
+    /// The reason why a scheduled probe was skipped.
+    pub enum SkipWhy {
+        /// The previous probe was still running.
+        Busy = "busy",
+        /// All workers were busy.
+        Workers = "workers",
+        /// The host was suspended or paused.
+        Stall = "stall",
+        /// The host was out of file descriptors or memory.
+        Host = "host",
+    }
+}
+
+words! {
+    /// The reason why a range of records no longer exists.
+    pub enum GapWhy {
+        /// The spool was full, or every manager known to the agent had already received the
+        /// records.
+        Deleted = "deleted",
+        /// The bytes on disk no longer match their checksum.
+        Damaged = "damaged",
+        /// The records could not be written to disk, and the in-memory queue was full.
+        Disk = "disk",
+        /// The records were replaced by a summary.
+        Summarised = "summarised",
+        /// The agent lost the records after offering them to a manager.
+        Vanished = "vanished",
+    }
+}
+
+impl Record {
+    /// Returns the range of sequence numbers that this record covers.
+    pub fn span(&self) -> SeqSpan {
+        let first = self.body.first().unwrap_or(self.seq);
+        SeqSpan { first, seq: self.seq }
+    }
+
+    /// Serializes the record and appends it to `out`, including the trailing newline.
+    pub fn write(&self, out: &mut String) {
+        write_line(out, self.span(), self.at, &self.body);
+    }
+
+    /// Verifies and parses a record line. The trailing newline is optional.
+    pub fn parse(line: &[u8]) -> Result<Record, Damage> {
+        span(line)?;
+        parse_json(line, &mut str::parse).map_err(|error| Damage(error.into()))
+    }
+
+    /// Parses a line whose checksum has already been verified, interning target names in `seen`.
+    pub fn parse_checked(line: &[u8], seen: &mut NamesSeen) -> Result<Record, Damage> {
+        let names = &mut |name: &str| seen.name(name);
+        if let Some(answer) = fast_parse::read(line, names) {
+            return Ok(answer);
+        }
+        parse_json(line, names).map_err(|error| Damage(error.into()))
+    }
+
+    /// Returns whether the record concerns a selected target or the agent as a whole. If the record
+    /// is a summary, the statistics of unselected targets are removed from it.
+    pub fn cut(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
+        match &mut self.body {
+            Body::Result(sample) => is_selected(&sample.target),
+            Body::Began { target, .. } | Body::Ended { target, .. } | Body::Skip { target, .. } => {
+                is_selected(target)
+            }
+            Body::Summary { of, .. } => {
+                of.retain(|sums| is_selected(&sums.target));
+                true
+            }
+            Body::Start { .. } | Body::Clock { .. } | Body::Gap { .. } => true,
+        }
+    }
+}
+
+impl Body {
+    /// Returns the first sequence number covered by a gap or summary.
+    fn first(&self) -> Option<u64> {
+        match self {
+            Body::Gap { first, .. } | Body::Summary { first, .. } => Some(*first),
+            _ => None,
+        }
+    }
+
+    /// Returns the reason why the replaced records are gone, or `None` if this is not a gap or
+    /// summary.
+    pub fn gap_why(&self) -> Option<GapWhy> {
+        match self {
+            Body::Gap { why, .. } => Some(*why),
+            Body::Summary { .. } => Some(GapWhy::Summarised),
+            _ => None,
+        }
+    }
+}
+
+/// The inclusive range `first..=seq` of sequence numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SeqSpan {
+    pub first: u64,
+    pub seq: u64,
+}
+
+impl SeqSpan {
+    pub fn count(self) -> u64 {
+        self.seq - self.first + 1
+    }
+}
+
+/// An error that describes why a line is not a complete, intact record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Damage(pub Cow<'static, str>);
+
+impl std::fmt::Display for Damage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// Serializes a record from its parts, so that the caller does not need to own the body.
+pub fn write_line(out: &mut String, span: SeqSpan, at: Wall, body: &Body) {
+    let start = out.len();
+    json::object(out, |o| {
+        o.u64("seq", span.seq);
+        if let Some(first) = body.first() {
+            o.u64("first", first);
+        }
+        o.u64("at", at.0);
+        write_body(o, body);
+    });
+    add_checksum(out, start);
+}
+
+fn write_body(o: &mut json::Object<'_>, body: &Body) {
+    match body {
+        Body::Result(sample) => {
+            write_result(o, sample);
+            o
+        }
+        Body::Start { version } => o.str("event", "start").str("version", version),
+        Body::Clock { boot, up_ms } => {
+            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms)
+        }
+        Body::Began { target, address, interval, resumed } => o
+            .str("event", "began")
+            .field("target", target)
+            .field("address", address)
+            .u64("interval_ms", millis(*interval))
+            .field("resumed", &resumed.then_some(true)),
+        Body::Ended { target, address } => {
+            o.str("event", "ended").field("target", target).field("address", address)
+        }
+        Body::Skip { target, count, why } => {
+            o.str("event", "skip").field("target", target).u64("count", *count).field("why", why)
+        }
+        Body::Gap { why, .. } => o.str("event", "gap").field("why", why),
+        Body::Summary { of, .. } => o.str("event", "summary").field("of", of),
+    };
+}
+
+fn write_result(o: &mut json::Object<'_>, sample: &Sample) {
+    o.str("target", sample.target.as_str()).field("ok", &sample.ok()).u64("us", sample.us);
+    for (key, us) in phase_keys(&sample.phases) {
+        o.field(key, &us);
+    }
+    if let Some(failure) = &sample.failure {
+        o.str("why", failure.why.as_str()).str("text", &failure.text);
+        o.field("network", &sample.network);
+    }
+    if sample.tries != 1 {
+        o.u64("tries", u64::from(sample.tries));
+    }
+    if sample.late_us >= LATE_US_MIN {
+        o.u64("late_us", sample.late_us);
+    }
+    if let Some(addr) = &sample.addr {
+        o.str("addr", &addr.to_string()).u64("family", if addr.is_ipv6() { 6 } else { 4 });
+    }
+    o.field("slow_addr", &sample.slow_addr.as_ref().map(|addr| addr.to_string()));
+    if let Some(tls) = &sample.tls {
+        o.field("tls", &**tls);
+    }
+}
+
+/// Returns the JSON key and the duration in microseconds of each probe phase.
+pub fn phase_keys(phases: &Phases) -> [(&'static str, Option<u64>); 6] {
+    [
+        ("dns_us", phases.dns),
+        ("connect_us", phases.connect),
+        ("tls_us", phases.tls),
+        ("first_byte_us", phases.first_byte),
+        ("match_us", phases.matched),
+        ("close_us", phases.close),
+    ]
+}
+
+/// Adds the checksum key `c` to the JSON object in `out[start..]`, and appends a newline.
+pub fn add_checksum(out: &mut String, start: usize) {
+    out.pop();
+    out.push(',');
+    let sum = crc32(&out.as_bytes()[start..]);
+    let _ = writeln!(out, "\"c\":\"{sum:08x}\"}}");
+}
+
+/// Verifies a line's checksum without parsing the line.
+pub fn verify(line: &[u8]) -> Result<(), Damage> {
+    let line = line.strip_suffix(b"\n").unwrap_or(line);
+    let (body, end) = line.split_at(line.len().saturating_sub(CHECKSUM_LEN));
+    let sum = end.strip_prefix(b"\"c\":\"").and_then(|rest| rest.strip_suffix(b"\"}"));
+    match sum {
+        None => Err(Damage("no check at the end".into())),
+        Some(sum) if *sum != hex_digits(crc32(body)) => {
+            Err(Damage("the check does not match".into()))
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+fn hex_digits(sum: u32) -> [u8; 8] {
+    std::array::from_fn(|i| b"0123456789abcdef"[(sum >> (28 - 4 * i)) as usize & 0xf])
+}
+
+/// Verifies a line's checksum and reads its range of sequence numbers, without parsing the rest.
+pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
+    verify(line)?;
+    let damage = || Damage(Cow::Borrowed("does not begin with its number"));
+    let rest = line.strip_prefix(b"{\"seq\":").ok_or_else(damage)?;
+    let (seq, rest) = leading_u64(rest).ok_or_else(damage)?;
+    let first = match rest.strip_prefix(b",\"first\":") {
+        Some(rest) => leading_u64(rest).ok_or_else(damage)?.0,
+        None => seq,
+    };
+    if first == 0 || first > seq || seq > SEQ_MAX {
+        return Err(Damage(Cow::Borrowed("covers no numbers")));
+    }
+    Ok(SeqSpan { first, seq })
+}
+
+/// Returns the checksum of `line` if it is the original record `seq`, rather than another record or
+/// a gap or summary that replaced it.
+pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
+    if span(line).ok()? != (SeqSpan { first: seq, seq }) {
+        return None;
+    }
+    let is_replacement = line.starts_with(format!("{{\"seq\":{seq},\"first\":").as_bytes());
+    if is_replacement {
+        return None;
+    }
+    Some(own_checksum(line))
+}
+
+/// Extracts the checksum from a verified line.
+pub fn own_checksum(line: &[u8]) -> String {
+    String::from_utf8_lossy(&line[line.len() - CHECKSUM_LEN + 5..line.len() - 2]).into_owned()
+}
+
+/// Parses the decimal number at the start of `text`, and returns it with the remaining bytes.
+fn leading_u64(text: &[u8]) -> Option<(u64, &[u8])> {
+    let mut number = 0u64;
+    let mut rest = text;
+    while let [digit @ b'0'..=b'9', tail @ ..] = rest {
+        number = number.wrapping_mul(10).wrapping_add((digit - b'0').into());
+        rest = tail;
+    }
+    // Valid numbers have at most 19 digits, and 19 digits cannot overflow a `u64`.
+    let digits = text.len() - rest.len();
+    (1..=19).contains(&digits).then_some((number, rest))
+}
+
+type NameParser<'n> = dyn FnMut(&str) -> Result<Name, String> + 'n;
+
+/// Parses any record with the general JSON parser. Does not verify the checksum.
+fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String> {
+    let record = json::parse(line).map_err(|error| error.to_string())?;
+    let fields = record.object().unwrap_or_default();
+    let seq = at_most("seq", field_of(&fields, "seq")?, SEQ_MAX)?;
+    let at = Wall(at_most("at", field_of(&fields, "at")?, Wall::LAST.0)?);
+
+    let is_event = fields.iter().any(|field| field.key == "event");
+    let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, names)? };
+    if body.first().is_some_and(|first| first == 0 || first > seq) {
+        return Err("covers no numbers".to_string());
+    }
+    Ok(Record { seq, at, body })
+}
+
+fn optional_address(fields: &[Member<'_>], key: &str) -> Result<Option<Box<SocketAddr>>, String> {
+    let Some(text) = field_of::<Option<String>>(fields, key)? else {
+        return Ok(None);
+    };
+    let address = text.parse().map_err(|_| format!("{key} is no address"))?;
+    Ok(Some(Box::new(address)))
+}
+
+fn parse_result(
+    at: Wall,
+    fields: &[Member<'_>],
+    names: &mut NameParser<'_>,
+) -> Result<Body, String> {
+    let number = |key: &str, max: u64| at_most(key, field_of::<Option<u64>>(fields, key)?, max);
+    let failure = if field_of(fields, "ok")? {
+        None
+    } else {
+        let text = at_most("text", field_of(fields, "text")?, TEXT_LEN_MAX as u64)?;
+        Some(Failure { why: field_of(fields, "why")?, text })
+    };
+    let phases = Phases {
+        dns: number("dns_us", US_MAX)?,
+        connect: number("connect_us", US_MAX)?,
+        tls: number("tls_us", US_MAX)?,
+        first_byte: number("first_byte_us", US_MAX)?,
+        matched: number("match_us", US_MAX)?,
+        close: number("close_us", US_MAX)?,
+    };
+    Ok(Body::Result(Sample {
+        target: names(&field_of::<String>(fields, "target")?)?,
+        at,
+        us: number("us", US_MAX)?.ok_or("us is missing")?,
+        phases,
+        failure,
+        network: field_of(fields, "network")?,
+        tries: number("tries", TRIES_MAX)?.map_or(1, |n| n as u32),
+        late_us: number("late_us", US_MAX)?.unwrap_or_default(),
+        addr: optional_address(fields, "addr")?,
+        slow_addr: optional_address(fields, "slow_addr")?,
+        tls: field_of::<Option<Tls>>(fields, "tls")?.map(Box::new),
+    }))
+}
+
+/// Parses the body of any record other than a probe result.
+fn parse_event(value: &Value<'_>) -> Result<Body, String> {
+    let text = |key: &str| at_most(key, value.field::<String>(key)?, TEXT_LEN_MAX as u64);
+    let number = |key: &str, max: u64| at_most(key, value.field(key)?, max);
+    Ok(match text("event")?.as_str() {
+        "start" => Body::Start { version: text("version")? },
+        "clock" => Body::Clock { boot: text("boot")?, up_ms: number("up_ms", Wall::LAST.0)? },
+        "began" => {
+            let interval = Duration::from_millis(number("interval_ms", millis(INTERVAL_MAX))?);
+            if interval < INTERVAL_MIN {
+                return Err(format!("interval_ms is less than {}", millis(INTERVAL_MIN)));
+            }
+            let resumed = value.field::<Option<bool>>("resumed")?.unwrap_or_default();
+            let target = value.field("target")?;
+            let address = value.field("address")?;
+            Body::Began { target, address, interval, resumed }
+        }
+        "ended" => Body::Ended { target: value.field("target")?, address: value.field("address")? },
+        "skip" => {
+            let target = value.field("target")?;
+            let count = number("count", SKIPPED_MAX)?;
+            if count == 0 {
+                return Err("count is 0".to_string());
+            }
+            Body::Skip { target, count, why: value.field("why")? }
+        }
+        "gap" => Body::Gap { first: value.field("first")?, why: value.field("why")? },
+        "summary" => Body::Summary { first: value.field("first")?, of: summary::read(value)? },
+        other => return Err(format!("unknown event {other:?}")),
+    })
+}
+
+#[cfg(test)]
+mod tests;

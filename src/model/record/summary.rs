@@ -1,0 +1,175 @@
+//! The statistics that a summary record stores in place of a target's individual results: their
+//! count, time range and latency distribution.
+
+use super::{SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, US_MAX};
+use crate::base::json::{Value, object_fields};
+use crate::model::{Name, Wall};
+
+/// Statistics of one or more successful probes of a target. Latencies are in microseconds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sums {
+    pub target: Name,
+    pub count: u64,
+    /// The start times of the first and the last probe.
+    pub from: Wall,
+    pub to: Wall,
+    pub min_us: u64,
+    pub mean_us: u64,
+    pub max_us: u64,
+    /// The 95th percentile of the latencies.
+    pub p95_us: u64,
+}
+
+/// One in this many reconstructed results is given the 95th percentile as its latency.
+const P95_EVERY: u64 = 20;
+
+impl Sums {
+    /// Computes the statistics of `(start time, latency)` pairs. Panics if `results` is empty.
+    pub fn of(target: Name, results: &[(Wall, u64)]) -> Sums {
+        let mut us: Vec<u64> = results.iter().map(|result| result.1).collect();
+        us.sort_unstable();
+        let count = us.len();
+        let sum: u128 = us.iter().map(|us| u128::from(*us)).sum();
+        Sums {
+            target,
+            count: count as u64,
+            from: results[0].0,
+            to: results[count - 1].0,
+            min_us: us[0],
+            mean_us: u64::try_from(sum / count as u128).unwrap_or(u64::MAX),
+            max_us: us[count - 1],
+            p95_us: us[(count * 95).div_ceil(100) - 1],
+        }
+    }
+
+    /// Reconstructs a series of results with approximately these statistics.
+    ///
+    /// The results are evenly spaced. The first has the minimum latency, the last has the maximum,
+    /// and one in twenty has the 95th percentile. The rest are chosen to preserve the mean.
+    pub fn results(&self) -> Results {
+        let Sums { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
+        let p95_count = count.saturating_sub(2) / P95_EVERY;
+        let typical_count = count.saturating_sub(2 + p95_count);
+
+        let total_us = u128::from(mean_us) * u128::from(count);
+        let fixed_us =
+            u128::from(min_us) + u128::from(max_us) + u128::from(p95_us) * u128::from(p95_count);
+        let share_us = total_us.saturating_sub(fixed_us) / u128::from(typical_count.max(1));
+        let typical_us = u64::try_from(share_us).unwrap_or(u64::MAX).clamp(min_us, max_us);
+
+        Results { next: 0, count, from, span_ms: to.0 - from.0, min_us, typical_us, p95_us, max_us }
+    }
+
+    /// Checks that the statistics are consistent with each other.
+    fn validate(&self) -> Result<(), String> {
+        if self.count == 0 {
+            return Err("count is 0".to_string());
+        }
+        if self.to < self.from || self.to.since(self.from) > SUMS_WITHIN {
+            return Err("to is before from, or more than half an hour after it".to_string());
+        }
+        let range = self.min_us..=self.max_us;
+        if !range.contains(&self.mean_us) || !range.contains(&self.p95_us) {
+            return Err("mean_us and p95_us do not lie between min_us and max_us".to_string());
+        }
+        Ok(())
+    }
+}
+
+object_fields!(Sums: target, count, from, to, min_us, mean_us, max_us <= US_MAX, p95_us);
+
+/// Parses and validates the per-target statistics of a summary record.
+pub(super) fn read(summary: &Value<'_>) -> Result<Vec<Sums>, String> {
+    let rows: Vec<Sums> = summary.field("of")?;
+    rows.iter().try_for_each(Sums::validate)?;
+    let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
+    if rows.len() > SUMS_MAX || results > SUMMED_MAX {
+        return Err(format!(
+            "of has more than {SUMS_MAX} rows, or a count above {SUMMED_MAX} results"
+        ));
+    }
+    Ok(rows)
+}
+
+/// An iterator over the `(start time, latency)` pairs reconstructed from a summary, oldest first.
+#[derive(Debug, Clone)]
+pub struct Results {
+    next: u64,
+    count: u64,
+    from: Wall,
+    span_ms: u64,
+    min_us: u64,
+    typical_us: u64,
+    p95_us: u64,
+    max_us: u64,
+}
+
+impl Iterator for Results {
+    type Item = (Wall, u64);
+
+    fn next(&mut self) -> Option<(Wall, u64)> {
+        let i = self.next;
+        if i == self.count {
+            return None;
+        }
+        self.next += 1;
+        let us = if i == self.count - 1 {
+            self.max_us
+        } else if i == 0 {
+            self.min_us
+        } else if i % P95_EVERY == 0 {
+            self.p95_us
+        } else {
+            self.typical_us
+        };
+        let offset_ms = self.span_ms * i / (self.count - 1).max(1);
+        Some((Wall(self.from.0 + offset_ms), us))
+    }
+}
+
+impl Results {
+    /// Shifts the series so that it starts at `from`, for example to correct clock skew.
+    pub fn starting(self, from: Wall) -> Results {
+        // Clamp the start so that adding offsets cannot overflow.
+        let from = from.min(Wall::LAST);
+        Results { from, ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn web() -> Name {
+        "web".parse().unwrap()
+    }
+
+    #[test]
+    fn sums_are_calculated_from_the_results() {
+        let results: Vec<(Wall, u64)> = (1..=100).map(|n| (Wall(n * 1000), 101 - n)).collect();
+        let sums = Sums::of(web(), &results);
+        assert_eq!((sums.count, sums.from, sums.to), (100, Wall(1000), Wall(100_000)));
+        let latencies = (sums.min_us, sums.mean_us, sums.p95_us, sums.max_us);
+        assert_eq!(latencies, (1, 50, 95, 100));
+        let one = Sums::of(web(), &[(Wall(7), 5)]);
+        assert_eq!((one.count, one.from, one.to), (1, Wall(7), Wall(7)));
+        assert_eq!((one.min_us, one.mean_us, one.p95_us, one.max_us), (5, 5, 5, 5));
+    }
+
+    #[test]
+    fn results_rebuilt_from_sums_have_about_the_same_sums() {
+        for count in [1, 2, 3, 19, 20, 21, 22, 100, 2500] {
+            let results: Vec<(Wall, u64)> =
+                (0..count).map(|n| (Wall(5_000 + n * 1000), 1_000 + n * 7919 % 1000)).collect();
+            let sums = Sums::of(web(), &results);
+            let made: Vec<(Wall, u64)> = sums.results().collect();
+            let again = Sums::of(web(), &made);
+            let ends = (again.count, again.from, again.to);
+            assert_eq!(ends, (count, sums.from, sums.to));
+            let times = made.iter().zip(&results).all(|(a, b)| a.0 == b.0);
+            assert!(times, "{count}");
+            assert_eq!(again.max_us, sums.max_us, "{count}");
+            assert!(again.mean_us.abs_diff(sums.mean_us) < 60, "{count}");
+        }
+    }
+}

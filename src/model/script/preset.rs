@@ -1,0 +1,411 @@
+//! Built-in scripts for well-known services.
+//!
+//! Each preset does the least that shows that the service itself answers, and then ends the session
+//! properly. It sends nothing until a reply is complete, because the rest of that reply would be
+//! mistaken for the next one.
+//!
+//! The manager expands presets into plain steps, so they also work on older agents, as long as they
+//! use no new kind of step.
+
+use super::{Expect, StartTls, Step};
+use crate::base::units::HostPort;
+
+pub const NAMES: [&str; 10] =
+    ["http", "https", "smtp", "ssh", "imap", "pop3", "ftp", "redis", "mysql", "postgres"];
+
+/// The first digits of negative replies in SMTP and FTP.
+const NEGATIVE_REPLIES: &[&str] = &["4", "5"];
+
+/// PostgreSQL's SSLRequest and GSSENCRequest (protocol 3.0, "Message Formats").
+pub(crate) const POSTGRES_SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
+pub(crate) const POSTGRES_GSS_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x30";
+/// The protocol version, 3.0, which follows the length of a StartupMessage.
+pub(crate) const POSTGRES_VERSION: &[u8] = b"\0\x03\0\0";
+/// The header of ReadyForQuery.
+pub(crate) const POSTGRES_READY: &[u8] = b"Z\0\0\0\x05";
+
+/// The name of a built-in script, with its options.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Preset {
+    pub comment: Option<String>,
+    /// One of [`NAMES`].
+    pub name: &'static str,
+    /// HTTP: the path to request; `None` for `/`.
+    pub path: Option<String>,
+    /// HTTP: the expected status; `None` for any 2xx or 3xx.
+    pub status: Option<u16>,
+    /// HTTP: text that must occur after the headers.
+    pub body: Option<String>,
+    /// MySQL and PostgreSQL: the account to log in as, without a password.
+    pub user: Option<String>,
+}
+
+impl Default for Preset {
+    fn default() -> Preset {
+        Preset::new("http")
+    }
+}
+
+impl Preset {
+    pub fn new(name: &'static str) -> Preset {
+        Preset { comment: None, name, path: None, status: None, body: None, user: None }
+    }
+
+    pub fn is_http(&self) -> bool {
+        self.name.starts_with("http")
+    }
+
+    /// Returns the preset's steps for a server at `address`.
+    pub fn steps(&self, address: &HostPort) -> Vec<Step> {
+        let dialogue = self.dialogue(address, false);
+        [dialogue.greeting, dialogue.session].concat()
+    }
+
+    /// Returns the steps with an upgrade to TLS, or `None` if the protocol has no such upgrade.
+    pub fn starttls(&self, address: &HostPort, tls: StartTls) -> Option<Vec<Step>> {
+        let dialogue = self.dialogue(address, true);
+        let upgrade = dialogue.upgrade?;
+        Some([dialogue.greeting, upgrade, vec![Step::Tls(tls)], dialogue.session].concat())
+    }
+
+    fn dialogue(&self, address: &HostPort, is_upgraded: bool) -> Dialogue {
+        match self.name {
+            "smtp" => smtp(),
+            "ssh" => ssh(),
+            "imap" => imap(),
+            "pop3" => pop3(),
+            "ftp" => ftp(),
+            "redis" => redis(),
+            "mysql" => mysql(self.user.as_deref().unwrap_or_default(), is_upgraded),
+            "postgres" => postgres(self.user.as_deref(), is_upgraded),
+            _ => Dialogue { session: http(self, address), ..Dialogue::default() },
+        }
+    }
+}
+
+/// The steps of a preset, split at the point where TLS can start.
+#[derive(Default)]
+struct Dialogue {
+    /// Reads what the server sends first.
+    greeting: Vec<Step>,
+    /// Asks the server to start TLS; `None` if the protocol can't.
+    upgrade: Option<Vec<Step>>,
+    session: Vec<Step>,
+}
+
+fn smtp() -> Dialogue {
+    let hello = [vec![send(b"EHLO tcpmon.invalid\r\n")], smtp_reply("250")].concat();
+    Dialogue {
+        greeting: smtp_reply("220"),
+        upgrade: Some([hello.clone(), vec![send(b"STARTTLS\r\n")], smtp_reply("220")].concat()),
+        session: [hello, vec![send(b"QUIT\r\n"), contains(&["221"], &[])]].concat(),
+    }
+}
+
+/// Reads a whole SMTP reply (RFC 5321, 4.2). Every line starts with the code, and in the last one a
+/// space or the end of the line follows it.
+fn smtp_reply(code: &str) -> Vec<Step> {
+    let last_line = [format!("{code} "), format!("{code}\r")];
+    vec![line_starts_with(&last_line, NEGATIVE_REPLIES), rest_of_line()]
+}
+
+fn ftp() -> Dialogue {
+    Dialogue {
+        greeting: ftp_reply("220"),
+        upgrade: Some([vec![send(b"AUTH TLS\r\n")], ftp_reply("234")].concat()),
+        session: vec![send(b"QUIT\r\n"), contains(&["221"], &[])],
+    }
+}
+
+/// Reads a whole FTP reply (RFC 959, 4.2), which may follow a preliminary one such as 120.
+///
+/// Only the first and the last line of a reply start with its code. The lines between them are free
+/// text, so a line that starts with 4 or 5 is a refusal only before the code has arrived.
+fn ftp_reply(code: &str) -> Vec<Step> {
+    let last_line = Expect {
+        start: patterns(&[" ", "\r"]),
+        anywhere: patterns(&[format!("\n{code} "), format!("\n{code}\r")]),
+        reject: Vec::new(),
+    };
+    vec![line_starts_with(&[code], NEGATIVE_REPLIES), Step::Expect(last_line), rest_of_line()]
+}
+
+/// A server may send other lines before its version (RFC 4253, 4.2). Version 1.99 stands for both
+/// protocols (section 5.1).
+fn ssh() -> Dialogue {
+    let version = line_starts_with(&["SSH-2.0-", "SSH-1.99-"], &["SSH-1.3-", "SSH-1.5-"]);
+    Dialogue { greeting: vec![version], ..Dialogue::default() }
+}
+
+/// IMAP's keywords are case-insensitive (RFC 9051, 9). Scripts are not, so they list the spellings.
+fn imap() -> Dialogue {
+    let greetings = ["* OK", "* Ok", "* ok", "* PREAUTH", "* Preauth", "* preauth"];
+    Dialogue {
+        greeting: vec![starts_with(&greetings), rest_of_line()],
+        upgrade: Some(vec![
+            send(b"a STARTTLS\r\n"),
+            contains(&["a OK", "a Ok", "a ok"], &["a NO", "a BAD"]),
+            rest_of_line(),
+        ]),
+        session: vec![
+            send(b"b LOGOUT\r\n"),
+            contains(&["b OK", "b Ok", "b ok"], &["b NO", "b BAD"]),
+        ],
+    }
+}
+
+fn pop3() -> Dialogue {
+    Dialogue {
+        greeting: vec![starts_with(&["+OK"]), rest_of_line()],
+        upgrade: Some(vec![send(b"STLS\r\n"), starts_with(&["+OK"]), rest_of_line()]),
+        session: vec![send(b"QUIT\r\n"), starts_with(&["+OK"])],
+    }
+}
+
+/// A server that wants a password, or that protected mode closes to other hosts, is working too.
+fn redis() -> Dialogue {
+    let replies = ["+PONG", "-NOAUTH", "-NOPERM", "-DENIED"];
+    Dialogue { session: vec![send(b"PING\r\n"), starts_with(&replies)], ..Dialogue::default() }
+}
+
+/// Reads a greeting of protocol 10 and logs in. The server counts connections that end before the
+/// login, and eventually blocks their host (`max_connect_errors`).
+fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
+    let login_number = if is_upgraded { 2 } else { 1 };
+    let reply_number = login_number + 1;
+    let reply = Expect {
+        // An error such as "Access denied", a switch to another authentication method, or success.
+        anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
+        // The server reports these errors only after the login. Rejected patterns must match from the
+        // first byte, so they include the length of the packet with its English message.
+        reject: patterns(&[
+            // 1040: Too many connections
+            [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
+            // 1053: Server shutdown in progress
+            [36, 0, 0, reply_number, 0xff, 0x1d, 0x04],
+        ]),
+        start: Vec::new(),
+    };
+    Dialogue {
+        greeting: vec![contains(&["\x00\x0a"], &[])],
+        upgrade: Some(vec![send(&mysql_starttls())]),
+        session: vec![
+            send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
+            Step::Expect(reply),
+            // An empty password. Only old agents send it; newer ones answer what the reply asks for.
+            send(&mysql_packet(login_number + 2, &[])),
+        ],
+    }
+}
+
+fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
+    let session = match user {
+        Some(user) => postgres_login(user),
+        None if is_upgraded => Vec::new(),
+        None => postgres_encryption_query(),
+    };
+    let upgrade = vec![send(POSTGRES_SSL_REQUEST), starts_with(&["S"])];
+    Dialogue { greeting: Vec::new(), upgrade: Some(upgrade), session }
+}
+
+/// Asks whether the server supports GSSAPI encryption, which needs no account and is not logged.
+/// (Asking for TLS and then not starting it would be logged as an error.)
+fn postgres_encryption_query() -> Vec<Step> {
+    let reply = Expect {
+        start: patterns(&["G", "N"]),
+        // Servers before version 12 and older connection poolers don't know the request. They answer
+        // with the SQLSTATE for "feature not supported" or "protocol violation".
+        anywhere: patterns(&["C0A000\0", "C08P01\0"]),
+        reject: patterns(&["Ecould not fork"]),
+    };
+    vec![send(POSTGRES_GSS_REQUEST), Step::Expect(reply)]
+}
+
+/// Starts a login, as `pg_isready` does. Only then does the server say that it is starting, shutting
+/// down or recovering (SQLSTATE 57P03), or out of connections (53300).
+fn postgres_login(user: &str) -> Vec<Step> {
+    let parameters = format!("user\0{user}\0database\0postgres\0application_name\0tcpmon\0\0");
+    let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
+    let startup = [&len.to_be_bytes(), POSTGRES_VERSION, parameters.as_bytes()].concat();
+
+    // AuthenticationOk is not enough, because the server checks its reserved connections after it.
+    let reply = Expect {
+        // A request for a plain password, an MD5 hash, GSSAPI or SSPI.
+        start: patterns(&[
+            "R\0\0\0\x08\0\0\0\x03",
+            "R\0\0\0\x0c\0\0\0\x05",
+            "R\0\0\0\x08\0\0\0\x07",
+            "R\0\0\0\x08\0\0\0\x09",
+        ]),
+        anywhere: patterns(&[
+            POSTGRES_READY,
+            // A request for SASL, whose length depends on the mechanisms.
+            b"\0\0\0\x0a",
+            // The server works, but refuses this account, has no such database, or denies access to it.
+            b"\0C28000\0",
+            b"\0C28P01\0",
+            b"\0C3D000\0",
+            b"\0C42501\0",
+        ]),
+        reject: patterns(&["Ecould not fork"]),
+    };
+    vec![send(&startup), Step::Expect(reply)]
+}
+
+/// Sends a GET request (RFC 9112) and checks the response against the preset's options.
+fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
+    let path = preset.path.as_deref().unwrap_or("/");
+    let default_port = if preset.name == "https" { ":443" } else { ":80" };
+    let host = address.to_string();
+    let host = host.strip_suffix(default_port).unwrap_or(&host);
+    let request = format!(
+        "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: tcpmon\r\nAccept: */*\r\nConnection: close\r\n\r\n"
+    );
+
+    // Some servers end the status line right after the code, so no space is expected there.
+    let statuses = match preset.status {
+        Some(status) => vec![status.to_string()],
+        None => vec!["2".to_string(), "3".to_string()],
+    };
+    let mut status_lines = Vec::new();
+    for version in ["HTTP/1.1", "HTTP/1.0"] {
+        status_lines.extend(statuses.iter().map(|status| format!("{version} {status}")));
+    }
+
+    let mut steps = vec![send(request.as_bytes()), starts_with(&status_lines)];
+    if let Some(body) = &preset.body {
+        // Skip the headers. Some servers end lines without a carriage return.
+        steps.push(contains(&["\n\r\n", "\n\n"], &[]));
+        steps.push(contains(&[body], &[]));
+    }
+    steps
+}
+
+fn send(bytes: &[u8]) -> Step {
+    Step::Send(bytes.to_vec())
+}
+
+/// Expects a reply that starts with one of `texts`.
+fn starts_with(texts: &[impl AsRef<[u8]>]) -> Step {
+    Step::Expect(Expect { start: patterns(texts), ..Expect::default() })
+}
+
+/// Expects one of `texts` anywhere, unless a line starts with one of `reject` first.
+fn contains(texts: &[&str], reject: &[&str]) -> Step {
+    Step::Expect(Expect { anywhere: patterns(texts), reject: patterns(reject), start: Vec::new() })
+}
+
+/// Expects a line that starts with one of `texts`, unless one starts with one of `reject` first.
+fn line_starts_with(texts: &[impl AsRef<[u8]>], reject: &[&str]) -> Step {
+    let start = patterns(texts);
+    let anywhere = start.iter().map(|text| [b"\n", &text[..]].concat()).collect();
+    Step::Expect(Expect { start, anywhere, reject: patterns(reject) })
+}
+
+fn rest_of_line() -> Step {
+    contains(&["\n"], &[])
+}
+
+fn patterns(texts: &[impl AsRef<[u8]>]) -> Vec<Vec<u8>> {
+    texts.iter().map(|text| text.as_ref().to_vec()).collect()
+}
+
+/// Returns the fixed part of HandshakeResponse41 (MySQL client/server protocol, "Connection Phase
+/// Packets").
+fn mysql_client_header(with_tls: bool) -> Vec<u8> {
+    // LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION, PLUGIN_AUTH and CONNECT_ATTRS. MySQL counts a
+    // login without PLUGIN_AUTH as an error of the host.
+    const CAPABILITIES: u32 = 0x18_8201;
+    const CAPABILITY_SSL: u32 = 0x800;
+    const PACKET_LEN_MAX: u32 = 1 << 24;
+    const CHARSET_UTF8: u8 = 33;
+    const RESERVED: [u8; 23] = [0; 23];
+
+    let capabilities = if with_tls { CAPABILITIES | CAPABILITY_SSL } else { CAPABILITIES };
+    let mut header = capabilities.to_le_bytes().to_vec();
+    header.extend(PACKET_LEN_MAX.to_le_bytes());
+    header.push(CHARSET_UTF8);
+    header.extend(RESERVED);
+    header
+}
+
+/// Returns the packet that asks a MySQL server to start TLS.
+pub fn mysql_starttls() -> Vec<u8> {
+    mysql_packet(1, &mysql_client_header(true))
+}
+
+/// Returns the payload of a login without a password, which names this program. A server that wants
+/// another authentication plugin asks for it in its reply.
+pub fn mysql_login(user: &str, with_tls: bool) -> Vec<u8> {
+    let rest = b"\0\0mysql_native_password\0\x14\x0cprogram_name\x06tcpmon";
+    [&mysql_client_header(with_tls)[..], user.as_bytes(), rest].concat()
+}
+
+/// Frames a payload as the MySQL packet with this sequence number.
+pub fn mysql_packet(number: u8, payload: &[u8]) -> Vec<u8> {
+    let len = (payload.len() as u32).to_le_bytes();
+    [&len[..3], &[number], payload].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(text: &str) -> HostPort {
+        text.parse().unwrap()
+    }
+
+    #[test]
+    fn every_service_name_has_a_script() {
+        for name in NAMES {
+            assert!(!Preset::new(name).steps(&address("h:80")).is_empty(), "{name}");
+        }
+    }
+
+    #[test]
+    fn an_http_request_has_the_right_host_and_path() {
+        let first = |to: &str, want: &Preset| match &want.steps(&address(to))[0] {
+            Step::Send(bytes) => String::from_utf8(bytes.clone()).unwrap(),
+            step => panic!("{step:?}"),
+        };
+        let plain = first("www.example.org:80", &Preset::new("http"));
+        assert!(plain.starts_with("GET / HTTP/1.1\r\nHost: www.example.org\r\n"));
+        assert!(plain.ends_with("\r\n\r\n"));
+        let want = Preset { path: Some("/health".into()), ..Preset::new("http") };
+        let other = first("[::1]:8080", &want);
+        assert!(other.starts_with("GET /health HTTP/1.1\r\nHost: [::1]:8080\r\n"));
+    }
+
+    #[test]
+    fn the_expected_body_must_follow_the_headers() {
+        let want = Preset { body: Some("OK".into()), ..Preset::new("http") };
+        let steps = want.steps(&address("h:80"));
+        let texts = steps[2..].iter().map(|step| match step {
+            Step::Expect(expect) => &expect.anywhere[0][..],
+            step => panic!("{step:?}"),
+        });
+        assert_eq!(texts.collect::<Vec<_>>(), [&b"\n\r\n"[..], b"OK"]);
+    }
+
+    #[test]
+    fn nothing_is_sent_before_the_greeting_has_ended() {
+        for preset in ["smtp", "imap", "pop3", "ftp"].map(Preset::new) {
+            let to = address("h:25");
+            for steps in [preset.steps(&to), preset.starttls(&to, StartTls::default()).unwrap()] {
+                let first = steps.iter().position(|s| matches!(s, Step::Send(_) | Step::Tls(_)));
+                let before = &steps[first.unwrap() - 1];
+                assert_eq!(*before, rest_of_line(), "{}", preset.name);
+            }
+        }
+    }
+
+    #[test]
+    fn a_mysql_login_names_user_and_plugin() {
+        let preset = Preset { user: Some("probe".into()), ..Preset::new("mysql") };
+        let Step::Send(login) = &preset.steps(&address("h:3306"))[1] else { panic!("a login") };
+        assert_eq!(login[..4], [(login.len() - 4) as u8, 0, 0, 1]);
+        assert_eq!(login[4..8], [0x01, 0x82, 0x18, 0]);
+        let named = b"\0probe\0\0mysql_native_password\0";
+        assert!(login.windows(named.len()).any(|part| part == named));
+    }
+}

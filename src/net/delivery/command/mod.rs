@@ -1,0 +1,144 @@
+//! Delivers a notification by running a program.
+//!
+//! The program is started directly, without a shell. It receives the notification as a line of JSON
+//! on stdin and as `TCPMON_*` environment variables, and exits with 0 to acknowledge it. Its stderr
+//! goes to our log.
+//!
+//! A program that exceeds the timeout is killed along with its process group, so it cannot block
+//! the caller. If it exits in time, any background processes that it started keep running.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf, absolute};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
+
+use super::webhook_formats::value;
+use crate::base::error::{Context, Error, Result};
+use crate::base::json::Field;
+use crate::base::text;
+use crate::base::units::duration_text;
+use crate::model::Mono;
+use crate::model::alert::{Notification, PLACEHOLDERS};
+use crate::sys::clock;
+use crate::sys::threads::{self, STACK_BYTES};
+
+/// Maximum size of an environment variable. Linux refuses to execute a program with one of 128 KiB.
+const VARIABLE_BYTES_MAX: usize = 16 * 1024;
+/// The exit code of shells and `env` when a command is not found.
+const EXIT_NOT_FOUND: i32 = 127;
+/// The `ENOEXEC` error number on Unix.
+const ENOEXEC: i32 = 8;
+/// How often to check whether the program has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Runs the program `argv[0]` in `dir` until it exits or `timeout` expires. A relative path is
+/// resolved against `dir`, and a bare name is looked up in `PATH`.
+///
+/// # Errors
+///
+/// Fails if the program cannot be started, exits unsuccessfully or times out.
+pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Path) -> Result<()> {
+    let Some((program, args)) = argv.split_first() else {
+        return Err(Error::new("run: no program is named"));
+    };
+    let operation = || format!("run {}", text::escape(program));
+    let deadline = clock::mono().after(timeout);
+    let mut child = start(program, args, message, dir).context(operation)?;
+    match wait(&mut child, deadline).context(operation)? {
+        Some(status) if status.success() => Ok(()),
+        Some(status) if status.code() == Some(EXIT_NOT_FOUND) => Err(Error::new(format!(
+            "{}: {status}: it calls a program that is missing",
+            operation()
+        ))),
+        Some(status) => Err(Error::new(format!("{}: {status}", operation()))),
+        None => {
+            kill(&mut child);
+            Err(Error::new(format!("{}: killed after {}", operation(), duration_text(timeout))))
+        }
+    }
+}
+
+fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> io::Result<Child> {
+    let dir = if dir.as_os_str().is_empty() { Path::new(".") } else { dir };
+    // Platforms differ in whether they resolve a relative path before or after changing directory.
+    let is_path = program.contains(std::path::is_separator);
+    let path = if is_path { absolute(dir.join(program))? } else { PathBuf::from(program) };
+    let mut command = Command::new(&path);
+    command.args(args).current_dir(dir).envs(variables(message));
+    // Use a new process group, so that a timeout can kill the program's children too.
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    command.stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut child = command.spawn().map_err(|error| explain_spawn_error(error, &path, dir))?;
+
+    let stdin = child.stdin.take();
+    let line = message.json() + "\n";
+    // Write from another thread, because the write blocks if the program does not read its stdin.
+    threads::start("alert-stdin", STACK_BYTES, move || {
+        if let Some(mut stdin) = stdin {
+            let _ = stdin.write_all(line.as_bytes());
+        }
+    })
+    .inspect_err(|_| kill(&mut child))
+    .map_err(io::Error::other)?;
+    Ok(child)
+}
+
+/// Replaces misleading OS errors with their likely cause.
+fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
+    // A missing interpreter or library is reported as if the program itself were missing.
+    if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
+        return io::Error::other(
+            "it needs what is missing: a library, or the interpreter in its first line, which must not end with CR LF",
+        );
+    }
+    if cfg!(unix) && error.raw_os_error() == Some(ENOEXEC) {
+        return io::Error::other(
+            "it is for another system, or a script that does not begin with #! in UTF-8 without a mark",
+        );
+    }
+    error
+}
+
+/// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
+fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
+    loop {
+        let status = child.try_wait()?;
+        if status.is_some() || clock::mono() >= deadline {
+            return Ok(status);
+        }
+        clock::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Kills the child and its process group. The child must not have been reaped yet, or its ID could
+/// already belong to another process.
+fn kill(child: &mut Child) {
+    // The standard library cannot signal a process group, so use the shell's `kill` builtin
+    // (without `--`, which some shells reject). In a container without a shell, only the child is
+    // killed.
+    #[cfg(unix)]
+    let _ = Command::new("/bin/sh")
+        .args(["-c", &format!("kill -KILL -{}", child.id())])
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
+    // Bound the wait: a killed process can linger, for example on a hung network file system.
+    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(POLL_INTERVAL)));
+}
+
+/// Returns one environment variable per template placeholder, except `json`. Empty values are
+/// included so that the program cannot inherit them from our environment.
+pub fn variables(message: &Notification) -> Vec<(String, String)> {
+    let mut variables = Vec::new();
+    for name in PLACEHOLDERS.iter().filter(|name| **name != "json") {
+        let value = value(message, name).unwrap_or_default();
+        let value = text::cut(&value, VARIABLE_BYTES_MAX).to_string();
+        variables.push((format!("TCPMON_{}", name.to_uppercase()), value));
+    }
+    variables
+}
+
+#[cfg(all(test, unix))]
+mod tests;

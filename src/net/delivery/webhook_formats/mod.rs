@@ -1,0 +1,381 @@
+//! Builds webhook requests in the format that each service expects.
+//!
+//! Formatting is deterministic, so a retry sends the same bytes. Untrusted text is escaped so that
+//! it cannot create links, mentions or markup. Quoted titles refer to the services' documentation.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use crate::base::json::{self, Field, Object};
+use crate::base::text;
+use crate::base::units::{HttpUrl, timestamp};
+use crate::model::alert::{AlertEvent, Condition, Form, Notification, On, Subject};
+use crate::net::http::request::query_pairs;
+
+/// Maximum message size for ntfy, which accepts 4,096 bytes of text and twice as much JSON.
+const NTFY_BYTES_MAX: usize = 3_500;
+const NTFY_TITLE_BYTES_MAX: usize = 250;
+/// Maximum length of a PagerDuty summary ("Send an Alert Event").
+const SUMMARY_LEN_MAX: usize = 1_024;
+/// Maximum length of the manager's name in a PagerDuty deduplication key. The key is limited to 255
+/// characters, of which the subject's kind and name need up to 140.
+const KEY_MANAGER_LEN_MAX: usize = 100;
+/// How far ahead `endsAt` is set for a firing alert; reminders renew it long before then. Without
+/// an `endsAt`, Alertmanager would resolve the alert after a short timeout ("Alerts API").
+const FIRING_FOR: Duration = Duration::from_secs(3_600);
+/// The lifetime of an agent's alert about a disconnected manager, for which it sends no reminders.
+const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
+/// How far a resolution is backdated to allow for clock skew. Alertmanager does not resolve an
+/// alert whose `endsAt` is in its future.
+const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
+/// The lifetime of `alive` and test alerts. An `alive` alert expires after two missed reminders.
+const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
+
+const JSON: &str = "application/json";
+const TEXT: &str = "text/plain; charset=utf-8";
+
+/// The message format of a chat service.
+struct ChatFormat {
+    /// Maximum length of the text in UTF-16 code units.
+    len_max: usize,
+    /// Neutralizes a character that the service would interpret as markup.
+    escape: fn(char) -> String,
+    /// The JSON that precedes the text.
+    prefix: &'static str,
+    /// The JSON between lines, for a service that needs each line as a separate string.
+    line_separator: Option<&'static str>,
+    /// The JSON that follows the text.
+    suffix: &'static str,
+}
+
+/// Slack may split longer texts into several messages ("Truncating really long messages").
+const SLACK: ChatFormat = ChatFormat {
+    len_max: 4_000,
+    escape: escape_slack,
+    prefix: r#"{"text":"#,
+    line_separator: None,
+    suffix: r#","mrkdwn":false}"#,
+};
+
+/// Discord's "Execute Webhook", with mentions and link previews (flag 4) disabled.
+const DISCORD: ChatFormat = ChatFormat {
+    len_max: 2_000,
+    escape: escape_markdown,
+    prefix: r#"{"content":"#,
+    line_separator: None,
+    suffix: r#","allowed_mentions":{"parse":[]},"flags":4}"#,
+};
+
+/// Telegram's `sendMessage`, which treats the text as plain if there is no `parse_mode`.
+const TELEGRAM: ChatFormat = ChatFormat {
+    len_max: 4_096,
+    escape: String::from,
+    prefix: r#"{"text":"#,
+    line_separator: None,
+    suffix: r#","link_preview_options":{"is_disabled":true}}"#,
+};
+
+/// A Teams Adaptive Card, which is limited to 28 KB. Its `RichTextBlock` supports neither Markdown
+/// ("Text features") nor line breaks.
+const TEAMS: ChatFormat = ChatFormat {
+    len_max: 4_000,
+    escape: String::from,
+    prefix: r#"{"type":"message","attachments":[{"contentType":"application/vnd.microsoft.card.adaptive","contentUrl":null,"content":{"$schema":"http://adaptivecards.io/schemas/adaptive-card.json","type":"AdaptiveCard","version":"1.2","body":[{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#,
+    line_separator: Some(r#"}]},{"type":"RichTextBlock","inlines":[{"type":"TextRun","text":"#),
+    suffix: "}]}]}}]}",
+};
+
+/// An HTTP POST request to a webhook.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Post {
+    pub url: HttpUrl,
+    pub content_type: &'static str,
+    pub body: String,
+}
+
+/// Builds the requests that deliver `message` to `url`. PagerDuty needs one request per event;
+/// every other format needs exactly one.
+pub fn posts(message: &Notification, url: &HttpUrl, form: &Form) -> Vec<Post> {
+    let mut url = url.clone();
+    let bodies = match form {
+        Form::Json => vec![message.json()],
+        Form::Slack => vec![chat(message, SLACK)],
+        Form::Ntfy => {
+            let (root, topic) = topic(&url.target);
+            url.target = root.into();
+            vec![ntfy(message, &topic)]
+        }
+        Form::Discord => {
+            // Unversioned URLs use an old API that reports retry delays in milliseconds ("API
+            // Versioning").
+            url.target = url.target.replace("/api/webhooks/", "/api/v10/webhooks/").into();
+            vec![chat(message, DISCORD)]
+        }
+        Form::Teams => vec![chat(message, TEAMS)],
+        Form::Telegram => {
+            let fields = take_query_as_fields(&mut url);
+            vec![prepend_fields(&fields, &chat(message, TELEGRAM))]
+        }
+        Form::PagerDuty => {
+            let fields = take_query_as_fields(&mut url);
+            incidents(message)
+                .map(|event| prepend_fields(&fields, &pagerduty(message, event)))
+                .collect()
+        }
+        Form::Alertmanager => vec![alertmanager(message)],
+        Form::Template(template) => vec![fill(template, message)],
+    };
+    let content_type = match form {
+        Form::Template(template) if !is_json(template) => TEXT,
+        _ => JSON,
+    };
+    bodies.into_iter().map(|body| Post { url: url.clone(), content_type, body }).collect()
+}
+
+/// Breaks up mentions and links with zero-width spaces.
+fn defuse_links(text: &str) -> String {
+    let text = text.replace('@', "@\u{200b}").replace("://", ":\u{200b}//");
+    text.replace("](", "]\u{200b}(")
+}
+
+/// Returns the title, which names the manager because several may post to the same channel.
+fn title(message: &Notification) -> String {
+    if message.test {
+        message.subject()
+    } else {
+        format!("{}: {}", message.manager, message.subject())
+    }
+}
+
+/// Builds a chat message with the title followed by one line per event.
+fn chat(message: &Notification, format: ChatFormat) -> String {
+    let text = defuse_links(&format!("{}\n{}", title(message), message.text()));
+    let text = escape_and_truncate(&text, format.len_max, format.escape);
+    let quoted = match format.line_separator {
+        Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
+        None => json::quote(&text),
+    };
+    format!("{}{quoted}{}", format.prefix, format.suffix)
+}
+
+/// Escapes `text` and truncates it to `len_max` UTF-16 code units. This also satisfies services
+/// that count characters, since every character takes at least one unit.
+fn escape_and_truncate(text: &str, len_max: usize, escape: fn(char) -> String) -> String {
+    let mut out = String::new();
+    // Reserve one unit for the ellipsis.
+    let mut left = len_max - 1;
+    for escaped in text.chars().map(escape) {
+        let len = escaped.encode_utf16().count();
+        if len > left {
+            return out + "…";
+        }
+        left -= len;
+        out += &escaped;
+    }
+    out
+}
+
+/// Neutralizes Slack's control characters ("Formatting text for app surfaces"). HTML entities are
+/// avoided because Rocket.Chat, which accepts the same format, would display them literally.
+fn escape_slack(char: char) -> String {
+    match char {
+        '&' => "&\u{200b}".to_string(),
+        '<' => "‹".to_string(),
+        '>' => "›".to_string(),
+        char => char.to_string(),
+    }
+}
+
+fn escape_markdown(char: char) -> String {
+    if r"\*_~`|<[".contains(char) { format!("\\{char}") } else { char.to_string() }
+}
+
+/// Removes the query from `url` and returns its parameters as JSON members, each followed by a
+/// comma. Telegram and PagerDuty expect these parameters in the body.
+fn take_query_as_fields(url: &mut HttpUrl) -> String {
+    let target = std::mem::take(&mut url.target);
+    let (path, query) = target.split_once('?').unwrap_or((&target, ""));
+    url.target = path.into();
+
+    let mut fields = String::new();
+    for (name, value) in query_pairs(query).unwrap_or_default() {
+        // With a `parse_mode`, Telegram would reject text that is not valid markup.
+        if name == "parse_mode" {
+            continue;
+        }
+        let value = match value.parse::<i64>() {
+            Ok(number) => number.to_string(),
+            Err(_) => json::quote(&value),
+        };
+        fields += &format!("{}:{value},", json::quote(&name));
+    }
+    fields
+}
+
+/// Inserts `fields` at the start of a serialized JSON object.
+fn prepend_fields(fields: &str, body: &str) -> String {
+    format!("{{{fields}{}", &body[1..])
+}
+
+/// Returns the events that open or close an incident. Outages that are already over page nobody.
+fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
+    message.events.iter().filter(|event| !event.is_past())
+}
+
+/// Builds a PagerDuty event ("Send an Alert Event"). All events for a subject share a deduplication
+/// key, so a recovery resolves the incident and a retry does not open a second one.
+fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
+    let manager = text::cut(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
+    let name = event.subject.name().as_str();
+    let key = if message.test {
+        // A unique key makes every test open a new incident.
+        format!("{manager}/test/{}", message.id)
+    } else {
+        format!("{manager}/{}/{name}", event.subject.key())
+    };
+    let source = event.address.as_ref().map_or(name.to_string(), |address| address.to_string());
+    let (action, severity) = match event.is.condition {
+        _ if message.test => ("trigger", "critical"),
+        Condition::Fine | Condition::Gone => ("resolve", "info"),
+        Condition::Down => ("trigger", "critical"),
+        Condition::Away | Condition::UplinkDown | Condition::Trouble => ("trigger", "error"),
+        _ => ("trigger", "warning"),
+    };
+    object(|o| {
+        o.str("event_action", action).str("dedup_key", &key).object("payload", |o| {
+            o.str(
+                "summary",
+                &escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from),
+            )
+            .str("source", &source)
+            .str("severity", severity)
+            .str("timestamp", &timestamp(event.is.since));
+        });
+    })
+}
+
+/// Builds a list of Alertmanager alerts ("Alerts API").
+fn alertmanager(message: &Notification) -> String {
+    let alerts: Vec<String> =
+        incidents(message).map(|event| alertmanager_alert(message, event)).collect();
+    format!("[{}]", alerts.join(","))
+}
+
+/// Builds one alert. Alertmanager identifies alerts by their labels, so the labels describe only
+/// the subject and not its state.
+fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
+    let since = event.is.since.min(message.at);
+    let is_alive = event.is.condition == Condition::Alive;
+    let is_about_manager = matches!(event.subject, Subject::Manager(_));
+    let (from, until) = if is_alive || message.test {
+        (since, message.at.after(ALIVE_FIRING_FOR))
+    } else if event.is_well() {
+        (event.began(), event.is.since.before(CLOCK_SKEW_MARGIN).max(event.began()))
+    } else if is_about_manager {
+        (since, message.at.after(MANAGER_OFFLINE_FIRING_FOR))
+    } else {
+        (since, message.at.after(FIRING_FOR))
+    };
+
+    object(|o| {
+        o.object("labels", |o| {
+            o.str("alertname", if is_alive { "Watchdog" } else { "tcpmon" })
+                .str("manager", message.manager.as_str());
+            if !is_about_manager {
+                o.str(event.subject.key(), event.subject.name().as_str());
+            }
+        })
+        .object("annotations", |o| {
+            o.str("summary", &text::escape(&event.text));
+        })
+        .str("startsAt", &timestamp(from))
+        .str("endsAt", &timestamp(until));
+    })
+}
+
+fn object(fill: impl FnOnce(&mut Object<'_>)) -> String {
+    let mut out = String::new();
+    json::object(&mut out, fill);
+    out
+}
+
+/// Splits an ntfy URL target into the root and the topic: `/a/topic?q` becomes `/a/?q` and `topic`.
+fn topic(target: &str) -> (String, String) {
+    let path_end = target.find('?').unwrap_or(target.len());
+    let (path, query) = target.split_at(path_end);
+    let path = path.trim_end_matches('/');
+    let (before, topic) = path.rsplit_once('/').unwrap_or_default();
+    (format!("{before}/{query}"), topic.to_string())
+}
+
+/// Builds an ntfy JSON message, which must be posted to the server's root.
+fn ntfy(message: &Notification, topic: &str) -> String {
+    let all_healthy = message.events.iter().all(|event| event.is_well());
+    let down = message.events.iter().any(|event| event.on == On::Down && !event.is_well());
+    let (priority, tag) = match (all_healthy, down) {
+        (true, _) => (2, "green_circle"),
+        (_, true) => (4, "red_circle"),
+        _ => (3, "warning"),
+    };
+    let title = title(message);
+    object(|o| {
+        o.str("topic", topic)
+            .str("title", text::cut(&title, NTFY_TITLE_BYTES_MAX))
+            .str("message", text::cut(&defuse_links(&message.text()), NTFY_BYTES_MAX))
+            .u64("priority", priority)
+            .field("tags", &vec![tag.to_string()]);
+    })
+}
+
+/// Returns whether a template produces JSON, meaning that it starts with `[`, or with a `{` that
+/// does not open a placeholder.
+fn is_json(template: &str) -> bool {
+    let template = template.trim_start();
+    template.starts_with('[') || template.starts_with('{') && !template.starts_with("{{")
+}
+
+/// Substitutes the placeholders in a template. Unknown placeholders are left unchanged.
+fn fill(template: &str, message: &Notification) -> String {
+    let is_json = is_json(template);
+    let mut out = String::new();
+    let mut rest = template;
+    while let Some((before, after)) = rest.split_once("{{") {
+        out += before;
+        let named = after.split_once("}}");
+        let value = named.and_then(|(name, _)| value(message, name));
+        let (Some((name, after_name)), Some(value)) = (named, value) else {
+            out += "{{";
+            rest = after;
+            continue;
+        };
+        let quoted = json::quote(&value);
+        out += if is_json && name != "json" { &quoted[1..quoted.len() - 1] } else { &value };
+        rest = after_name;
+    }
+    out + rest
+}
+
+/// Returns the value of a template placeholder, or `None` if `name` is unknown or there are no
+/// events.
+pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> {
+    let event = message.events.first()?;
+    Some(match name {
+        "id" => text::escape(&message.id),
+        "alert" => message.alert.as_str().into(),
+        "manager" => message.manager.as_str().into(),
+        "subject" => message.subject().into(),
+        "text" => message.text().into(),
+        "count" => message.events.len().to_string().into(),
+        "kind" => event.on.as_str().into(),
+        "target" => event.subject.name().as_str().into(),
+        "state" => event.is.condition.word(&event.subject).into(),
+        "was" => event.was.condition.word(&event.subject).into(),
+        "why" => event.why.map_or("", |why| why.as_str()).into(),
+        "since" => timestamp(event.is.since).into(),
+        "json" => message.json().into(),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+pub(super) mod tests;

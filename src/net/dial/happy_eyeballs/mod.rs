@@ -1,0 +1,196 @@
+//! Connects to whichever of several addresses accepts first ("Happy Eyeballs", RFC 8305).
+//!
+//! The attempts start one after another, but an attempt does not wait for the previous one to
+//! fail. Each runs on its own thread until the common deadline.
+
+use std::io;
+use std::net::{SocketAddr, TcpStream};
+use std::sync::{Arc, Condvar, LazyLock, Mutex};
+use std::time::Duration;
+
+use super::errors::ErrorClass;
+use crate::model::Mono;
+use crate::sys::clock;
+use crate::sys::threads::{Pool, lock};
+
+/// The delay between two attempts (the RFC's "Connection Attempt Delay"). It is shortened if
+/// necessary, so that the last address still gets half of the available time.
+pub const HEAD_START: Duration = Duration::from_millis(250);
+/// The shortest delay for which an address is reported as slow.
+const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
+/// The maximum number of concurrent attempts in all races, equal to that of concurrent probes.
+const THREADS_MAX: usize = 8192;
+const STACK_BYTES: usize = 64 * 1024;
+
+static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_BYTES, THREADS_MAX));
+
+/// A function that connects to an address within a timeout.
+pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
+/// A function that closes a connection that lost the race. It also gets the connect time.
+pub type Lose = fn(TcpStream, SocketAddr, Duration);
+
+/// A finished connection attempt.
+#[derive(Debug)]
+pub struct Attempt {
+    pub addr: SocketAddr,
+    pub took: Duration,
+    pub result: io::Result<TcpStream>,
+}
+
+impl Attempt {
+    /// Returns the attempt that stands for one that could not get a thread.
+    fn without_thread(addr: SocketAddr) -> Attempt {
+        Attempt { addr, took: Duration::ZERO, result: Err(io::ErrorKind::OutOfMemory.into()) }
+    }
+}
+
+/// The result of [`race`].
+#[derive(Debug)]
+pub struct RaceOutcome {
+    /// The first successful attempt, or else the most informative failure.
+    pub attempt: Attempt,
+    /// The number of attempts that were started.
+    pub tries: u32,
+    /// The address that delayed the winner, and the length of that delay.
+    pub slow: Option<(SocketAddr, Duration)>,
+}
+
+#[derive(Default)]
+struct Race {
+    state: Mutex<RaceState>,
+    attempt_finished: Condvar,
+}
+
+#[derive(Default)]
+struct RaceState {
+    finished: Vec<Attempt>,
+    /// Whether any attempt has got a thread.
+    has_started: bool,
+    is_over: bool,
+}
+
+impl Race {
+    /// Starts an attempt on a thread of the pool.
+    fn start_attempt(
+        self: &Arc<Race>,
+        addr: SocketAddr,
+        deadline: Mono,
+        connect: Connect,
+        close_surplus: Lose,
+    ) {
+        let race = Arc::clone(self);
+        let started = POOL.run(move || {
+            lock(&race.state).has_started = true;
+            let start = clock::mono();
+            let remaining = deadline.since(start);
+            let result = if remaining.is_zero() {
+                Err(io::ErrorKind::TimedOut.into())
+            } else {
+                connect(&addr, remaining)
+            };
+            let took = clock::mono().since(start);
+            race.finish_attempt(Attempt { addr, took, result }, close_surplus);
+        });
+        if started.is_err() {
+            self.finish_attempt(Attempt::without_thread(addr), close_surplus);
+        }
+    }
+
+    fn finish_attempt(&self, attempt: Attempt, close_surplus: Lose) {
+        let mut state = lock(&self.state);
+        if !state.is_over {
+            state.finished.push(attempt);
+            self.attempt_finished.notify_one();
+        } else if let Ok(stream) = attempt.result {
+            drop(state);
+            close_surplus(stream, attempt.addr, attempt.took);
+        }
+    }
+}
+
+/// Connects to one of `addrs`, which must not be empty, before `deadline`.
+pub fn race(
+    addrs: &[SocketAddr],
+    deadline: Mono,
+    connect: Connect,
+    close_surplus: Lose,
+) -> RaceOutcome {
+    let race = Arc::new(Race::default());
+    let start = clock::mono();
+    let head_start = HEAD_START.min(deadline.since(start) / (2 * addrs.len() as u32));
+    let mut started = 0;
+    let mut next_start = start;
+
+    let mut state = lock(&race.state);
+    loop {
+        let now = clock::mono();
+        let has_winner = state.finished.iter().any(|attempt| attempt.result.is_ok());
+        if has_winner || state.finished.len() == addrs.len() || now >= deadline {
+            state.is_over = true;
+            let mut finished = std::mem::take(&mut state.finished);
+            if !state.has_started && finished.is_empty() {
+                finished.push(Attempt::without_thread(addrs[0]));
+            }
+            drop(state);
+            return choose_outcome(&addrs[..started], finished, now.since(start), close_surplus);
+        }
+
+        let has_more = started < addrs.len();
+        let all_failed = state.finished.len() == started;
+        if has_more && (all_failed || now >= next_start) {
+            next_start = now.after(head_start);
+            drop(state);
+            race.start_attempt(addrs[started], deadline, connect, close_surplus);
+            started += 1;
+            state = lock(&race.state);
+            continue;
+        }
+
+        let wake_at = if has_more { next_start.min(deadline) } else { deadline };
+        let woken = race.attempt_finished.wait_timeout(state, wake_at.since(now));
+        state = woken.expect("no thread panics while it holds the lock").0;
+    }
+}
+
+/// Picks the deciding attempt of a race that lasted for `elapsed`, and closes other connections.
+fn choose_outcome(
+    tried: &[SocketAddr],
+    mut attempts: Vec<Attempt>,
+    elapsed: Duration,
+    close_surplus: Lose,
+) -> RaceOutcome {
+    // Attempts that are still running count as timed out.
+    for addr in tried {
+        if attempts.iter().all(|attempt| attempt.addr != *addr) {
+            let result = Err(io::ErrorKind::TimedOut.into());
+            attempts.push(Attempt { addr: *addr, took: elapsed, result });
+        }
+    }
+    // Of equally good attempts, the one at the preferred address is chosen.
+    attempts.sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
+    let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
+    let slowest_addr = slowest.map(|attempt| attempt.addr);
+
+    let best = (0..attempts.len()).rev().max_by_key(|index| {
+        let result = &attempts[*index].result;
+        (result.is_ok(), result.as_ref().err().map(ErrorClass::of))
+    });
+    let attempt = attempts.swap_remove(best.expect("a race has at least one attempt"));
+
+    let delay = elapsed.saturating_sub(attempt.took);
+    let was_delayed = attempt.result.is_ok() && delay >= REPORTED_DELAY_MIN;
+    let slow = match slowest_addr {
+        Some(addr) if was_delayed && addr != attempt.addr => Some((addr, delay)),
+        _ => None,
+    };
+
+    for surplus in attempts {
+        if let Ok(stream) = surplus.result {
+            close_surplus(stream, surplus.addr, surplus.took);
+        }
+    }
+    RaceOutcome { attempt, tries: tried.len() as u32, slow }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,312 @@
+//! Opens a TCP connection to a host and port.
+//!
+//! One deadline covers name resolution, all addresses and all retries. If a name has several
+//! addresses, the first one that accepts the connection is used. Addresses outside the caller's
+//! [`Reach`] are never contacted.
+
+mod errors;
+mod happy_eyeballs;
+
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
+use std::time::Duration;
+
+use crate::base::error::plain;
+use crate::base::units::{Family, HostPort, Reach, duration_text};
+use crate::model::{Failure, Mono, Why};
+use crate::net::resolve::Resolver;
+use crate::net::stream::TimedStream;
+use crate::sys::clock;
+use errors::ErrorClass;
+use happy_eyeballs::Attempt;
+pub use happy_eyeballs::Lose;
+
+/// The pause before each retry.
+pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// The result of [`dial`], with its timings.
+#[derive(Debug)]
+pub struct Dialled {
+    /// The connection, which inherits the deadline that was passed to [`dial`].
+    pub outcome: Result<TimedStream, Failure>,
+    /// The address that decided the outcome, or `None` if no address was tried.
+    pub addr: Option<SocketAddr>,
+    /// An address that was tried before `addr` and did not respond in time.
+    pub slow: Option<SocketAddr>,
+    /// The number of connection attempts, over all addresses and retries.
+    pub tries: u32,
+    /// The duration of name resolution, or `None` if it failed or the host is an IP address.
+    pub dns: Option<Duration>,
+    /// The duration of the successful attempt.
+    pub connect: Option<Duration>,
+    /// The time spent between retries or waiting for `slow`, which is not the target's latency.
+    pub paused: Duration,
+    /// Whether the last attempt failed because this host is out of descriptors, ports or memory.
+    pub exhausted: bool,
+    /// Whether the last attempt failed with an error that does not prove that the port is closed.
+    inconclusive: bool,
+}
+
+impl Dialled {
+    /// Returns a result for which no connection was attempted.
+    fn failed(why: Why, text: String) -> Dialled {
+        Dialled {
+            outcome: Err(Failure { why, text }),
+            addr: None,
+            slow: None,
+            tries: 0,
+            dns: None,
+            connect: None,
+            paused: Duration::ZERO,
+            exhausted: false,
+            inconclusive: false,
+        }
+    }
+
+    /// Prepares the outcome for a check that expects the port to be closed.
+    ///
+    /// An error such as `EPERM` makes a target unreachable, but the attempt may never have left
+    /// this host. Such a failure becomes [`Why::Local`], so that the check neither passes nor
+    /// fails.
+    pub fn require_proof_of_closed_port(&mut self) {
+        if !self.inconclusive {
+            return;
+        }
+        if let Err(failure) = &mut self.outcome {
+            failure.why = Why::Local;
+            failure.text.push_str("; this does not prove that the port is closed");
+        }
+    }
+
+    /// Records the attempt that decided a round. `timeout` is only used in the error message.
+    fn record_attempt(
+        &mut self,
+        attempt: Attempt,
+        address: &HostPort,
+        deadline: Mono,
+        timeout: Duration,
+    ) {
+        self.addr = Some(attempt.addr);
+        match attempt.result {
+            Ok(stream) => {
+                self.exhausted = false;
+                self.inconclusive = false;
+                self.connect = Some(attempt.took);
+                self.outcome = Ok(TimedStream::new(stream, deadline));
+            }
+            Err(error) => {
+                let class = ErrorClass::of(&error);
+                self.exhausted = class == ErrorClass::Exhausted;
+                self.inconclusive = class == ErrorClass::Inconclusive;
+                self.outcome = Err(connect_failure(&error, address, attempt.addr, timeout));
+            }
+        }
+    }
+}
+
+/// Connects to `address` before `deadline`.
+///
+/// If all addresses fail before the deadline, they are tried again, up to `retries` times.
+/// Addresses that are not of the given family or are outside `reach` are skipped; the text of a
+/// failure lists the latter. Surplus connections to other addresses are passed to `close_surplus`.
+pub fn dial(
+    resolver: &Resolver,
+    reach: &Reach,
+    (address, family): (&HostPort, Family),
+    deadline: Mono,
+    retries: u32,
+    close_surplus: Lose,
+) -> Dialled {
+    let start = clock::mono();
+    let mut addrs = match resolver.resolve(address, deadline) {
+        Ok(addrs) => addrs,
+        Err(Failure { why, text }) => return Dialled::failed(why, text),
+    };
+    addrs.retain(|addr| family.has(addr.ip()));
+    if addrs.is_empty() {
+        let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
+        return Dialled::failed(Why::Dns, text);
+    }
+
+    let mut dialled = Dialled::failed(Why::Local, String::new());
+    if address.literal().is_none() {
+        dialled.dns = Some(clock::mono().since(start));
+    }
+
+    let refusals: Vec<String> = addrs.iter().filter_map(|addr| reach.refusal(addr.ip())).collect();
+    addrs.retain(|addr| reach.refusal(addr.ip()).is_none());
+    if addrs.is_empty() {
+        let text = format!("connect to {address}: {}", refusals.join(", "));
+        dialled.outcome = Err(Failure { why: Why::Local, text });
+        return dialled;
+    }
+
+    for round in 0..=retries {
+        if round > 0 {
+            let Some(paused) = pause_before_retry(deadline) else { break };
+            dialled.paused += paused;
+        }
+        let Some(attempt) = try_addresses(&mut dialled, &addrs, deadline, close_surplus) else {
+            break;
+        };
+        let addr = attempt.addr;
+        dialled.record_attempt(attempt, address, deadline, deadline.since(start));
+        if dialled.outcome.is_ok() {
+            if addrs.len() > 1 {
+                resolver.note_answer(address, addr);
+            }
+            return dialled;
+        }
+    }
+
+    if dialled.addr.is_none() {
+        // A slow name server is not the target's fault.
+        let why = if dialled.dns.is_some() { Why::Local } else { Why::Timeout };
+        let text = format!("connect to {address}: no time left after name resolution");
+        dialled.outcome = Err(Failure { why, text });
+    }
+    if let Err(failure) = &mut dialled.outcome {
+        if !refusals.is_empty() {
+            failure.text.push_str(&format!("; skipped: {}", refusals.join(", ")));
+        }
+    }
+    dialled
+}
+
+/// Connects to any address of a host, without retries or restrictions. Surplus connections are
+/// dropped.
+pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dialled {
+    dial(resolver, &Reach::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
+}
+
+/// Tries each address once and updates the counters in `dialled`. Returns the deciding attempt, or
+/// `None` if the deadline has already passed.
+fn try_addresses(
+    dialled: &mut Dialled,
+    addrs: &[SocketAddr],
+    deadline: Mono,
+    close_surplus: Lose,
+) -> Option<Attempt> {
+    let start = clock::mono();
+    let remaining = deadline.since(start);
+    if remaining.is_zero() {
+        return None;
+    }
+
+    if let [addr] = addrs {
+        dialled.tries += 1;
+        let result = connect(addr, remaining);
+        return Some(Attempt { addr: *addr, took: clock::mono().since(start), result });
+    }
+
+    let outcome = happy_eyeballs::race(addrs, deadline, connect, close_surplus);
+    dialled.tries += outcome.tries;
+    dialled.slow = None;
+    if let Some((addr, delay)) = outcome.slow {
+        dialled.slow = Some(addr);
+        dialled.paused += delay;
+    }
+    Some(outcome.attempt)
+}
+
+/// Makes one connection attempt.
+fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
+    let stream = match TcpStream::connect_timeout(addr, timeout) {
+        Ok(stream) => stream,
+        Err(error) => return Err(disambiguate(error, addr)),
+    };
+    // Without a listener, a socket can be assigned its own destination port and connect to itself
+    // (simultaneous open, RFC 9293, section 3.5).
+    if stream.local_addr()? == *addr {
+        return Err(io::ErrorKind::ConnectionRefused.into());
+    }
+    Ok(stream)
+}
+
+/// Replaces an error whose number has a second meaning for IPv6 destinations.
+fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
+    let SocketAddr::V6(addr) = addr else { return error };
+    match error.kind() {
+        // Otherwise this error means that the local ports are used up.
+        io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
+            io::Error::other("this host has no IPv6 address to connect from")
+        }
+        // Otherwise this error means that the route is a blackhole.
+        io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => {
+            io::Error::other("a link-local address can't be reached without an interface")
+        }
+        _ => error,
+    }
+}
+
+/// Returns whether this host has no source address for `destination`. Connecting a UDP socket
+/// selects one without sending a packet or using a TCP port.
+fn lacks_ipv6_source_address(destination: SocketAddr) -> bool {
+    let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) else { return false };
+    socket.connect(destination).is_err()
+}
+
+/// Sleeps before a retry. Returns the time slept, or `None` if there is no time for a retry.
+fn pause_before_retry(deadline: Mono) -> Option<Duration> {
+    let start = clock::mono();
+    if deadline.since(start) <= RETRY_PAUSE * 2 {
+        return None;
+    }
+    clock::sleep(RETRY_PAUSE);
+    Some(clock::mono().since(start))
+}
+
+/// Describes a failed attempt, for example `connect to db:5432 (10.0.0.7): refused`.
+fn connect_failure(
+    error: &io::Error,
+    address: &HostPort,
+    addr: SocketAddr,
+    timeout: Duration,
+) -> Failure {
+    let destination = if address.literal().is_some() {
+        address.to_string()
+    } else {
+        format!("{address} ({})", addr.ip())
+    };
+    let class = ErrorClass::of(error);
+    let system_text = plain(&error.to_string());
+    let cause = match (class, error.kind()) {
+        (ErrorClass::Timeout, _) => {
+            let whole_ms = (timeout.as_secs_f64() * 1000.0).round() as u64;
+            format!("timed out after {}", duration_text(Duration::from_millis(whole_ms)))
+        }
+        (ErrorClass::Refused, _) => "refused".to_string(),
+        // The system's text for these errors would send the reader in the wrong direction.
+        (ErrorClass::Unreachable, io::ErrorKind::PermissionDenied) => {
+            format!("prohibited by a firewall or route ({system_text})")
+        }
+        (ErrorClass::Unreachable, io::ErrorKind::InvalidInput) => {
+            format!("no usable route ({system_text})")
+        }
+        (ErrorClass::Exhausted, io::ErrorKind::AddrNotAvailable | io::ErrorKind::AddrInUse) => {
+            format!("no free local port ({system_text})")
+        }
+        _ => system_text,
+    };
+    Failure { why: class.failure_kind(), text: format!("connect to {destination}: {cause}") }
+}
+
+/// Returns the failure kind of an error on an established connection.
+pub fn why_of(error: &io::Error) -> Why {
+    use io::ErrorKind::*;
+    match error.kind() {
+        // A read that times out fails with `EAGAIN` on Unix.
+        TimedOut | WouldBlock => Why::Timeout,
+        _ if error.raw_os_error().is_some() => ErrorClass::of(error).failure_kind(),
+        ConnectionRefused => Why::Refused,
+        HostUnreachable | NetworkUnreachable | NetworkDown => Why::Unreachable,
+        ConnectionReset | ConnectionAborted | BrokenPipe => Why::Reset,
+        UnexpectedEof => Why::Closed,
+        InvalidData => Why::Mismatch,
+        Unsupported => Why::Unsupported,
+        _ => Why::Local,
+    }
+}
+
+#[cfg(test)]
+mod tests;

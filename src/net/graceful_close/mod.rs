@@ -1,0 +1,346 @@
+//! Ends a session the way the server's own clients do.
+//!
+//! Many servers log a client that connects and then just closes, and some eventually block its host.
+//! [`Leave`] watches the traffic of a connection, recognizes the protocol, and works out what to send
+//! before closing.
+//!
+//! This module does no I/O. The caller reports everything that it sends and receives, and then follows
+//! the steps from [`Leave::go_on`].
+
+use crate::model::script::preset::{
+    POSTGRES_GSS_REQUEST, POSTGRES_READY, POSTGRES_SSL_REQUEST, POSTGRES_VERSION, mysql_login,
+    mysql_packet, mysql_starttls,
+};
+
+/// Maximum number of bytes kept of a greeting or reply.
+const REPLY_BYTES_MAX: usize = 4096;
+/// Maximum number of bytes kept of a MySQL server's greeting.
+const MYSQL_GREETING_BYTES_MAX: usize = 512;
+/// Maximum number of packets sent to a MySQL server. A login inside TLS takes three.
+const ANSWERS_MAX: u32 = 6;
+
+/// The header that makes an HTTP server close after its response (RFC 9112, 9.6).
+const CONNECTION_CLOSE: &[u8] = b"\nConnection: close\r\n";
+/// The start of an SSH server's version line, when other lines precede it.
+const SSH_VERSION_LINE: &[u8] = b"\nSSH-";
+/// PostgreSQL's AuthenticationOk message.
+pub(crate) const POSTGRES_AUTHENTICATED: &[u8] = b"R\0\0\0\x08\0\0\0\0";
+const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
+
+/// What the caller has to do next.
+#[derive(Debug, PartialEq, Eq)]
+pub enum LeaveStep {
+    /// Send these bytes.
+    Say(Vec<u8>),
+    /// Read, and report what arrived.
+    Listen,
+    /// Close the connection.
+    Close,
+}
+
+/// A line-based protocol in which the server speaks first.
+#[derive(Debug)]
+struct LineProtocol {
+    /// The possible beginnings of the server's first line.
+    greetings: &'static [&'static str],
+    /// The line that ends a session. It is sent after a complete greeting or reply.
+    goodbye: &'static str,
+    /// A script that sends this word has ended the session itself.
+    verb: &'static [u8],
+}
+
+/// RFC 4253, 4.2. OpenSSH recognizes a software name that starts with `Probe-`, and ends the
+/// connection without logging an error.
+const SSH: LineProtocol =
+    LineProtocol { greetings: &["SSH-"], goodbye: "SSH-2.0-Probe-tcpmon\r\n", verb: b"SSH-" };
+
+const LINE_PROTOCOLS: [LineProtocol; 4] = [
+    // SMTP (RFC 5321, 3.1) and FTP (RFC 959, 5.4).
+    LineProtocol { greetings: &["220", "554"], goodbye: "QUIT\r\n", verb: b"QUIT" },
+    // POP3.
+    LineProtocol { greetings: &["+OK"], goodbye: "QUIT\r\n", verb: b"QUIT" },
+    // IMAP.
+    LineProtocol { greetings: &["* OK", "* PREAUTH"], goodbye: "z LOGOUT\r\n", verb: b"LOGOUT" },
+    SSH,
+];
+
+/// Tracks a connection's protocol in order to close it gracefully.
+#[derive(Debug, Default)]
+pub struct Leave {
+    protocol: Protocol,
+    /// The server's first bytes, and later its reply to the last request.
+    received: Vec<u8>,
+    has_sent: bool,
+    /// The server sent a greeting that calls for an answer before closing.
+    pub is_greeted: bool,
+}
+
+#[derive(Debug, Default)]
+enum Protocol {
+    /// Too little has arrived to tell.
+    #[default]
+    Undecided,
+    /// The server opened with something unknown, which an SSH version line may still follow.
+    Banner,
+    Lines(&'static LineProtocol),
+    MySql(MySql),
+    Postgres,
+    /// The server closes after its response. Closing earlier could abort its work.
+    AwaitingClose,
+    /// The session has ended, or closing is all that it needs.
+    Other,
+}
+
+impl Leave {
+    /// Records bytes received from the server.
+    pub fn heard(&mut self, bytes: &[u8]) {
+        match &mut self.protocol {
+            Protocol::AwaitingClose | Protocol::Other => {}
+            Protocol::MySql(server) => server.record_received(bytes),
+            Protocol::Lines(_) | Protocol::Postgres => self.append(bytes),
+            Protocol::Banner => self.find_ssh_version(bytes),
+            Protocol::Undecided => self.identify(bytes),
+        }
+    }
+
+    fn append(&mut self, bytes: &[u8]) {
+        let free = REPLY_BYTES_MAX.saturating_sub(self.received.len());
+        self.received.extend_from_slice(&bytes[..bytes.len().min(free)]);
+    }
+
+    /// Identifies the protocol from the server's first bytes, once there are enough of them.
+    fn identify(&mut self, bytes: &[u8]) {
+        self.received.extend_from_slice(bytes);
+        self.protocol = match protocol_of(&self.received) {
+            // In these protocols, a client that has sent anything has already introduced itself.
+            Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
+            Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
+            protocol => protocol,
+        };
+        self.is_greeted = matches!(self.protocol, Protocol::Lines(_) | Protocol::MySql(_));
+        if matches!(self.protocol, Protocol::Banner) {
+            self.find_ssh_version(&[]);
+        }
+        self.received.truncate(REPLY_BYTES_MAX);
+    }
+
+    /// Skips the lines that an SSH server may send before its version.
+    fn find_ssh_version(&mut self, bytes: &[u8]) {
+        self.received.extend_from_slice(bytes);
+        let mut windows = self.received.windows(SSH_VERSION_LINE.len());
+        let Some(line_end) = windows.position(|window| window == SSH_VERSION_LINE) else {
+            // Keep enough for a match that spans two reads.
+            self.received.drain(..self.received.len().saturating_sub(SSH_VERSION_LINE.len()));
+            return;
+        };
+        self.received.drain(..=line_end);
+        self.received.truncate(REPLY_BYTES_MAX);
+        self.protocol = Protocol::Lines(&SSH);
+        self.is_greeted = true;
+    }
+
+    /// Records bytes sent to the server.
+    pub fn said(&mut self, bytes: &[u8]) {
+        self.has_sent = true;
+        match &mut self.protocol {
+            Protocol::Lines(lines) if !contains_ignoring_case(bytes, lines.verb) => {
+                self.received.clear();
+            }
+            Protocol::MySql(server) => server.record_sent(),
+            _ if contains_ignoring_case(bytes, CONNECTION_CLOSE) => {
+                self.protocol = Protocol::AwaitingClose;
+            }
+            _ if opens_postgres_session(bytes) => {
+                self.protocol = Protocol::Postgres;
+                self.received.clear();
+            }
+            Protocol::Undecided => {}
+            _ => self.protocol = Protocol::Other,
+        }
+    }
+
+    /// Gives up on a graceful close, for example because the TLS handshake failed.
+    pub fn fall_silent(&mut self) {
+        self.protocol = Protocol::Other;
+    }
+
+    /// Returns whether neither side has sent anything.
+    pub fn is_silent(&self) -> bool {
+        !self.has_sent && self.received.is_empty() && matches!(self.protocol, Protocol::Undecided)
+    }
+
+    /// Returns whether closing gracefully may still involve sending something.
+    pub fn may_speak(&self) -> bool {
+        !matches!(self.protocol, Protocol::Banner | Protocol::AwaitingClose | Protocol::Other)
+    }
+
+    /// Returns whether the goodbye depends on the server's replies, so that it replaces the final
+    /// `send` steps of a script.
+    pub fn knows_better(&self) -> bool {
+        matches!(self.protocol, Protocol::MySql(_))
+    }
+
+    /// Returns why `request` must not be sent, if the server would count it as an error of this host.
+    pub fn objection(&self, request: &[u8]) -> Option<&'static str> {
+        match &self.protocol {
+            Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
+                Some("the server does not offer TLS")
+            }
+            _ => None,
+        }
+    }
+
+    /// Advances the graceful close, and returns what the caller has to do next.
+    pub fn go_on(&mut self) -> LeaveStep {
+        let goodbye = match &self.protocol {
+            Protocol::MySql(server) => match server.answer() {
+                MySqlAnswer::Wait => return LeaveStep::Listen,
+                MySqlAnswer::Continue(packet) => return LeaveStep::Say(packet),
+                MySqlAnswer::Quit => Some(mysql_packet(0, &[1])),
+                MySqlAnswer::Close => None,
+            },
+            Protocol::Lines(_) if !is_complete_reply(&self.received) => return LeaveStep::Listen,
+            Protocol::Lines(lines) => Some(lines.goodbye.into()),
+            // PostgreSQL logs nothing if a client closes instead of sending a password, but it logs
+            // a Terminate message at that point as an error.
+            Protocol::Postgres if !self.received.starts_with(POSTGRES_AUTHENTICATED) => None,
+            Protocol::Postgres if !is_postgres_ready(&self.received) => return LeaveStep::Listen,
+            Protocol::Postgres => Some(POSTGRES_TERMINATE.to_vec()),
+            Protocol::AwaitingClose => return LeaveStep::Listen,
+            Protocol::Undecided if !self.received.is_empty() => return LeaveStep::Listen,
+            Protocol::Undecided | Protocol::Banner | Protocol::Other => return LeaveStep::Close,
+        };
+        self.protocol = Protocol::Other;
+        goodbye.map_or(LeaveStep::Close, LeaveStep::Say)
+    }
+}
+
+fn contains_ignoring_case(bytes: &[u8], text: &[u8]) -> bool {
+    bytes.windows(text.len()).any(|window| window.eq_ignore_ascii_case(text))
+}
+
+/// Identifies a protocol from the first bytes that the server sent.
+fn protocol_of(received: &[u8]) -> Protocol {
+    let mut may_become_greeting = false;
+    for lines in &LINE_PROTOCOLS {
+        for greeting in lines.greetings {
+            if received.starts_with(greeting.as_bytes()) {
+                return Protocol::Lines(lines);
+            }
+            may_become_greeting |= greeting.as_bytes().starts_with(received);
+        }
+    }
+    match received {
+        // A packet's length and sequence number, then the protocol version.
+        [_, _, 0, 0, 10, ..] => {
+            let mut server = MySql::default();
+            server.record_received(received);
+            Protocol::MySql(server)
+        }
+        [_, _, _, _, _, ..] if !may_become_greeting => Protocol::Banner,
+        _ => Protocol::Undecided,
+    }
+}
+
+/// Returns whether a reply has ended. In SMTP and FTP, a first line such as `220-` opens a reply that
+/// lasts until a line has a code without the hyphen.
+fn is_complete_reply(reply: &[u8]) -> bool {
+    if reply.len() >= REPLY_BYTES_MAX {
+        return true;
+    }
+    let Some(lines) = reply.strip_suffix(b"\n") else {
+        return false;
+    };
+    let last_line = lines.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+    match after_reply_code(last_line) {
+        Some(rest) => !rest.starts_with(b"-"),
+        None => after_reply_code(reply).is_none_or(|rest| !rest.starts_with(b"-")),
+    }
+}
+
+/// Returns the rest of a line that starts with three digits.
+fn after_reply_code(line: &[u8]) -> Option<&[u8]> {
+    let (code, rest) = line.split_at_checked(3)?;
+    code.iter().all(u8::is_ascii_digit).then_some(rest)
+}
+
+/// Returns whether a request is one of the messages with which a PostgreSQL client opens a connection.
+fn opens_postgres_session(request: &[u8]) -> bool {
+    let Some((len, body)) = request.split_first_chunk() else {
+        return false;
+    };
+    let is_startup =
+        u32::from_be_bytes(*len) as usize == request.len() && body.starts_with(POSTGRES_VERSION);
+    is_startup || request == POSTGRES_SSL_REQUEST || request == POSTGRES_GSS_REQUEST
+}
+
+/// Returns whether a reply ends with ReadyForQuery, whose last byte is the transaction status.
+fn is_postgres_ready(reply: &[u8]) -> bool {
+    reply.split_last().is_some_and(|(_, rest)| rest.ends_with(POSTGRES_READY))
+}
+
+/// The state of a MySQL login without a password (MySQL client/server protocol, "Connection Phase").
+/// The two sides take turns, one packet at a time.
+#[derive(Debug, Default)]
+struct MySql {
+    greeting: Vec<u8>,
+    /// The header and first byte of the server's last packet, as far as they have arrived.
+    packet_start: Vec<u8>,
+    packets_sent: u32,
+}
+
+/// How a client responds to a MySQL server's last packet.
+enum MySqlAnswer {
+    /// The packet has not arrived yet.
+    Wait,
+    /// Send this packet, and wait for the next.
+    Continue(Vec<u8>),
+    /// The login succeeded, and the server expects a command.
+    Quit,
+    Close,
+}
+
+impl MySql {
+    fn record_received(&mut self, bytes: &[u8]) {
+        if self.packets_sent == 0 {
+            let free = MYSQL_GREETING_BYTES_MAX - self.greeting.len();
+            self.greeting.extend_from_slice(&bytes[..bytes.len().min(free)]);
+        }
+        let missing = 5 - self.packet_start.len();
+        self.packet_start.extend_from_slice(&bytes[..bytes.len().min(missing)]);
+    }
+
+    fn record_sent(&mut self) {
+        self.packets_sent += 1;
+        self.packet_start.clear();
+    }
+
+    /// Reads the SSL flag from the greeting. The server's version string is followed by a connection
+    /// ID of 4 bytes, a scramble of 9, and the capabilities.
+    fn offers_tls(&self) -> bool {
+        let Some(version_len) = self.greeting.iter().skip(5).position(|byte| *byte == 0) else {
+            return false;
+        };
+        let capabilities_at = 5 + version_len + 1 + 4 + 9;
+        self.greeting.get(capabilities_at + 1).is_some_and(|high| high & 0x08 != 0)
+    }
+
+    fn answer(&self) -> MySqlAnswer {
+        let [_, _, _, number, kind] = self.packet_start[..] else {
+            return MySqlAnswer::Wait;
+        };
+        let number = number.wrapping_add(1);
+        match kind {
+            _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
+            // The greeting. The login has no user name, since fail2ban counts refused ones that do.
+            10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
+            // A switch to another authentication method, or a request for more data.
+            0xfe | 1 => MySqlAnswer::Continue(mysql_packet(number, &[])),
+            0 => MySqlAnswer::Quit,
+            _ => MySqlAnswer::Close,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,283 @@
+//! HTTP access control. Clients on loopback or with the token see everything, and all others see at
+//! most the public page.
+//!
+//! A server with neither a token nor `--http-public` listens on loopback only. It also rejects
+//! proxied requests, and requests for a non-loopback host name, which a web page could have caused
+//! through DNS rebinding. Tokens are compared in constant time.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::reply::Reply;
+use super::request::Request;
+use crate::base::crypto::{base64_decode, same};
+use crate::base::units::HostPort;
+use crate::model::Name;
+use crate::net::listen;
+use crate::sys::cli::{Args, Fail};
+use crate::sys::files::read_token;
+
+pub const HTTP: &str = "--http ADDR  answer HTTP on this IP:PORT; port 0 picks a free one; beyond loopback it needs \
+     --http-token-file or, on a manager, --http-public";
+pub const TOKEN_FILE: &str = "--http-token-file FILE  require the token in this file, as a bearer token or as the password of \
+     any user";
+
+/// The listen address and access policy of an HTTP server.
+#[derive(Debug)]
+pub struct Access {
+    pub listen: SocketAddr,
+    token_file: Option<PathBuf>,
+    pub is_public: bool,
+}
+
+/// What a request is allowed to see.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Grant {
+    Everything,
+    Public,
+    /// The public view of a single group.
+    Group(Name),
+}
+
+impl Access {
+    /// Reads the HTTP options from the command line. Returns `None` without `--http`.
+    pub fn read(args: &Args) -> Result<Option<Arc<Access>>, Fail> {
+        let is_public = args.flag("--http-public");
+        let token_file = args.get("--http-token-file").map(PathBuf::from);
+        let Some(listen) = args.parsed("--http", listen::address)? else {
+            let stray = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
+            return match stray {
+                Some(option) => Err(Fail::Usage(format!("{option}: goes with --http"))),
+                None => Ok(None),
+            };
+        };
+        if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
+            return Err(Fail::Usage(format!(
+                "--http {listen}: beyond loopback everyone could read it: give --http-token-file, or --http-public for a status page"
+            )));
+        }
+        // Read the token now, so that an invalid file fails at startup rather than on each request.
+        token_file.as_deref().map(read_token).transpose()?;
+        Ok(Some(Arc::new(Access { listen, token_file, is_public })))
+    }
+
+    /// Returns what `request` may see, or the error response if access is denied.
+    pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
+        if request.is_for_another_site() {
+            // Browsers attach saved credentials to cross-site requests, so those are ignored.
+            if self.is_public {
+                return Ok(Grant::Public);
+            }
+            return Err(Reply::text(403, "pages of other sites can link to this, not embed it"));
+        }
+        let presented = request.header("authorization");
+        match &self.token_file {
+            Some(file) if presented.is_some() || !self.is_public => {
+                match verify_token(file, presented.and_then(extract_token), BASIC) {
+                    // A reverse proxy may forward the password for its own authentication.
+                    Err(_) if self.is_public && presented.is_some_and(is_basic_auth) => {
+                        Ok(Grant::Public)
+                    }
+                    checked => checked.map(|()| Grant::Everything),
+                }
+            }
+            _ if self.is_public => Ok(Grant::Public),
+            _ if request.header("x-forwarded-for").is_some() => {
+                Err(Reply::text(403, "behind a proxy, give --http-public or --http-token-file"))
+            }
+            _ if is_loopback_host(request.header("host").unwrap_or_default()) => {
+                Ok(Grant::Everything)
+            }
+            _ => Err(Reply::text(403, "without a token, only requests to localhost are answered")),
+        }
+    }
+
+    /// Checks that `request` may make changes, and returns the error response if not.
+    ///
+    /// Only a bearer token is accepted. Browsers send Basic credentials automatically, so accepting
+    /// them would allow cross-site request forgery.
+    pub fn may_change(&self, request: &Request) -> Result<(), Reply> {
+        let Some(file) = &self.token_file else {
+            return Err(Reply::text(403, "nothing can be changed without --http-token-file"));
+        };
+        let presented = request.header("authorization").and_then(bearer_token);
+        verify_token(file, presented.map(str::to_string), BEARER)
+    }
+
+    pub fn has_token(&self, request: &Request) -> bool {
+        self.token_file.as_ref().is_some_and(|file| shows(request, file))
+    }
+
+    pub fn takes_changes(&self) -> bool {
+        self.token_file.is_some()
+    }
+
+    /// Returns whether the server is public and also has a token that unlocks the full view.
+    pub fn has_login(&self) -> bool {
+        self.is_public && self.token_file.is_some()
+    }
+}
+
+/// Makes the browser prompt for the token or, once it is authenticated, redirects to the status page.
+pub fn login(grant: &Grant) -> Result<Reply, Reply> {
+    match grant {
+        Grant::Public => Err(unauthorized(BASIC)),
+        _ => Ok(Reply::text(303, "see /").with("Location", "./")),
+    }
+}
+
+/// Returns whether `request` presents the token that is stored in `file`.
+pub fn shows(request: &Request, file: &Path) -> bool {
+    let presented = request.header("authorization").and_then(extract_token);
+    presented.is_some() && verify_token(file, presented, BASIC).is_ok()
+}
+
+// Challenges for the `WWW-Authenticate` header.
+const BASIC: &str = "Basic realm=\"tcpmon\", charset=\"UTF-8\"";
+const BEARER: &str = "Bearer realm=\"tcpmon\"";
+
+/// Compares the client's token with the one in `file`, and returns a 401 response if they differ.
+fn verify_token(file: &Path, presented: Option<String>, challenge: &str) -> Result<(), Reply> {
+    let token = read_token(file).map_err(|error| Reply::failure(503, &error))?;
+    let is_right = presented.is_some_and(|presented| same(presented.as_bytes(), token.as_bytes()));
+    if is_right { Ok(()) } else { Err(unauthorized(challenge)) }
+}
+
+fn unauthorized(challenge: &str) -> Reply {
+    Reply::text(401, "send the token as Authorization: Bearer TOKEN, or as a password to read only")
+        .with("WWW-Authenticate", challenge)
+}
+
+/// Extracts the bearer token from an `Authorization` header (RFC 6750, section 2.1).
+fn bearer_token(header: &str) -> Option<&str> {
+    let (scheme, rest) = header.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| rest.trim())
+}
+
+fn is_basic_auth(header: &str) -> bool {
+    header.split(' ').next().is_some_and(|scheme| scheme.eq_ignore_ascii_case("basic"))
+}
+
+/// Extracts either the bearer token or the Basic password (RFC 7617) from an `Authorization` header.
+fn extract_token(header: &str) -> Option<String> {
+    let (_, rest) = header.split_once(' ')?;
+    if !is_basic_auth(header) {
+        return bearer_token(header).map(str::to_string);
+    }
+    let mut pair = Vec::new();
+    if !base64_decode(rest.trim().as_bytes(), &mut pair) {
+        return None;
+    }
+    let pair = String::from_utf8(pair).ok()?;
+    pair.split_once(':').map(|(_, password)| password.to_string())
+}
+
+/// Returns whether a `Host` header names the loopback interface. An empty header is accepted, because
+/// browsers always send one.
+fn is_loopback_host(host: &str) -> bool {
+    let whole: Result<HostPort, String> = host.parse().or_else(|_| format!("{host}:80").parse());
+    host.is_empty() || whole.is_ok_and(|host| host.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sys::files;
+
+    impl Access {
+        /// Without a token, so only for requests to this host.
+        pub fn of_test() -> Access {
+            Access { listen: ([127, 0, 0, 1], 0).into(), token_file: None, is_public: false }
+        }
+
+        /// Shows everyone the public page.
+        pub fn of_test_for_all() -> Access {
+            Access { is_public: true, ..Access::of_test() }
+        }
+    }
+
+    const RIGHT: &str = "Bearer 0123456789abcdef";
+    /// The user `any` with the token as the password.
+    const PASSWORD: &str = "basic YW55OjAxMjM0NTY3ODlhYmNkZWY=";
+
+    /// A request with this header, or none, to this host.
+    fn request(header: &str, host: &str) -> Request {
+        let head = format!("GET / HTTP/1.1\r\nHost: {host}\r\n{header}\r\n\r\n");
+        Request::parse(head.replace("\n\r\n\r\n", "\n\r\n").as_bytes()).unwrap()
+    }
+
+    fn access(dir: &std::path::Path, is_public: bool) -> Access {
+        let path = dir.join("token");
+        files::replace(&path, b"0123456789abcdef\n").unwrap();
+        Access { token_file: Some(path), is_public, ..Access::of_test() }
+    }
+
+    #[test]
+    fn the_token_decides_who_can_read_and_change() {
+        let dir = tempfile::tempdir().unwrap();
+        let private = access(dir.path(), false);
+        let public = access(dir.path(), true);
+        // Credentials; then the results of reading without and with --http-public, and of changing.
+        // 0 allows everything, 1 only the public part. Other numbers are the status of a refusal.
+        for (shown, seen, seen_public, changed) in [
+            ("", 401, 1, 401),
+            (RIGHT, 0, 0, 0),
+            (PASSWORD, 0, 0, 401),
+            ("Basic YW55Ondyb25n", 401, 1, 401),
+            ("Bearer 0123456789abcde", 401, 401, 401),
+            ("Bearer", 401, 401, 401),
+        ] {
+            let header =
+                if shown.is_empty() { shown.into() } else { format!("Authorization: {shown}") };
+            let request = request(&header, "any.example");
+            let status = |access: &Access| match access.grant(&request) {
+                Ok(grant) => u16::from(grant == Grant::Public),
+                Err(reply) => reply.status,
+            };
+            assert_eq!((status(&private), status(&public)), (seen, seen_public), "{shown}");
+            let may = private.may_change(&request).map_or_else(|reply| reply.status, |()| 0);
+            assert_eq!(may, changed, "{shown}");
+            assert_eq!(private.has_token(&request), seen == 0, "{shown}");
+        }
+        let open = Access::of_test();
+        assert_eq!(open.may_change(&request("", "localhost")).unwrap_err().status, 403);
+    }
+
+    #[test]
+    fn pages_of_other_sites_embed_only_the_public_part() {
+        let dir = tempfile::tempdir().unwrap();
+        let (open, public) = (Access::of_test(), access(dir.path(), true));
+        // What a browser says of a request; then the results without options, and of the token with
+        // --http-public, as above.
+        for (site, dest, seen, seen_public) in [
+            ("none", "document", 0, 0),
+            ("same-origin", "empty", 0, 0),
+            ("cross-site", "document", 0, 0),
+            ("cross-site", "image", 403, 1),
+            ("cross-site", "iframe", 403, 1),
+            ("same-site", "script", 403, 1),
+        ] {
+            let head = format!(
+                "Sec-Fetch-Site: {site}\r\nSec-Fetch-Dest: {dest}\r\nAuthorization: {RIGHT}"
+            );
+            let request = request(&head, "localhost");
+            let got = [&open, &public].map(|access| match access.grant(&request) {
+                Ok(grant) => u16::from(grant == Grant::Public),
+                Err(reply) => reply.status,
+            });
+            assert_eq!(got, [seen, seen_public], "{site} {dest}");
+        }
+    }
+
+    #[test]
+    fn without_a_token_only_requests_to_localhost_are_answered() {
+        let open = Access::of_test();
+        for host in ["", "localhost", "LocalHost:1", "127.9.9.9:80", "[::1]", "[::1]:8"] {
+            assert_eq!(open.grant(&request("", host)), Ok(Grant::Everything), "{host}");
+        }
+        for host in ["localhost.evil.example", "10.0.0.7", "[::2]:8", "localhost:80x", "x"] {
+            assert_eq!(open.grant(&request("", host)).unwrap_err().status, 403, "{host}");
+        }
+    }
+}

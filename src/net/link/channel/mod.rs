@@ -1,0 +1,376 @@
+//! An authenticated, encrypted connection between a manager and an agent.
+//!
+//! Either side may initiate it: [`dial`] runs the handshake as the initiator, and [`answer`] as the
+//! responder. An unauthenticated peer is limited to [`HELLO_BYTES_MAX`] bytes and
+//! [`HELLO_WITHIN_S`] seconds.
+
+use std::io::{self, ErrorKind::TimedOut, Write};
+use std::net::{Shutdown, TcpStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::error::{Context, Error, plain};
+use crate::base::text;
+use crate::base::units::HostPort;
+use crate::model::key::{Identity, Key};
+use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
+use crate::net::link::protocol::encryption::{Direction, sealed_len};
+use crate::net::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
+use crate::net::link::protocol::{
+    HELLO_BYTES_MAX, HELLO_WITHIN_S, Hello, LINE_BYTES_MAX, Message, Open, Role, SILENCE_MAX_S,
+};
+use crate::net::stream::{TimedStream, timed_out};
+use crate::net::{dial::dial_once, resolve::Resolver};
+use crate::sys::clock;
+use crate::sys::files;
+use crate::sys::line_reader::{LineEnd, LineReader};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The connection is closed if a write makes no progress for this long.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A connection whose handshake has completed.
+pub struct Channel {
+    /// The peer's hello. Its ID is always verified, but its name only if the link uses a key.
+    pub peer: Hello,
+    pub key: Option<Key>,
+    /// A secret that is unique to this session and known only to its two ends.
+    pub fresh: [u8; 32],
+    /// The time at which this side sent the message that the peer's hello answers.
+    pub asked: Mono,
+    /// The time at which the peer's hello arrived. The peer read its clock during this round trip.
+    pub heard: Mono,
+    pub reader: ChannelReader,
+    pub writer: ChannelWriter,
+}
+
+impl Channel {
+    /// Sends the peer a `bye` message with the reason, and closes the connection.
+    pub fn refuse(&mut self, text: &str) {
+        let bye = Message::Bye { text: text.into() };
+        // The peer may already have disconnected. The caller logs the reason in any case.
+        let _ = self.writer.write(bye.line().as_bytes());
+        cut(&self.writer.stream);
+    }
+}
+
+/// The receiving half of a [`Channel`].
+pub struct ChannelReader {
+    lines: LineReader<TimedStream>,
+    opener: Direction,
+    plain: Vec<u8>,
+}
+
+impl ChannelReader {
+    /// Reads and decrypts the next line, which [`ChannelReader::line`] then returns.
+    ///
+    /// Returns `false` if no complete line has arrived by `until`. `peer` names the other side in
+    /// errors, as in `closed by the agent`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the connection is closed or idle for too long, or if a line cannot be decrypted.
+    /// The channel must not be read again after an error.
+    pub fn wait(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
+        let idle_timeout = Duration::from_secs(SILENCE_MAX_S);
+        self.stream().deadline = until.min(self.stream().heard.after(idle_timeout));
+        match self.lines.step() {
+            Ok(LineEnd::Whole) => {
+                self.opener.open(self.lines.line(), &mut self.plain)?;
+                Ok(true)
+            }
+            Ok(LineEnd::End) => Err(Error::new(format!("closed by the {peer}"))),
+            Ok(LineEnd::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
+            Err(error) if error.kind() != TimedOut => Err(Error::new(plain(&error.to_string()))),
+            // A partial line may have arrived and reset the idle timer.
+            Err(_) if clock::mono() < self.stream().heard.after(idle_timeout) => Ok(false),
+            Err(_) => Err(Error::new(format!("silent for {SILENCE_MAX_S} s"))),
+        }
+    }
+
+    /// Returns the most recently decrypted line, without its newline.
+    pub fn line(&self) -> &[u8] {
+        &self.plain
+    }
+
+    /// Returns whether a complete line is already buffered.
+    pub fn ready(&self) -> bool {
+        self.lines.ready()
+    }
+
+    pub fn stream(&mut self) -> &mut TimedStream {
+        self.lines.source()
+    }
+}
+
+/// The sending half of a [`Channel`].
+pub struct ChannelWriter {
+    pub stream: TcpStream,
+    sealer: Direction,
+}
+
+impl ChannelWriter {
+    /// Encrypts and sends complete lines, each of which ends with a newline.
+    pub fn write(&mut self, lines: &[u8]) -> io::Result<()> {
+        let mut sealed = Vec::new();
+        let mut lines = lines.split_inclusive(|b| *b == b'\n').peekable();
+        while let Some(line) = lines.next() {
+            self.sealer.seal(line.strip_suffix(b"\n").unwrap_or(line), &mut sealed);
+            if lines.peek().is_none() || sealed.len() > LINE_BYTES_MAX {
+                self.stream.write_all(&sealed).map_err(timed_out)?;
+                sealed.clear();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Shuts down a connection in both directions, which wakes any thread that is blocked on it.
+pub fn cut(stream: &TcpStream) {
+    // This fails only if the connection is already closed.
+    let _ = stream.shutdown(Shutdown::Both);
+}
+
+/// The reason why an incoming connection did not become a channel.
+#[derive(Debug)]
+pub enum NoChannel {
+    /// The peer closed the connection without sending anything, as port scans and TCP probes do.
+    Left,
+    Failed(Error),
+    /// The peer was authenticated but not admitted.
+    Refused(Error),
+}
+
+impl From<Error> for NoChannel {
+    fn from(error: Error) -> NoChannel {
+        NoChannel::Failed(error)
+    }
+}
+
+/// The local end of a link: its identity, role and name.
+pub struct Me<'m> {
+    pub identity: &'m Identity,
+    pub role: Role,
+    pub name: &'m Name,
+    /// A random value that each process generates at startup.
+    pub instance: Id,
+}
+
+impl Me<'_> {
+    /// Builds this side's hello. An agent with a key uses the name that the key was issued for.
+    pub fn hello(&self, key: Option<&Key>) -> Hello {
+        let name = match key.and_then(|key| key.agent.as_ref()) {
+            Some(key_owner) if self.role == Role::Agent => key_owner,
+            _ => self.name,
+        };
+        Hello {
+            role: self.role,
+            id: self.identity.id,
+            name: name.clone(),
+            instance: self.instance,
+            at: clock::wall(),
+        }
+    }
+}
+
+/// Connects to `address` and runs the handshake as the initiator.
+///
+/// The peer may know only one of several `keys`. `key_index` selects the key to try, and is
+/// advanced when the handshake fails so that the next attempt uses the next key. Without a key, a
+/// loopback name such as `localhost` must resolve to a loopback address.
+pub fn dial(
+    resolver: &Resolver,
+    address: &HostPort,
+    keys: Option<Vec<Key>>,
+    key_index: &mut usize,
+    me: &Me<'_>,
+) -> Result<Channel, Error> {
+    let key = match keys {
+        None => None,
+        Some(keys) if keys.is_empty() => {
+            return Err(Error::new("no key is available for this peer"));
+        }
+        Some(keys) => Some(keys[*key_index % keys.len()].clone()),
+    };
+    let deadline = clock::mono().after(CONNECT_TIMEOUT);
+    let dialled = dial_once(resolver, address, deadline);
+    let stream = dialled.outcome.map_err(|f| Error::new(f.text))?;
+    let is_remote = dialled.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
+    if key.is_none() && address.is_loopback() && is_remote {
+        return Err(Error::new(format!(
+            "{address} is not a loopback address here, and the link has no key"
+        )));
+    }
+    greet(stream, me, key)
+        .inspect_err(|_| *key_index = key_index.wrapping_add(1))
+        .context(|| format!("handshake with {address}"))
+}
+
+/// Runs the handshake as the initiator on an established connection.
+pub fn greet(stream: TimedStream, me: &Me<'_>, key: Option<Key>) -> Result<Channel, Error> {
+    let mut handshake = Handshake::new(stream);
+    let hello = me.hello(key.as_ref());
+    let agent = (me.role == Role::Agent).then_some(&hello.name);
+    let opening = Opening::new(Side::Dialler, agent, key.clone(), files::secret()?);
+    handshake.send(&opening.line)?;
+    let line = handshake.read_line()?;
+    let agreed = read_opening(&line).and_then(|open| opening.agree(&open, &line));
+    handshake.secrets = Some(handshake.or_refuse(agreed)?);
+    handshake.send_hello(me, key.as_ref())?;
+    let peer = handshake.read_hello(me.role)?;
+    handshake.into_channel(peer, key)
+}
+
+/// Runs the handshake as the responder on an accepted connection.
+///
+/// `select_key` looks up the key that the peer's opening refers to. `admit` decides whether to
+/// accept the peer once it is authenticated, before it learns anything about this side. It is
+/// passed the peer's hello, the key and the session secret, and its result is returned with the
+/// channel.
+pub fn answer<T>(
+    stream: impl Into<Arc<TcpStream>>,
+    me: &Me<'_>,
+    select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
+    admit: impl FnOnce(&Hello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
+) -> Result<(Channel, T), NoChannel> {
+    let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
+    let Some(line) = handshake.read_first_line()? else {
+        return Err(NoChannel::Left);
+    };
+    let open = handshake.or_refuse(read_opening(&line))?;
+    let key = handshake.or_refuse(select_key(&open))?;
+    let opening = Opening::new(Side::Dialled, None, key.clone(), files::secret()?);
+    let our_line = opening.line.clone();
+    let secrets = handshake.or_refuse(opening.agree(&open, &line))?;
+    handshake.send(&our_line)?;
+    handshake.secrets = Some(secrets);
+    handshake.asked = clock::mono();
+    let peer = handshake.read_hello(me.role)?;
+    let fresh = handshake.secrets().fresh;
+    let admitted = admit(&peer, key.as_ref(), &fresh);
+    let admitted = handshake.or_refuse(admitted).map_err(NoChannel::Refused)?;
+    handshake.send_hello(me, key.as_ref())?;
+    Ok((handshake.into_channel(peer, key)?, admitted))
+}
+
+/// A connection whose handshake is in progress.
+struct Handshake {
+    lines: LineReader<TimedStream>,
+    /// The session's secrets, once both openings have been exchanged. Later lines are encrypted.
+    secrets: Option<Secrets>,
+    asked: Mono,
+    heard: Mono,
+}
+
+impl Handshake {
+    fn new(mut stream: TimedStream) -> Handshake {
+        let now = clock::mono();
+        stream.deadline = now.after(Duration::from_secs(HELLO_WITHIN_S));
+        Handshake {
+            // The limit is shared between the peer's opening and its hello.
+            lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
+            secrets: None,
+            asked: now,
+            heard: now,
+        }
+    }
+
+    fn send(&mut self, line: &str) -> Result<(), Error> {
+        let mut sealed = Vec::new();
+        let bytes = match &mut self.secrets {
+            Some(secrets) => {
+                secrets.sealer.seal(line.trim_end().as_bytes(), &mut sealed);
+                &sealed
+            }
+            None => line.as_bytes(),
+        };
+        self.lines.source().write_all(bytes).context(|| "send the handshake".to_string())
+    }
+
+    /// Reads the peer's first line. Returns `None` if the peer disconnects without sending
+    /// anything.
+    fn read_first_line(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        match self.lines.step() {
+            Ok(LineEnd::End) => Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
+            step => self.line_or_error(step).map(Some),
+        }
+    }
+
+    fn read_line(&mut self) -> Result<Vec<u8>, Error> {
+        let step = self.lines.step();
+        self.line_or_error(step)
+    }
+
+    fn line_or_error(&self, step: io::Result<LineEnd>) -> Result<Vec<u8>, Error> {
+        let message = match step {
+            Ok(LineEnd::Whole) => return Ok(self.lines.line().to_vec()),
+            Ok(LineEnd::End | LineEnd::Torn) => "closed before its hello".to_string(),
+            Err(error) if error.kind() == TimedOut => format!("no hello within {HELLO_WITHIN_S} s"),
+            Err(error) => format!("hello: {}", plain(&error.to_string())),
+        };
+        Err(Error::new(message))
+    }
+
+    /// Converts a refusal to an error, after sending the peer its reply if there is one.
+    fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
+        outcome.map_err(|refusal| {
+            if let Some(text) = refusal.reply {
+                // The peer may already have disconnected, and the refusal is the more useful error.
+                let _ = self.send(&Message::Bye { text }.line());
+            }
+            Error::with_kind(refusal.kind, text::cut(&refusal.text, TEXT_LEN_MAX))
+        })
+    }
+
+    fn send_hello(&mut self, me: &Me<'_>, key: Option<&Key>) -> Result<(), Error> {
+        let line = self.secrets().introduce(&me.hello(key), me.identity);
+        self.asked = clock::mono();
+        self.send(&line)
+    }
+
+    /// Reads and verifies the peer's hello, which is its first encrypted line.
+    fn read_hello(&mut self, ours: Role) -> Result<Hello, Error> {
+        let line = self.read_line()?;
+        self.heard = clock::mono();
+        if let Ok(Message::Bye { text }) = Message::parse(&line) {
+            return self.or_refuse(Err(Refusal::from_peer(&text)));
+        }
+        let mut plain = Vec::new();
+        if self.secrets().opener.open(&line, &mut plain).is_err() {
+            // Send the refusal in plaintext, because a peer with another key could not decrypt it.
+            self.secrets = None;
+            return self.or_refuse(Err(Refusal::unauthentic(
+                "its hello can't be decrypted: it has another key, or its first line was changed on the way",
+            )));
+        }
+        let hello = self.secrets().meet(&plain, ours);
+        self.or_refuse(hello)
+    }
+
+    fn secrets(&mut self) -> &mut Secrets {
+        self.secrets.as_mut().expect("the openings have been exchanged")
+    }
+
+    fn into_channel(mut self, peer: Hello, key: Option<Key>) -> Result<Channel, Error> {
+        let operation = || "set up the connection".to_string();
+        let stream = self.lines.source().handle().context(operation)?;
+        stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
+        self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
+        let Secrets { opener, sealer, fresh, .. } =
+            self.secrets.expect("the openings have been exchanged");
+        Ok(Channel {
+            peer,
+            key,
+            fresh,
+            asked: self.asked,
+            heard: self.heard,
+            reader: ChannelReader { lines: self.lines, opener, plain: Vec::new() },
+            writer: ChannelWriter { stream, sealer },
+        })
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests;

@@ -1,0 +1,76 @@
+//! Authenticated encryption of protocol lines.
+//!
+//! Every line after the openings is encrypted with ChaCha20-Poly1305 (RFC 8439) and encoded in
+//! base64. The nonce is a per-direction line counter, so a line that is modified, replayed, dropped
+//! or reordered fails authentication and ends the session.
+
+use crate::base::crypto::{base64_decode, base64_encode, open, seal};
+
+const KEY_LEN: usize = 32;
+const NONCE_LEN: usize = 12;
+const TAG_LEN: usize = 16;
+
+/// Returns the encoded length of a line with `len` bytes of plaintext, including the newline.
+pub const fn sealed_len(len: usize) -> usize {
+    (len + TAG_LEN).div_ceil(3) * 4 + 1
+}
+
+/// The cipher state for one direction of a session: its key and line counter.
+#[derive(Clone)]
+pub struct Direction {
+    key: [u8; KEY_LEN],
+    lines: u64,
+}
+
+impl Direction {
+    pub fn new(key: [u8; KEY_LEN]) -> Direction {
+        Direction { key, lines: 0 }
+    }
+
+    /// Returns the next line's nonce: four zero bytes followed by the little-endian line counter,
+    /// which starts at 0. A 64-bit counter cannot overflow in practice.
+    fn nonce(&self) -> [u8; NONCE_LEN] {
+        let mut nonce = [0; NONCE_LEN];
+        nonce[NONCE_LEN - 8..].copy_from_slice(&self.lines.to_le_bytes());
+        nonce
+    }
+
+    /// Encrypts `line`, which must not contain a newline, and appends the result and a newline to
+    /// `out`.
+    pub fn seal(&mut self, line: &[u8], out: &mut Vec<u8>) {
+        let mut sealed = Vec::with_capacity(line.len() + TAG_LEN);
+        sealed.extend_from_slice(line);
+        let tag = seal(&self.key, &self.nonce(), b"", &mut sealed);
+        sealed.extend_from_slice(&tag);
+        base64_encode(&sealed, out);
+        out.push(b'\n');
+        self.lines += 1;
+    }
+
+    /// Decrypts the next line, given without its newline, into `plain`.
+    ///
+    /// After an error, the contents of `plain` are unspecified and the caller must end the session.
+    pub fn open(&mut self, line: &[u8], plain: &mut Vec<u8>) -> Result<(), String> {
+        let number = self.lines + 1;
+        plain.clear();
+        let is_base64 = base64_decode(line, plain);
+        let tag = match plain.last_chunk::<TAG_LEN>() {
+            Some(tag) if is_base64 => *tag,
+            _ => return Err(format!("line {number} is not encrypted")),
+        };
+        plain.truncate(plain.len() - TAG_LEN);
+        if !open(&self.key, &self.nonce(), b"", plain, &tag) {
+            return Err(format!(
+                "line {number} can't be decrypted: a line was changed, repeated, dropped or moved on the way"
+            ));
+        }
+        if plain.contains(&b'\n') {
+            return Err(format!("line {number} holds more than one line"));
+        }
+        self.lines = number;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

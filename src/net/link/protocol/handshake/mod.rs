@@ -1,0 +1,260 @@
+//! The handshake, which authenticates both sides and derives the session keys.
+//!
+//! Each side first sends an ephemeral X25519 public key. The session keys are derived from the
+//! resulting shared secret, the pre-shared key (if any) and both opening lines. The hellos that
+//! follow are encrypted, so a hello that decrypts proves that its sender has the pre-shared key.
+//! The responder reveals nothing about itself until the initiator has given that proof. Each hello
+//! also proves that the sender owns its ID (see [`Identity`]).
+//!
+//! The handshake guarantees that:
+//!
+//! - a side that has a key never falls back to a session without one;
+//! - a peer with the wrong key learns nothing but "authentication failed";
+//! - a key that is stolen later does not decrypt recorded traffic (forward secrecy).
+//!
+//! This module does no I/O, and takes its random numbers as arguments.
+
+use super::encryption::Direction;
+use super::{Hello, Introduction, Message, Open, Role, VERSION};
+use crate::base::crypto::{Hash, hkdf_expand, hmac_sha256, same, x25519_public, x25519_shared};
+use crate::base::error::ErrorKind;
+use crate::base::json::{self, Value};
+use crate::base::keyword::words;
+use crate::model::Name;
+use crate::model::key::{Identity, Key, id_of};
+
+/// The only reply that a peer with the wrong key receives.
+///
+/// The wording is part of the protocol, because a `bye` message has no error code.
+pub const UNAUTHENTIC: &str = "authentication failed";
+
+/// The reason why a handshake failed.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The message for this side's log.
+    pub text: String,
+    /// The message to send to the peer, if any.
+    pub reply: Option<String>,
+    pub(crate) kind: ErrorKind,
+}
+
+impl Refusal {
+    /// Creates a refusal whose reason is also sent to the peer.
+    pub fn explained(text: String) -> Refusal {
+        Refusal { reply: Some(text.clone()), text, kind: ErrorKind::Other }
+    }
+
+    /// Creates a refusal whose reason is only logged. The peer receives [`UNAUTHENTIC`].
+    pub fn unauthentic(text: impl Into<String>) -> Refusal {
+        Refusal { text: text.into(), reply: Some(UNAUTHENTIC.to_string()), kind: ErrorKind::Other }
+    }
+
+    /// Creates a refusal that sends nothing to the peer.
+    pub fn silent(text: impl Into<String>) -> Refusal {
+        Refusal { text: text.into(), reply: None, kind: ErrorKind::Other }
+    }
+
+    /// Classifies the text of a `bye` message that the peer sent during the handshake.
+    pub(crate) fn from_peer(text: &str) -> Refusal {
+        let kind =
+            if text == UNAUTHENTIC { ErrorKind::AuthenticationFailed } else { ErrorKind::Other };
+        Refusal { text: format!("refused: {text}"), reply: None, kind }
+    }
+}
+
+words! {
+    /// An end of the connection: the initiator or the responder.
+    pub enum Side {
+        Dialler = "dialler",
+        Dialled = "dialled",
+    }
+}
+
+impl Side {
+    fn other(self) -> Side {
+        match self {
+            Side::Dialler => Side::Dialled,
+            Side::Dialled => Side::Dialler,
+        }
+    }
+}
+
+/// The first stage of the handshake: this side's opening line and its ephemeral secret key.
+pub struct Opening {
+    side: Side,
+    key: Option<Key>,
+    secret: [u8; 32],
+    pub line: String,
+}
+
+impl Opening {
+    /// Creates the opening for `side`. `secret` must be 32 fresh random bytes.
+    ///
+    /// Only the initiator's line includes the key's ID and the `agent` name, which the responder
+    /// uses to look up the key.
+    pub fn new(side: Side, agent: Option<&Name>, key: Option<Key>, secret: [u8; 32]) -> Opening {
+        let mut open =
+            Open { version: VERSION, agent: None, key: None, public: x25519_public(&secret) };
+        if side == Side::Dialler {
+            open.agent = agent.cloned();
+            open.key = key.as_ref().map(Key::id);
+        }
+        Opening { side, key, secret, line: Message::Open(open).line() }
+    }
+
+    /// Derives the session's secrets. `their_line` is the peer's opening line exactly as received,
+    /// without the newline.
+    pub fn agree(self, theirs: &Open, their_line: &[u8]) -> Result<Secrets, Refusal> {
+        let shared = x25519_shared(&self.secret, &theirs.public);
+        let shared = shared.ok_or_else(|| Refusal::silent("its public key is invalid"))?;
+        let our_line = self.line.trim_end().as_bytes();
+        let openings = match self.side {
+            Side::Dialler => [our_line, b"\n", their_line, b"\n"].concat(),
+            Side::Dialled => [their_line, b"\n", our_line, b"\n"].concat(),
+        };
+        let key = self.key.as_ref().map_or([0; 32], Key::link_secret);
+        let session = hmac_sha256(&key, &[&openings[..], &shared].concat());
+        Ok(Secrets {
+            fresh: derive_key(&session, "key", Side::Dialler),
+            sealer: Direction::new(derive_key(&session, "lines", self.side)),
+            opener: Direction::new(derive_key(&session, "lines", self.side.other())),
+            opening: self,
+            their_public: theirs.public,
+            openings,
+        })
+    }
+}
+
+/// Derives a key with HKDF-Expand, using a label that is unique to `purpose` and `side`.
+fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
+    let mut out = [0; 32];
+    let label = format!("tcpmon {VERSION} {purpose} {}", side.as_str());
+    hkdf_expand(Hash::Sha256, secret, label.as_bytes(), &mut out);
+    out
+}
+
+/// The second stage of the handshake: the secrets that both sides have derived.
+pub struct Secrets {
+    /// A secret unique to this session. When an agent joins, it becomes the agent's permanent key.
+    pub fresh: [u8; 32],
+    pub sealer: Direction,
+    pub opener: Direction,
+    opening: Opening,
+    their_public: [u8; 32],
+    /// The transcript: both opening lines, the initiator's first.
+    openings: Vec<u8>,
+}
+
+impl Secrets {
+    /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
+    pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
+        let shared = identity.shared_with(&self.their_public);
+        let introduction = Introduction {
+            hello: hello.clone(),
+            public: identity.public(),
+            // `Opening::agree` has already rejected an invalid public key, so the default is never
+            // used.
+            proof: self.proof(shared.unwrap_or_default(), self.opening.side),
+        };
+        Message::Hello(introduction).line()
+    }
+
+    /// Parses the peer's decrypted hello, and verifies its ID, role and name. `ours` is this side's
+    /// role.
+    pub fn meet(&self, line: &[u8], ours: Role) -> Result<Hello, Refusal> {
+        let theirs = match Message::parse(line) {
+            Ok(Message::Hello(theirs)) => theirs,
+            Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
+            Ok(_) => return Err(Refusal::silent("expected a hello, got another message")),
+            Err(text) => return Err(Refusal::silent(format!("expected a hello: {text}"))),
+        };
+        if !self.proves_id(&theirs) {
+            let id = theirs.hello.id;
+            return Err(Refusal::explained(format!("the id {id} is not its own")));
+        }
+        let hello = theirs.hello;
+        if hello.role == ours {
+            let (this, others) = match ours {
+                Role::Agent => ("an agent", "managers"),
+                Role::Manager => ("a manager", "agents"),
+            };
+            let text = format!("this is {this}: only {others} talk to it, not {ours}s");
+            return Err(Refusal::explained(text));
+        }
+        let key_owner = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
+        if hello.role == Role::Agent && key_owner.is_some_and(|owner| *owner != hello.name) {
+            let name = &hello.name;
+            let text = format!("the key is not that of an agent named {name}");
+            return Err(Refusal::explained(text));
+        }
+        Ok(hello)
+    }
+
+    /// Returns whether the peer holds the private key from which its claimed ID is derived.
+    fn proves_id(&self, theirs: &Introduction) -> bool {
+        let Some(shared) = x25519_shared(&self.opening.secret, &theirs.public) else {
+            return false;
+        };
+        let expected = self.proof(shared, self.opening.side.other());
+        id_of(&theirs.public) == theirs.hello.id && same(&expected, &theirs.proof)
+    }
+
+    /// Computes the proof of `side`'s ID. It is bound to the transcript, so it cannot be replayed.
+    fn proof(&self, shared: [u8; 32], side: Side) -> [u8; 32] {
+        derive_key(&hmac_sha256(&shared, &self.openings), "id", side)
+    }
+}
+
+/// Parses the peer's first line.
+///
+/// # Errors
+///
+/// Fails if the line is malformed, has another protocol version, or is a `bye` message.
+pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
+    if let Some(theirs) = other_version(line) {
+        return Err(Refusal::explained(format!(
+            "protocol version {theirs} is not spoken here, only {VERSION}"
+        )));
+    }
+    match Message::parse(line) {
+        Ok(Message::Open(open)) => Ok(open),
+        Ok(Message::Bye { text }) => Err(Refusal::from_peer(&text)),
+        Ok(_) => Err(Refusal::silent("expected an opening, got another message")),
+        Err(text) => Err(Refusal::silent(format!("expected an opening: {text}"))),
+    }
+}
+
+/// Returns the protocol version of an opening line if it differs from ours.
+///
+/// The rest of the line is not validated, because another version may use other fields.
+fn other_version(line: &[u8]) -> Option<u64> {
+    let value = json::parse(line).ok()?;
+    if value.get("msg").and_then(Value::str).as_deref() != Some("open") {
+        return None;
+    }
+    value.get("version")?.u64().filter(|version| *version != VERSION)
+}
+
+/// Looks up the key that the initiator's opening refers to. Returns `None` if neither side uses a
+/// key.
+///
+/// `keys` is `None` if this side uses no key, and empty if none of its keys is still valid.
+pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
+    match (keys, theirs.key) {
+        (None, None) => Ok(None),
+        (None, Some(_)) => Err(Refusal::unauthentic("has a key, and this side has none")),
+        (Some(_), None) => {
+            let text = "talks without a key, and this side has one";
+            Err(Refusal::unauthentic(text))
+        }
+        (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {
+            Some(key) => Ok(Some(key.clone())),
+            None => {
+                Err(Refusal::unauthentic(format!("uses the key {id}, which is not known here")))
+            }
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,326 @@
+//! The messages that a manager and an agent exchange.
+//!
+//! Each message is a JSON object on one line, with `"msg"` as its first key. Records are sent
+//! exactly as they are stored in the journal, and are recognised by their `{"seq":` prefix. Unknown
+//! keys are ignored, but an unknown message ends the session. `docs/inside/protocol.md` specifies
+//! the protocol.
+
+pub mod encryption;
+pub mod flow_control;
+pub mod handshake;
+mod parse;
+
+use crate::base::crypto::sha256;
+use crate::base::json::{self, Object, object_fields};
+use crate::base::keyword::words;
+use crate::base::text::cut;
+use crate::base::units::HostPort;
+use crate::model::key::first_64_bits;
+use crate::model::record::SEQ_MAX;
+use crate::model::{ContentHash, Epoch, Id, KeyId, Name, Revision, TEXT_LEN_MAX, Wall, Why};
+
+/// The protocol version, which must be the same on both sides.
+pub const VERSION: u64 = 1;
+/// Maximum number of bytes that a peer may send before it is authenticated.
+pub const HELLO_BYTES_MAX: usize = 4 * 1024;
+/// Maximum length in bytes of a line after the handshake, before encryption (see [`encryption`]).
+pub const LINE_BYTES_MAX: usize = crate::model::record::LINE_BYTES_MAX;
+/// Maximum number of configuration bytes per message. A part still fits in a line after its quotes
+/// are escaped.
+const CONFIG_PART_BYTES: usize = 24 * 1024;
+/// Maximum number of epochs listed in one keepalive, so that it fits in a line.
+pub const EPOCHS_MAX: usize = 256;
+/// Maximum value of a configuration's revision counter.
+pub const COUNTER_MAX: u64 = SEQ_MAX;
+/// Maximum host uptime in milliseconds: the whole range of valid timestamps.
+const UP_MS_MAX: u64 = Wall::LAST.0;
+/// Maximum number of problems reported for a configuration, including the final line that counts
+/// the omitted ones.
+pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
+/// Maximum number of target states in one `now` message, so that it fits in a line.
+pub const NOW_TARGETS_MAX: usize = 50;
+
+/// Time limit for the handshake, in seconds.
+pub const HELLO_WITHIN_S: u64 = 5;
+/// Interval between keepalives, in seconds.
+pub const BEAT_EVERY_S: u64 = 10;
+/// Idle timeout in seconds: a peer that sends nothing for this long is considered disconnected.
+pub const SILENCE_MAX_S: u64 = 30;
+
+words! {
+    pub enum Role {
+        Agent = "agent",
+        Manager = "manager",
+    }
+}
+
+/// The unencrypted first message from each side, from which the session keys are derived.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Open {
+    pub version: u64,
+    /// The agent's name, if the sender is an agent and initiated the connection.
+    pub agent: Option<Name>,
+    /// The ID of the pre-shared key. Only the initiator sends it, and only if the link uses a key.
+    pub key: Option<KeyId>,
+    /// The sender's ephemeral X25519 public key.
+    pub public: [u8; 32],
+}
+
+object_fields!(Open: version, agent, key, public);
+
+/// The identity that each side announces in its first encrypted message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hello {
+    pub role: Role,
+    /// The sender's persistent ID, derived from a secret in its data directory.
+    pub id: Id,
+    pub name: Name,
+    /// A random per-process value that distinguishes two processes with the same ID.
+    pub instance: Id,
+    /// The sender's wall-clock time.
+    pub at: Wall,
+}
+
+object_fields!(Hello: role, id, name, instance, at);
+object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
+
+/// A [`Hello`] together with proof that the sender owns its ID.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Introduction {
+    pub hello: Hello,
+    /// The long-term X25519 public key from which the ID is derived.
+    pub public: [u8; 32],
+    pub proof: [u8; 32],
+}
+
+/// The range of sequence numbers that an agent still holds for one epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EpochRange {
+    pub epoch: Epoch,
+    pub first: u64,
+    pub last: u64,
+}
+
+/// The continuation of a run under a new epoch, after the agent's host was rolled back to a
+/// snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fork {
+    pub epoch: Epoch,
+    /// The parent epoch, which keeps the records up to `after`. The fork continues its numbering.
+    pub of: Epoch,
+    pub after: u64,
+}
+
+object_fields!(Fork: epoch, of, after <= SEQ_MAX);
+
+/// A position in an epoch: the last record that a manager has, or one that an agent asks about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Cursor {
+    pub epoch: Epoch,
+    pub seq: u64,
+    /// The sequence number of one of the manager's records, for the agent to compare with its own.
+    pub record: Option<u64>,
+    /// The checksum of that record, or `None` if the manager holds a gap or summary for it.
+    pub c: Option<String>,
+}
+
+object_fields!(Cursor: epoch, seq <= SEQ_MAX, record, c);
+
+impl From<(Epoch, u64)> for Cursor {
+    fn from((epoch, seq): (Epoch, u64)) -> Cursor {
+        Cursor { epoch, seq, record: None, c: None }
+    }
+}
+
+/// The status that an agent includes in each keepalive.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Status {
+    /// The ranges of records that the manager may still need, oldest first. The last entry is the
+    /// current epoch.
+    pub epochs: Vec<EpochRange>,
+    /// Whether the agent has more epochs than fit in one keepalive.
+    pub more: bool,
+    /// The listed epochs that are forks of another epoch.
+    pub forks: Vec<Fork>,
+    /// A record whose checksum the agent requests from the manager.
+    pub compare: Option<Cursor>,
+    pub revision: Option<Revision>,
+    /// The error that currently prevents the agent from writing to disk, if any.
+    pub trouble: Option<String>,
+    /// The time at which the agent's own network failed: 0 if the network works, `None` if its
+    /// state is unknown.
+    pub offline: Option<Wall>,
+    /// The number of targets that the agent cannot probe because no name server responds.
+    pub unresolved: u64,
+    /// The host's uptime. Older agents do not send it.
+    pub up: Option<Up>,
+    /// Whether the agent can verify certificate chains, as `"cert": "trusted"` requires. Older
+    /// agents cannot.
+    pub verifies: bool,
+    /// The agent's program version, or `None` for versions before 0.2.0.
+    pub version: Option<String>,
+}
+
+object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
+    trouble <= TEXT_LEN_MAX, offline, unresolved <= SEQ_MAX or 0, verifies or false,
+    version <= TEXT_LEN_MAX; up);
+
+/// The uptime of an agent's host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Up {
+    /// The host's boot ID, or an empty string on systems that have none.
+    pub boot: String,
+    pub up_ms: u64,
+}
+
+object_fields!(Up: boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX);
+
+/// The latest state of one target, as seen by an agent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TargetNow {
+    pub target: Name,
+    /// The target's address in the agent's configuration.
+    pub address: HostPort,
+    pub ok: bool,
+    /// The start time of the latest probe.
+    pub at: Wall,
+    /// The duration of the latest probe, in microseconds.
+    pub us: u64,
+    /// The time at which this state began, as far as the agent's current run knows.
+    pub since: Wall,
+    pub failure: Option<(Why, String)>,
+}
+
+/// A configuration that a manager offers to an agent, or one part of a long configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Offer {
+    pub revision: Revision,
+    /// Whether this configuration may replace one that another manager owns.
+    pub take_over: bool,
+    /// Whether the text continues in the next message.
+    pub more: bool,
+    /// Whether the agent has been removed from the manager's fleet.
+    pub leaves: bool,
+    pub text: String,
+}
+
+object_fields!(Offer: revision, take_over, more, leaves or false, text);
+
+impl Offer {
+    /// Splits a configuration into `config` messages. An empty text still produces one message.
+    pub fn messages(
+        revision: &Revision,
+        take_over: bool,
+        leaves: bool,
+        text: &str,
+    ) -> impl Iterator<Item = Message> {
+        let mut remaining = Some(text);
+        std::iter::from_fn(move || {
+            let text = remaining.take()?;
+            let (part, rest) = text.split_at(cut(text, CONFIG_PART_BYTES).len());
+            let more = !rest.is_empty();
+            if more {
+                remaining = Some(rest);
+            }
+            Some(Message::Config(Offer {
+                revision: revision.clone(),
+                take_over,
+                more,
+                leaves,
+                text: part.to_string(),
+            }))
+        })
+    }
+}
+
+/// Any line of the protocol other than a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Message {
+    Open(Open),
+    Hello(Introduction),
+    /// A periodic keepalive. An agent includes its status.
+    Beat {
+        at: Wall,
+        status: Option<Status>,
+    },
+    /// From a manager: the last sequence number that it has stored for each epoch.
+    Resume(Vec<Cursor>),
+    /// From a manager: all records up to `seq` are stored durably.
+    Ack {
+        epoch: Epoch,
+        seq: u64,
+    },
+    /// From an agent: the records that follow belong to this epoch.
+    Epoch(Epoch),
+    /// From an agent: the latest states of its targets, as of record `seq`.
+    Now {
+        epoch: Epoch,
+        seq: u64,
+        targets: Vec<TargetNow>,
+    },
+    Config(Offer),
+    /// From an agent: this configuration has been saved and is now active.
+    Applied(Revision),
+    /// From an agent: the offered configuration was rejected, and `current` remains active.
+    Rejected {
+        hash: ContentHash,
+        problems: Vec<String>,
+        current: Option<Revision>,
+    },
+    /// The reason why the sender is closing the session.
+    Bye {
+        text: String,
+    },
+}
+
+impl Message {
+    /// Serializes the message as one line, including the newline.
+    pub fn line(&self) -> String {
+        json::document(|o| self.write(o))
+    }
+
+    fn write(&self, o: &mut Object<'_>) {
+        match self {
+            Message::Open(open) => o.str("msg", "open").fields_of(open),
+            Message::Hello(Introduction { hello, public, proof }) => {
+                o.str("msg", "hello").fields_of(hello).field("public", public).field("proof", proof)
+            }
+            Message::Beat { at, status } => {
+                o.str("msg", "beat").field("at", at);
+                if let Some(status) = status {
+                    o.fields_of(status);
+                }
+                if let Some(Status { up: Some(up), .. }) = status {
+                    o.fields_of(up);
+                }
+                o
+            }
+            Message::Resume(cursors) => o.str("msg", "resume").field("epochs", cursors),
+            Message::Ack { epoch, seq } => {
+                o.str("msg", "ack").field("epoch", epoch).field("seq", seq)
+            }
+            Message::Epoch(epoch) => o.str("msg", "epoch").field("epoch", epoch),
+            Message::Now { epoch, seq, targets } => o
+                .str("msg", "now")
+                .field("epoch", epoch)
+                .field("seq", seq)
+                .field("targets", targets),
+            Message::Config(offer) => o.str("msg", "config").fields_of(offer),
+            Message::Applied(revision) => o.str("msg", "applied").field("revision", revision),
+            Message::Rejected { hash, problems, current } => o
+                .str("msg", "rejected")
+                .field("hash", hash)
+                .field("problems", problems)
+                .field("current", current),
+            Message::Bye { text } => o.str("msg", "bye").field("text", text),
+        };
+    }
+}
+
+/// Returns the hash that identifies a configuration text: the first 64 bits of its SHA-256.
+pub fn content_hash(text: &str) -> ContentHash {
+    ContentHash(first_64_bits(&sha256(text.as_bytes())))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,258 @@
+//! The cached state of one host name, and the meaning of lookup errors.
+//!
+//! Addresses stay valid until a name server says otherwise, so that probing continues while lookups
+//! fail. A negative answer, by contrast, only counts for the caller that was waiting for it, unless
+//! it has been repeated. This module does no I/O: the caller performs lookups and passes the time.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use crate::base::error::plain;
+use crate::model::{Mono, Why};
+
+/// How long an answer is used before the name is looked up again.
+pub const FRESH_FOR: Duration = Duration::from_secs(20);
+/// The minimum pause before a failed lookup is repeated in the background (RFC 9520, section 3.2).
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// How long after a lookup the addresses may be used without waiting for the next one.
+const RECENT_FOR: Duration = Duration::from_secs(300);
+/// How long lookups must keep failing before cached addresses count as stale. The first failure is
+/// noticed up to [`FRESH_FOR`] late, so this is about half a minute after the name server failed.
+const STALE_AFTER: Duration = Duration::from_secs(20);
+/// How long a lookup may be pending before it counts as failing.
+const HANGING_AFTER: Duration = Duration::from_secs(3);
+/// The maximum number of addresses per name, and of preferred addresses.
+const ADDRS_MAX: usize = 32;
+
+/// The prefix that the standard library adds to the text of `gai_strerror`.
+const STD_PREFIX: &str = "failed to lookup address information: ";
+/// The texts of `EAI_NONAME` and `EAI_NODATA`, whose numbers the standard library does not expose.
+const NEGATIVE_TEXTS: [(&str, &str); 8] = [
+    ("name or service not known", NO_NAME), // glibc
+    ("name does not resolve", NO_NAME),     // musl, FreeBSD 14
+    ("hostname nor servname provided, or not known", NO_NAME), // older FreeBSD, NetBSD
+    ("nodename nor servname provided, or not known", NO_NAME), // macOS
+    ("name or service is not known", NO_NAME), // OpenBSD
+    ("no address associated with hostname", NO_ADDRESS), // glibc, FreeBSD
+    ("name has no usable address", NO_ADDRESS), // musl
+    ("no address associated with name", NO_ADDRESS), // OpenBSD
+];
+/// The corresponding codes on Windows: `WSAHOST_NOT_FOUND` and `WSANO_DATA`.
+const NEGATIVE_CODES: [(i32, &str); 2] = [(11001, NO_NAME), (11004, NO_ADDRESS)];
+
+const NO_NAME: &str = "there is no such name";
+const NO_ADDRESS: &str = "the name has no address";
+const NO_ANSWER: &str = "no name server gave an answer";
+
+/// A name server's answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum DnsAnswer {
+    Addrs(Vec<IpAddr>),
+    /// The name does not exist or has no address, as the text explains.
+    Negative(&'static str),
+}
+
+impl DnsAnswer {
+    /// Interprets the result of a lookup. The error says why no name server answered.
+    fn from_lookup(result: io::Result<Vec<IpAddr>>) -> Result<DnsAnswer, String> {
+        let found = match result {
+            Ok(found) => found,
+            Err(error) => return interpret_error(&error).map(DnsAnswer::Negative),
+        };
+        if found.is_empty() {
+            return Ok(DnsAnswer::Negative(NO_ADDRESS));
+        }
+
+        let mut addrs = Vec::new();
+        for addr in found {
+            if !addrs.contains(&addr) && addrs.len() < ADDRS_MAX {
+                addrs.push(addr);
+            }
+        }
+        Ok(DnsAnswer::Addrs(addrs))
+    }
+
+    /// Returns whether this answer contains nothing that `previous` did not.
+    fn repeats(&self, previous: &DnsAnswer) -> bool {
+        match (self, previous) {
+            (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
+                addrs.iter().all(|addr| known.contains(addr))
+            }
+            (DnsAnswer::Negative(_), DnsAnswer::Negative(_)) => true,
+            _ => false,
+        }
+    }
+}
+
+/// The cache entry of one name.
+#[derive(Debug, Default)]
+pub struct CachedName {
+    /// The latest answer, and when it was first given.
+    answer: Option<(DnsAnswer, Mono)>,
+    /// Why the latest lookup got no answer, if it got none.
+    failure: Option<String>,
+    /// When the latest lookup finished.
+    finished_at: Option<Mono>,
+    /// When the lookup that is queued or running was requested.
+    pending_since: Option<Mono>,
+    /// When the first lookup after the latest answer was requested.
+    unanswered_since: Option<Mono>,
+    /// The addresses that have accepted connections, most recent first.
+    preferred: Vec<SocketAddr>,
+}
+
+impl CachedName {
+    /// Returns whether a lookup has finished at or after `since`.
+    pub fn was_looked_up_since(&self, since: Mono) -> bool {
+        self.finished_at.is_some_and(|at| at >= since)
+    }
+
+    /// Returns whether a lookup is queued or running.
+    pub fn is_pending(&self) -> bool {
+        self.pending_since.is_some()
+    }
+
+    pub(super) fn last_lookup_failed(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    /// Returns whether a background lookup should start now.
+    pub fn needs_refresh(&self, now: Mono) -> bool {
+        let pause = if self.last_lookup_failed() { RETRY_AFTER } else { FRESH_FOR };
+        !self.is_pending() && self.finished_at.is_none_or(|at| now.since(at) >= pause)
+    }
+
+    /// Returns whether the latest answer had addresses.
+    pub fn has_addrs(&self) -> bool {
+        matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
+    }
+
+    /// Returns whether there are addresses that can be used without waiting for a lookup.
+    pub fn has_recent_addrs(&self, now: Mono) -> bool {
+        self.has_addrs() && self.finished_at.is_some_and(|at| now.since(at) < RECENT_FOR)
+    }
+
+    /// Returns whether there are addresses, but lookups have failed or hung for [`STALE_AFTER`].
+    ///
+    /// Time alone does not make an entry stale: a single failure counts only for as long as that
+    /// lookup took, however late the next one is.
+    pub(super) fn is_stale(&self, now: Mono) -> bool {
+        let Some(since) = self.unanswered_since else { return false };
+        let stale_at = since.after(STALE_AFTER);
+        let still_failed = self.was_looked_up_since(stale_at);
+        let still_hangs = self
+            .pending_since
+            .is_some_and(|requested| now.since(requested.max(stale_at)) >= HANGING_AFTER);
+        self.has_addrs() && (still_failed || still_hangs)
+    }
+
+    /// Restarts the period after which failing lookups make the entry stale.
+    pub(super) fn excuse_failures(&mut self, now: Mono) {
+        self.unanswered_since = if self.is_pending() { Some(now) } else { None };
+    }
+
+    /// Records that a lookup has been requested.
+    pub fn begin_lookup(&mut self, now: Mono) {
+        self.pending_since = Some(now);
+        self.unanswered_since.get_or_insert(now);
+    }
+
+    /// Records the result of a lookup.
+    pub fn finish_lookup(&mut self, result: io::Result<Vec<IpAddr>>, now: Mono) {
+        self.pending_since = None;
+        self.finished_at = Some(now);
+        let answer = match DnsAnswer::from_lookup(result) {
+            Ok(answer) => answer,
+            Err(failure) => {
+                self.failure = Some(failure);
+                return;
+            }
+        };
+
+        let first_given = match &self.answer {
+            Some((previous, first_given)) if answer.repeats(previous) => *first_given,
+            _ => now,
+        };
+        self.answer = Some((answer, first_given));
+        self.failure = None;
+        self.unanswered_since = None;
+    }
+
+    /// Returns the addresses, preferred ones first, for a caller that began to wait at `since`.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`Why::Dns`] after a current negative answer, and otherwise with [`Why::Local`].
+    pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (Why, String)> {
+        match &self.answer {
+            Some((DnsAnswer::Addrs(ips), _)) => {
+                let mut addrs: Vec<SocketAddr> =
+                    ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
+                addrs.sort_by_key(|addr| {
+                    self.preferred.iter().position(|known| known == addr).unwrap_or(ADDRS_MAX)
+                });
+                Ok(addrs)
+            }
+            Some((DnsAnswer::Negative(text), first_given))
+                if self.is_negative_answer_current(*first_given, since) =>
+            {
+                Err((Why::Dns, text.to_string()))
+            }
+            _ => Err((Why::Local, self.failure.as_deref().unwrap_or(NO_ANSWER).to_string())),
+        }
+    }
+
+    /// Returns whether a negative answer applies to a caller that began to wait at `since`.
+    ///
+    /// A recent answer that was given twice also applies. Otherwise a name server that is slower
+    /// than the probe's timeout could never report that a name is gone.
+    fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
+        let Some(finished_at) = self.finished_at else { return false };
+        let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;
+        !self.last_lookup_failed() && (finished_at >= since || is_repeated)
+    }
+
+    /// Moves `addr` to the front of the preferred addresses.
+    pub fn prefer(&mut self, addr: SocketAddr) {
+        self.preferred.retain(|known| *known != addr);
+        self.preferred.insert(0, addr);
+        self.preferred.truncate(ADDRS_MAX);
+    }
+
+    /// Returns whether the result of a probe that started at `since` must be discarded.
+    ///
+    /// That is the case if the name has since disappeared, or if the probe `has_failed` and the
+    /// name has since gained an address.
+    pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
+        let Some((answer, first_given)) = &self.answer else { return false };
+        *first_given >= since && (has_failed || matches!(answer, DnsAnswer::Negative(_)))
+    }
+}
+
+/// Returns whether `error` claims that the name does not exist or has no address.
+pub(super) fn is_negative_answer(error: &io::Error) -> bool {
+    interpret_error(error).is_ok()
+}
+
+/// Returns the text of the negative answer that `error` stands for, or else the reason why there
+/// was no answer.
+fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
+    for (code, answer) in NEGATIVE_CODES {
+        if error.raw_os_error() == Some(code) {
+            return Ok(answer);
+        }
+    }
+
+    let message = error.to_string();
+    let text = message.strip_prefix(STD_PREFIX).unwrap_or(&message);
+    for (known, answer) in NEGATIVE_TEXTS {
+        if text.eq_ignore_ascii_case(known) {
+            return Ok(answer);
+        }
+    }
+    Err(format!("{NO_ANSWER}: {}", plain(text)))
+}
+
+#[cfg(test)]
+mod tests;

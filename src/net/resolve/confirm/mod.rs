@@ -1,0 +1,219 @@
+//! Confirms with a name server that a name does not exist.
+//!
+//! The system's resolver can report "no such name" although no name server has answered. glibc
+//! returns the result of the last module in `nsswitch.conf`, which on RHEL is `myhostname`, and
+//! macOS does the same whenever it has no network. Believing that would turn a silent name server
+//! into an outage of every target, so the servers in `resolv.conf` are asked directly.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::path::Path;
+use std::time::Duration;
+
+use super::cache::is_negative_answer;
+use crate::base::error::plain;
+use crate::net::dns::{self, Query, RecordType, Reply, ResponseCode};
+use crate::sys::clock;
+use crate::sys::files;
+
+const DNS_PORT: u16 = 53;
+/// How long to wait for each server, in the first and the second round.
+const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
+/// The number of servers that the system's resolver uses (`MAXNS`).
+const SERVERS_MAX: usize = 3;
+/// The number of search domains that are checked (`MAXDNSRCH`).
+const SEARCH_DOMAINS_MAX: usize = 6;
+const CONFIG_BYTES_MAX: usize = 64 * 1024;
+
+/// Looks `host` up with the system's resolver.
+///
+/// # Errors
+///
+/// Returns the system's error, except that an unconfirmed "no such name" is replaced with the
+/// reason why it could not be confirmed.
+pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
+    match system_lookup(host) {
+        // Windows has no `resolv.conf`, and reports a silent name server with its own error code.
+        Err(error) if is_negative_answer(&error) && !cfg!(windows) => {
+            if !uses_dns(&read_config("/etc/nsswitch.conf")?) {
+                return Err(error);
+            }
+            let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
+            if config.has_records(host, &TIMEOUTS)? {
+                // The name server may have recovered a moment ago.
+                return system_lookup(host);
+            }
+            Err(error)
+        }
+        result => result,
+    }
+}
+
+fn system_lookup(host: &str) -> io::Result<Vec<IpAddr>> {
+    Ok((host, 0).to_socket_addrs()?.map(|addr| addr.ip()).collect())
+}
+
+/// Reads a system configuration file. A missing file counts as empty.
+fn read_config(path: &str) -> io::Result<String> {
+    let path = Path::new(path);
+    if !files::exists(path) {
+        return Ok(String::new());
+    }
+    let bytes = files::read_start(path, CONFIG_BYTES_MAX).map_err(io::Error::other)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Returns whether a host with this `nsswitch.conf` asks name servers at all.
+fn uses_dns(nsswitch: &str) -> bool {
+    for line in nsswitch.lines() {
+        let line = line.split('#').next().unwrap_or_default();
+        if let Some(modules) = line.trim_start().strip_prefix("hosts:") {
+            let mut words = modules.split([' ', '\t', '[', ']']);
+            return words.any(|word| word == "dns" || word == "resolve");
+        }
+    }
+    true
+}
+
+/// The settings in `resolv.conf` that decide where a lookup is sent, and for which names.
+#[derive(Debug, PartialEq, Eq)]
+struct ResolverConfig {
+    servers: Vec<SocketAddr>,
+    search_domains: Vec<String>,
+    /// A name with fewer dots than this is tried in the search domains first.
+    ndots: usize,
+}
+
+impl ResolverConfig {
+    /// Parses the text of `resolv.conf`, ignoring lines that it does not understand.
+    fn parse(text: &str) -> ResolverConfig {
+        let mut servers = Vec::new();
+        let mut search_domains = Vec::new();
+        let mut ndots = 1;
+        for line in text.lines() {
+            let mut words = line.split(['#', ';']).next().unwrap_or_default().split_whitespace();
+            match words.next() {
+                Some("nameserver") => servers.extend(words.next().and_then(parse_server)),
+                Some("search" | "domain") => {
+                    search_domains = words.take(SEARCH_DOMAINS_MAX).map(String::from).collect();
+                }
+                Some("options") => {
+                    let value = words.find_map(|word| word.strip_prefix("ndots:")?.parse().ok());
+                    ndots = value.unwrap_or(ndots);
+                }
+                _ => {}
+            }
+        }
+
+        servers.truncate(SERVERS_MAX);
+        if servers.is_empty() {
+            servers.push((Ipv4Addr::LOCALHOST, DNS_PORT).into());
+        }
+        ResolverConfig { servers, search_domains, ndots }
+    }
+
+    /// Returns the full names that must all be absent for `host` to count as nonexistent.
+    fn candidates(&self, host: &str) -> Vec<String> {
+        let mut names = Vec::new();
+        if !host.ends_with('.') && host.matches('.').count() < self.ndots {
+            names.extend(self.search_domains.iter().map(|domain| format!("{host}.{domain}")));
+        }
+        names.push(host.to_string());
+        names
+    }
+
+    /// Asks the name servers whether `host` has records.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no server gives a definite answer.
+    fn has_records(&self, host: &str, timeouts: &[Duration]) -> io::Result<bool> {
+        for name in self.candidates(host) {
+            // A name that can't be encoded can't exist.
+            let Some(query) = Query::new(clock::random() as u16, &name, RecordType::A) else {
+                continue;
+            };
+            if self.ask_servers(&query, is_link_local_name(&name), timeouts)?.answer_count > 0 {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the first NOERROR or NXDOMAIN reply, or any reply if `accept_errors` is set.
+    fn ask_servers(
+        &self,
+        query: &Query,
+        accept_errors: bool,
+        timeouts: &[Duration],
+    ) -> io::Result<Reply> {
+        let mut problem = String::new();
+        for timeout in timeouts {
+            for server in &self.servers {
+                let cause = match exchange(*server, query, *timeout) {
+                    Ok(reply) if accept_errors || is_definite(reply) => return Ok(reply),
+                    Ok(reply) => reply.code.to_string(),
+                    Err(error) => plain(&error.to_string()),
+                };
+                problem = format!("name server {}: {cause}", server.ip());
+            }
+        }
+        Err(io::Error::other(problem))
+    }
+}
+
+fn parse_server(text: &str) -> Option<SocketAddr> {
+    if text.contains('%') {
+        // Only the system can translate the interface name in `fe80::1%eth0`.
+        return (text, DNS_PORT).to_socket_addrs().ok()?.next();
+    }
+    Some(SocketAddr::new(text.parse().ok()?, DNS_PORT))
+}
+
+fn is_definite(reply: Reply) -> bool {
+    reply.code == ResponseCode::NOERROR || reply.code == ResponseCode::NXDOMAIN
+}
+
+/// Returns whether `name` belongs to LLMNR or multicast DNS. A working name server, such as
+/// systemd-resolved, may answer queries for these with an error.
+fn is_link_local_name(name: &str) -> bool {
+    match name.trim_end_matches('.').rsplit_once('.') {
+        Some((_, top_level)) => top_level.eq_ignore_ascii_case("local"),
+        None => true,
+    }
+}
+
+/// Sends `query` over UDP and waits for its reply, ignoring any other datagrams.
+fn exchange(server: SocketAddr, query: &Query, timeout: Duration) -> io::Result<Reply> {
+    let deadline = clock::mono().after(timeout);
+    let socket = match server {
+        SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
+        SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
+    };
+    // A connected socket only receives datagrams from the server.
+    socket.connect(server)?;
+    socket.send(query.as_bytes())?;
+
+    let mut buffer = [0; dns::UDP_BYTES_MAX];
+    loop {
+        let remaining = deadline.since(clock::mono());
+        if remaining.is_zero() {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        socket.set_read_timeout(Some(remaining))?;
+        match socket.recv(&mut buffer) {
+            Ok(len) => {
+                if let Some(reply) = query.parse_reply(&buffer[..len]) {
+                    return Ok(reply);
+                }
+            }
+            Err(error) => match error.kind() {
+                io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted => {}
+                _ => return Err(error),
+            },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,197 @@
+//! Name resolution with deadlines and a cache.
+//!
+//! The system's resolver blocks and can't be cancelled, so lookups run on a pool of threads, and
+//! concurrent callers share one lookup per name. A caller whose name has recent addresses in the
+//! [`cache`] does not wait at all: the name is refreshed in the background.
+
+pub mod cache;
+mod confirm;
+mod queue;
+
+use std::collections::HashMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+
+use crate::base::units::{Host, HostPort};
+use crate::model::{Failure, Mono};
+use crate::sys::clock;
+use crate::sys::threads::{Pool, STACK_BYTES, lock};
+use cache::CachedName;
+use queue::{LookupQueue, Ticket};
+
+/// The maximum number of concurrent lookups. Threads are only started when they are needed.
+pub const THREADS_MAX: usize = 128;
+/// The maximum number of cached names. Beyond it, all names without a pending lookup are evicted.
+const NAMES_MAX: usize = 100_000;
+
+type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
+
+/// A caching resolver. Clones share the cache and the threads.
+#[derive(Clone)]
+pub struct Resolver(Arc<Shared>);
+
+struct Shared {
+    lookup: Box<Lookup>,
+    state: Mutex<ResolverState>,
+    lookup_finished: Condvar,
+    pool: Arc<Pool>,
+}
+
+struct ResolverState {
+    names: HashMap<Box<str>, CachedName>,
+    queue: LookupQueue,
+}
+
+impl ResolverState {
+    fn entry(&mut self, host: &str) -> &mut CachedName {
+        self.names.entry(host.into()).or_default()
+    }
+
+    fn finish_lookup(&mut self, ticket: &Ticket, result: io::Result<Vec<IpAddr>>) {
+        self.queue.finish(ticket);
+        if self.names.len() > NAMES_MAX {
+            self.names.retain(|_, entry| entry.is_pending());
+        }
+        self.entry(&ticket.host).finish_lookup(result, clock::mono());
+    }
+}
+
+impl Default for Resolver {
+    /// Returns a resolver that uses the system's.
+    fn default() -> Self {
+        Resolver::with(confirm::lookup)
+    }
+}
+
+impl Resolver {
+    /// Returns a resolver that calls `lookup` instead of the system's resolver.
+    pub fn with(lookup: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
+        let state = ResolverState { names: HashMap::new(), queue: LookupQueue::new(THREADS_MAX) };
+        Resolver(Arc::new(Shared {
+            lookup: Box::new(lookup),
+            state: Mutex::new(state),
+            lookup_finished: Condvar::new(),
+            pool: Pool::new("resolve", STACK_BYTES, THREADS_MAX),
+        }))
+    }
+
+    /// Resolves `address` before `deadline`. The address that last accepted a connection is first.
+    ///
+    /// If the cached addresses are old, this waits for a lookup for at most half of the remaining
+    /// time, and then falls back on them.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`Why::Dns`](crate::model::Why::Dns) if a name server says that the name has no
+    /// address, and with [`Why::Local`](crate::model::Why::Local) if no name server answers and no
+    /// addresses are cached.
+    pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
+        let host = match &address.host {
+            Host::Ip(ip) => return Ok(vec![SocketAddr::new(*ip, address.port)]),
+            Host::Name(host) => host,
+        };
+        let now = clock::mono();
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        if !entry.has_recent_addrs(now) {
+            let remaining = deadline.since(now);
+            let timeout = if entry.has_addrs() { remaining / 2 } else { remaining };
+            state = self.wait_for_lookup(state, host, now, now.after(timeout));
+        } else if entry.needs_refresh(now) {
+            self.request_lookup(&mut state, host);
+        }
+
+        let addrs = state.entry(host).addrs(address.port, now);
+        addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
+    }
+
+    /// Returns whether a probe that started at `since` used outdated addresses, as defined by
+    /// [`CachedName::has_moved`]. Waits for a fresh lookup first, but no longer than `until`.
+    pub fn wait_for_move(
+        &self,
+        address: &HostPort,
+        since: Mono,
+        until: Mono,
+        has_failed: bool,
+    ) -> bool {
+        let Host::Name(host) = &address.host else { return false };
+        let state = self.wait_for_lookup(lock(&self.0.state), host, since, until);
+        state.names.get(host).is_some_and(|entry| entry.has_moved(since, has_failed))
+    }
+
+    /// Records that `addr` accepted a connection, so that it is tried first from now on.
+    pub fn note_answer(&self, address: &HostPort, addr: SocketAddr) {
+        if let Host::Name(host) = &address.host {
+            lock(&self.0.state).entry(host).prefer(addr);
+        }
+    }
+
+    /// Returns whether `address` resolves to cached addresses that lookups have long failed to
+    /// confirm.
+    pub fn is_stale(&self, address: &HostPort) -> bool {
+        let Host::Name(host) = &address.host else { return false };
+        let state = lock(&self.0.state);
+        state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
+    }
+
+    /// Stops the lookups of `address` that have failed so far from making it stale.
+    pub fn excuse_failures(&self, address: &HostPort) {
+        if let Host::Name(host) = &address.host {
+            lock(&self.0.state).entry(host).excuse_failures(clock::mono());
+        }
+    }
+
+    /// Waits until a lookup of `host` has finished at or after `since`, but no longer than `until`.
+    fn wait_for_lookup<'r>(
+        &'r self,
+        mut state: MutexGuard<'r, ResolverState>,
+        host: &str,
+        since: Mono,
+        until: Mono,
+    ) -> MutexGuard<'r, ResolverState> {
+        loop {
+            let remaining = until.since(clock::mono());
+            if remaining.is_zero() || state.entry(host).was_looked_up_since(since) {
+                return state;
+            }
+            self.request_lookup(&mut state, host);
+            let woken = self.0.lookup_finished.wait_timeout(state, remaining);
+            state = woken.expect("no thread panics while it holds the lock").0;
+        }
+    }
+
+    /// Queues a lookup of `host`, unless one is already pending.
+    fn request_lookup(&self, state: &mut ResolverState, host: &str) {
+        let entry = state.entry(host);
+        if entry.is_pending() {
+            return;
+        }
+        entry.begin_lookup(clock::mono());
+        let is_retry = entry.last_lookup_failed();
+        state.queue.push(host, is_retry);
+        self.start_queued_lookups(state);
+    }
+
+    fn start_queued_lookups(&self, state: &mut ResolverState) {
+        while let Some(ticket) = state.queue.start_next() {
+            let resolver = self.clone();
+            let thread_ticket = ticket.clone();
+            if let Err(error) = self.0.pool.run(move || resolver.run_lookup(&thread_ticket)) {
+                state.finish_lookup(&ticket, Err(error));
+            }
+        }
+    }
+
+    fn run_lookup(&self, ticket: &Ticket) {
+        let result = (self.0.lookup)(&ticket.host);
+        let mut state = lock(&self.0.state);
+        state.finish_lookup(ticket, result);
+        self.start_queued_lookups(&mut state);
+        drop(state);
+        self.0.lookup_finished.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,196 @@
+//! The TLS 1.3 key schedule (section 7), and record protection for TLS 1.3 (section 5.2) and TLS
+//! 1.2 (RFC 5246, section 6.2.3.3).
+
+use super::bytes::{clear, put_sized};
+use crate::base::crypto::{Hash, gcm_open, gcm_seal, hkdf_expand, hmac, open, seal};
+
+/// A secret with the length of the cipher suite's digest.
+type Secret = Vec<u8>;
+
+const TAG_LEN: usize = 16;
+/// The length of the explicit nonce that starts each AES-GCM record in TLS 1.2.
+const NONCE_LEN: usize = 8;
+
+/// The content type of application data. In TLS 1.3, every encrypted record has this outer type.
+pub const DATA: u8 = 23;
+
+/// Computes Derive-Secret (section 7.1). `context` is the transcript hash, not the messages.
+pub fn derive(hash: Hash, secret: &[u8], label: &str, context: &[u8]) -> Secret {
+    let mut derived = vec![0; secret.len()];
+    expand(hash, secret, label, context, &mut derived);
+    derived
+}
+
+/// HKDF-Expand-Label.
+fn expand(hash: Hash, secret: &[u8], label: &str, context: &[u8], out: &mut [u8]) {
+    let mut info = (out.len() as u16).to_be_bytes().to_vec();
+    put_sized(&mut info, 1, |out| out.extend(format!("tls13 {label}").bytes()));
+    put_sized(&mut info, 1, |out| out.extend(context));
+    hkdf_expand(hash, secret, &info, out);
+}
+
+/// Derives the handshake secret and the master secret from the key exchange's result.
+pub fn secrets(hash: Hash, shared: &[u8]) -> (Secret, Secret) {
+    let empty = hash.digest(b"");
+    let zeros = vec![0; empty.len()];
+    let next = |secret: &[u8], input| hmac(hash, &derive(hash, secret, "derived", &empty), input);
+    let handshake = next(&hmac(hash, &[], &zeros), shared);
+    let master = next(&handshake, &zeros);
+    (handshake, master)
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Cipher {
+    Aes128Gcm,
+    Aes256Gcm,
+    ChaCha20Poly1305,
+}
+
+impl Cipher {
+    /// Returns the hash function of the cipher suite.
+    pub fn hash(self) -> Hash {
+        match self {
+            Cipher::Aes256Gcm => Hash::Sha384,
+            Cipher::Aes128Gcm | Cipher::ChaCha20Poly1305 => Hash::Sha256,
+        }
+    }
+
+    pub fn key_len(self) -> usize {
+        match self {
+            Cipher::Aes128Gcm => 16,
+            Cipher::Aes256Gcm | Cipher::ChaCha20Poly1305 => 32,
+        }
+    }
+
+    /// Returns the length of the implicit part of the nonce in TLS 1.2.
+    pub fn salt_len(self) -> usize {
+        match self {
+            Cipher::Aes128Gcm | Cipher::Aes256Gcm => 4,
+            Cipher::ChaCha20Poly1305 => 12,
+        }
+    }
+}
+
+/// The record protection state for one direction of a connection.
+#[derive(Debug)]
+pub struct TrafficKeys {
+    pub cipher: Cipher,
+    /// The traffic secret from which updated keys are derived. Empty in TLS 1.2, which has no key
+    /// updates.
+    secret: Secret,
+    /// The key, of which AES-128 uses the first half.
+    key: [u8; 32],
+    iv: [u8; 12],
+    /// The sequence number of the next record.
+    count: u64,
+}
+
+impl TrafficKeys {
+    pub fn new(cipher: Cipher, secret: Secret) -> TrafficKeys {
+        let mut keys = TrafficKeys { cipher, secret, key: [0; 32], iv: [0; 12], count: 0 };
+        let hash = cipher.hash();
+        expand(hash, &keys.secret, "key", &[], &mut keys.key[..cipher.key_len()]);
+        expand(hash, &keys.secret, "iv", &[], &mut keys.iv);
+        keys
+    }
+
+    /// Creates keys for TLS 1.2.
+    pub fn old(cipher: Cipher, key: &[u8], salt: &[u8]) -> TrafficKeys {
+        let mut keys =
+            TrafficKeys { cipher, secret: Vec::new(), key: [0; 32], iv: [0; 12], count: 0 };
+        keys.key[..key.len()].copy_from_slice(key);
+        keys.iv[..salt.len()].copy_from_slice(salt);
+        keys
+    }
+
+    pub fn are_old(&self) -> bool {
+        self.secret.is_empty()
+    }
+
+    /// Derives the keys to use after a KeyUpdate (section 7.2).
+    pub fn next(&self) -> TrafficKeys {
+        TrafficKeys::new(self.cipher, derive(self.cipher.hash(), &self.secret, "traffic upd", &[]))
+    }
+
+    /// Computes the `verify_data` of a Finished message (section 4.4.4).
+    pub fn finished(&self, transcript: &[u8]) -> Vec<u8> {
+        let hash = self.cipher.hash();
+        hmac(hash, &derive(hash, &self.secret, "finished", &[]), &hash.digest(transcript))
+    }
+
+    /// Returns the next record's sequence number and nonce, and increments the sequence number.
+    fn next_nonce(&mut self) -> ([u8; NONCE_LEN], [u8; 12]) {
+        let count = self.count.to_be_bytes();
+        let mut nonce = self.iv;
+        for (byte, count) in nonce[4..].iter_mut().zip(count) {
+            *byte ^= count;
+        }
+        self.count += 1;
+        (count, nonce)
+    }
+
+    pub fn seal(&mut self, kind: u8, content: &[u8]) -> Vec<u8> {
+        let (count, nonce) = self.next_nonce();
+        if self.are_old() {
+            let mut text = content.to_vec();
+            let tag = self.encrypt(
+                &nonce,
+                &tls12_additional_data(&count, [kind, 3, 3], text.len()),
+                &mut text,
+            );
+            let start = &count[..self.explicit_nonce_len()];
+            return clear([kind, 3, 3], &[start, &text, &tag].concat());
+        }
+        let mut text = [content, &[kind]].concat();
+        let [high, low] = ((text.len() + TAG_LEN) as u16).to_be_bytes();
+        let tag = self.encrypt(&nonce, &[DATA, 3, 3, high, low], &mut text);
+        clear([DATA, 3, 3], &[&text[..], &tag].concat())
+    }
+
+    /// Decrypts a record into its content type and plaintext. Returns `None` if authentication
+    /// fails.
+    pub fn open(&mut self, header: &[u8], mut text: Vec<u8>) -> Option<(u8, Vec<u8>)> {
+        let (count, mut nonce) = self.next_nonce();
+        let tag = text.split_off(text.len().checked_sub(TAG_LEN)?);
+        let tag = tag.try_into().expect("a tag");
+        if self.are_old() {
+            let mut rest = text.split_off(self.explicit_nonce_len().min(text.len()));
+            nonce[12 - text.len()..].copy_from_slice(&text);
+            let [kind, major, minor, ..] = *header else { return None };
+            let header = tls12_additional_data(&count, [kind, major, minor], rest.len());
+            return self.decrypt(&nonce, &header, &mut rest, &tag).then_some((kind, rest));
+        }
+        if header[0] != DATA || !self.decrypt(&nonce, header, &mut text, &tag) {
+            return None;
+        }
+        // The real content type follows the plaintext, and may be followed by zero padding.
+        let end = text.iter().rposition(|byte| *byte != 0)?;
+        let kind = text[end];
+        text.truncate(end);
+        Some((kind, text))
+    }
+
+    /// Returns the length of the explicit nonce at the start of each record.
+    fn explicit_nonce_len(&self) -> usize {
+        if self.are_old() { 12 - self.cipher.salt_len() } else { 0 }
+    }
+
+    fn encrypt(&self, nonce: &[u8; 12], header: &[u8], text: &mut [u8]) -> [u8; TAG_LEN] {
+        match self.cipher {
+            Cipher::ChaCha20Poly1305 => seal(&self.key, nonce, header, text),
+            aes => gcm_seal(&self.key[..aes.key_len()], nonce, header, text),
+        }
+    }
+
+    fn decrypt(&self, nonce: &[u8; 12], header: &[u8], text: &mut [u8], tag: &[u8; 16]) -> bool {
+        match self.cipher {
+            Cipher::ChaCha20Poly1305 => open(&self.key, nonce, header, text, tag),
+            aes => gcm_open(&self.key[..aes.key_len()], nonce, header, text, tag),
+        }
+    }
+}
+
+/// Builds a TLS 1.2 record's additional data: its sequence number, type, version and length.
+fn tls12_additional_data(count: &[u8], start: [u8; 3], len: usize) -> Vec<u8> {
+    [count, &start, &(len as u16).to_be_bytes()].concat()
+}

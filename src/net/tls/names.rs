@@ -1,0 +1,150 @@
+//! Names in certificates, and matching them against name constraints (RFC 5280, section 4.2.1.10).
+
+use super::der::{SEQUENCE, only};
+use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
+use crate::base::crypto::sha256;
+
+// GeneralName tags.
+const MAIL_ADDRESS: u8 = 0x81;
+const URI: u8 = 0x86;
+const DIRECTORY_NAME: u8 = 0xa4;
+
+const MAIL_ATTRIBUTE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 1];
+
+// ASN.1 string tags. Values of other types are compared byte for byte.
+const TEXTS: [u8; 5] = [12, 19, 20, 22, 26];
+const WIDE_TEXT: u8 = 30;
+
+/// Returns the labels with which blackbox_exporter identifies a certificate.
+pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
+    let own = X509::read(certificate)?;
+    let hosts = own.names().filter(|(kind, _)| *kind == DNS_NAME);
+    let hosts = hosts.map(|(_, name)| String::from_utf8_lossy(name).into_owned());
+    Some([
+        ("fingerprint_sha256", sha256(certificate).map(|byte| format!("{byte:02x}")).concat()),
+        ("issuer", format_name(own.issuer)),
+        ("subject", format_name(own.subject)),
+        ("subjectalternative", hosts.collect::<Vec<_>>().join(",")),
+    ])
+}
+
+/// Formats a distinguished name such as `CN=www,O=Example\, Inc.` (RFC 4514), with the attributes
+/// in the order that Go uses.
+fn format_name(name: &[u8]) -> String {
+    let keys =
+        [(5, "SERIALNUMBER"), (3, "CN"), (11, "OU"), (10, "O"), (7, "L"), (8, "ST"), (6, "C")];
+    let part = |(number, key): &(u8, &str)| {
+        let own = attributes(name).filter(|(kind, _)| **kind == [0x55, 4, *number]);
+        let texts = own.map(|(_, (_, value))| String::from_utf8_lossy(value).replace(',', "\\,"));
+        texts.map(|text| format!("{key}={text}")).collect::<Vec<_>>().join("+")
+    };
+    let parts = keys.iter().map(part).filter(|part| !part.is_empty());
+    parts.collect::<Vec<_>>().join(",")
+}
+
+/// Returns every name in a certificate, with its GeneralName tag.
+pub fn all<'a>(certificate: &X509<'a>) -> impl Iterator<Item = (u8, &'a [u8])> {
+    let subject = Some((DIRECTORY_NAME, certificate.subject)).filter(|name| !name.1.is_empty());
+    let addresses = attributes(certificate.subject).filter(|(kind, _)| *kind == MAIL_ATTRIBUTE);
+    let addresses = addresses.map(|(_, (_, address))| (MAIL_ADDRESS, address));
+    certificate.names().chain(subject).chain(addresses)
+}
+
+/// Returns whether `name` is within the constraint's subtree, or `None` if they cannot be compared.
+pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
+    match kind {
+        DNS_NAME if name.starts_with(b".") => None,
+        DNS_NAME => Some(is_subdomain(name, tree) || name.eq_ignore_ascii_case(tree)),
+        MAIL_ADDRESS => {
+            let (local_part, host) = split_last(name, b'@')?;
+            // The local part is case-sensitive.
+            let matches_local_part =
+                |required: &[u8]| required.is_empty() || required == local_part;
+            Some(match split_last(tree, b'@') {
+                Some((required, domain)) => {
+                    matches_local_part(required) && host.eq_ignore_ascii_case(domain)
+                }
+                None => is_host(host, tree),
+            })
+        }
+        URI => {
+            let at = name.windows(3).position(|bytes| bytes == b"://")?;
+            let host = name[at + 3..].split(|byte| b":/".contains(byte)).next()?;
+            (!host.is_empty()).then(|| is_host(host, tree))
+        }
+        IP_ADDRESS => {
+            let (net, mask) = tree.split_at(tree.len() / 2);
+            let mut bits = name.iter().zip(net).zip(mask);
+            let is_address = [4, 16].contains(&name.len()) && [8, 32].contains(&tree.len());
+            let is_same = name.len() == mask.len();
+            is_address.then(|| is_same && bits.all(|((a, b), mask)| (a ^ b) & mask == 0))
+        }
+        DIRECTORY_NAME => {
+            let normalize = |name| attributes(name).map(|(kind, value)| (kind, normalize(value)));
+            let mut name = normalize(name);
+            Some(normalize(only(tree, SEQUENCE)?).all(|part| name.next() == Some(part)))
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether `name` is a proper subdomain of `end`, which may start with a dot.
+fn is_subdomain(name: &[u8], end: &[u8]) -> bool {
+    let Some(prefix_len) = name.len().checked_sub(end.len()) else {
+        return false;
+    };
+    let (prefix, suffix) = name.split_at(prefix_len);
+    let at_label_boundary = end.is_empty() || end.starts_with(b".") || prefix.ends_with(b".");
+    at_label_boundary && !prefix.is_empty() && suffix.eq_ignore_ascii_case(end)
+}
+
+/// Matches a host against a constraint: a leading dot matches subdomains, and anything else only
+/// that exact host.
+fn is_host(host: &[u8], tree: &[u8]) -> bool {
+    if tree.starts_with(b".") { is_subdomain(host, tree) } else { host.eq_ignore_ascii_case(tree) }
+}
+
+fn split_last(text: &[u8], by: u8) -> Option<(&[u8], &[u8])> {
+    let at = text.iter().rposition(|byte| *byte == by)?;
+    Some((&text[..at], &text[at + 1..]))
+}
+
+/// Normalizes an attribute value for comparison, ignoring string type, ASCII case and extra
+/// whitespace.
+fn normalize((kind, value): (u8, &[u8])) -> (u8, Vec<u8>) {
+    let letters = value.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
+    let text = match kind {
+        WIDE_TEXT => String::from_utf16_lossy(&letters.collect::<Vec<u16>>()),
+        _ if TEXTS.contains(&kind) => String::from_utf8_lossy(value).into_owned(),
+        _ => return (kind, value.to_vec()),
+    };
+    let words: Vec<String> = text.split_ascii_whitespace().map(str::to_ascii_lowercase).collect();
+    (TEXTS[0], words.join(" ").into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A part of a directory name, with one attribute.
+    fn part(number: u8, value: &str) -> Vec<u8> {
+        let within =
+            |kind: u8, content: Vec<u8>| [vec![kind, content.len() as u8], content].concat();
+        let id = within(6, vec![0x55, 4, number]);
+        within(0x31, within(SEQUENCE, [id, within(TEXTS[0], value.into())].concat()))
+    }
+
+    #[test]
+    fn names_are_written_as_blackbox_exporter_writes_them() {
+        for (parts, expected) in [
+            (&[][..], ""),
+            (&[(6, "DE"), (10, "Example, Inc."), (3, "www")], "CN=www,O=Example\\, Inc.,C=DE"),
+            (&[(11, "Ops"), (11, "Web"), (5, "7")], "SERIALNUMBER=7,OU=Ops+OU=Web"),
+            (&[(8, "Land"), (7, "Ort"), (6, "DE")], "L=Ort,ST=Land,C=DE"),
+        ] {
+            let name: Vec<Vec<u8>> =
+                parts.iter().map(|(number, value)| part(*number, value)).collect();
+            assert_eq!(format_name(&name.concat()), expected);
+        }
+    }
+}

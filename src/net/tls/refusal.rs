@@ -1,0 +1,135 @@
+//! Works out what it means when a server ends a handshake.
+//!
+//! Alert numbers alone don't say whether the server is broken. `handshake_failure` is sent by a
+//! server that has lost its certificate, by one that shares no cipher with us, and by one that wants
+//! a client certificate. Two pieces of context separate these cases:
+//!
+//! - If the server asked for a client certificate and got none, that explains the refusal, whichever
+//!   alert it uses. OpenSSL sends 40 or 116, Java 42, and GnuTLS 50 or 116.
+//! - If the server refuses even [`Offer::Full`], it has nothing in common with any ordinary client.
+
+use std::error::Error;
+use std::fmt;
+use std::io::{self, ErrorKind};
+
+use super::hello::Offer;
+use super::unsupported;
+
+const HANDSHAKE_FAILURE: u8 = 40;
+const INTERNAL_ERROR: u8 = 80;
+
+/// Alerts (section 6) with which a working server turns down a client that lacks something.
+const MISMATCH_ALERTS: [(u8, &str); 7] = [
+    (HANDSHAKE_FAILURE, "handshake_failure"),
+    (47, "illegal_parameter"),
+    (70, "protocol_version"),
+    (71, "insufficient_security"),
+    (109, "missing_extension"),
+    (116, "certificate_required"),
+    (120, "no_application_protocol"),
+];
+
+/// A fatal alert from the server, as the payload of an [`io::Error`].
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Alert(pub u8);
+
+impl Alert {
+    fn from_error(error: &io::Error) -> Option<Alert> {
+        error.get_ref()?.downcast_ref().copied()
+    }
+
+    fn mismatch_name(self) -> Option<&'static str> {
+        let entry = MISMATCH_ALERTS.iter().find(|(code, _)| *code == self.0);
+        entry.map(|(_, name)| *name)
+    }
+}
+
+impl fmt::Display for Alert {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.mismatch_name() {
+            Some(name) => write!(f, "the server refuses this client: {name}"),
+            None => write!(f, "the server ends TLS with alert {}", self.0),
+        }
+    }
+}
+
+impl Error for Alert {}
+
+impl From<Alert> for io::Error {
+    fn from(alert: Alert) -> io::Error {
+        match alert.mismatch_name() {
+            Some(_) => io::Error::new(ErrorKind::Unsupported, alert),
+            None => io::Error::new(ErrorKind::InvalidData, alert),
+        }
+    }
+}
+
+/// The payload of an error with which the server turned down a handshake.
+#[derive(Debug)]
+struct Refusal(String);
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Error for Refusal {}
+
+/// Returns whether the server turned down the handshake, so that a wider [`Offer`] might succeed.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|payload| payload.is::<Refusal>())
+}
+
+/// What the client knew when a handshake failed.
+pub(super) struct FailedHandshake {
+    pub offer: Offer,
+    /// The server has not answered the hello, and was not told which host the client wants.
+    pub may_need_name: bool,
+    pub withheld_certificate: bool,
+}
+
+impl FailedHandshake {
+    /// Gives the error the kind and the text that its context calls for.
+    pub fn explain(&self, error: io::Error) -> io::Error {
+        let alert = Alert::from_error(&error);
+        // Some servers, such as those of Windows, close the connection instead of sending an alert.
+        let is_closed =
+            matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
+        if alert.is_none() && !is_closed {
+            return error;
+        }
+        if self.withheld_certificate {
+            if is_closed {
+                return client_certificate_required();
+            }
+            return blame_client_certificate(error);
+        }
+
+        let mut kind = error.kind();
+        let mut text = crate::base::error::plain(&error.to_string());
+        if self.offer == Offer::Full && matches!(alert, Some(Alert(HANDSHAKE_FAILURE))) {
+            kind = ErrorKind::InvalidData;
+            text = "the server refuses every cipher: handshake_failure".to_string();
+        }
+        if self.may_need_name {
+            text.push_str("; if it needs a name, set \"server_name\"");
+        }
+        io::Error::new(kind, Refusal(text))
+    }
+}
+
+/// Attributes an alert to the client certificate that the server asked for and did not get.
+///
+/// Other errors are returned unchanged, since many servers ask for a certificate that they don't
+/// require, and can fail like any other.
+pub(super) fn blame_client_certificate(error: io::Error) -> io::Error {
+    match Alert::from_error(&error) {
+        None | Some(Alert(INTERNAL_ERROR)) => error,
+        Some(_) => client_certificate_required(),
+    }
+}
+
+fn client_certificate_required() -> io::Error {
+    unsupported("the server wants a client certificate")
+}

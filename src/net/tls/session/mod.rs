@@ -1,0 +1,302 @@
+//! The TLS handshake (section 4) and the session that it establishes.
+
+pub(super) mod tls12;
+
+use std::io::{self, Read, Write};
+
+use super::bytes::{Bytes, clear, message};
+use super::hello::{Client, ServerHello, VERSION_1_2, VERSION_1_3, X25519};
+use super::keys::{DATA, TrafficKeys, derive, secrets};
+use super::path::Chain;
+use super::records::{ALERT, CHANGE_CIPHER, CLOSE_NOTIFY, HANDSHAKE, RecordLayer};
+use super::refusal::{FailedHandshake, blame_client_certificate};
+use super::signature::SCHEMES;
+use super::x509::X509;
+use super::{bad, unsupported};
+use crate::base::crypto::{Scheme, same};
+use crate::model::Tls;
+
+const SERVER_HELLO: u8 = 2;
+const CERTIFICATE: u8 = 11;
+const CERTIFICATE_REQUEST: u8 = 13;
+const CERTIFICATE_VERIFY: u8 = 15;
+const FINISHED: u8 = 20;
+const KEY_UPDATE: u8 = 24;
+/// Maximum plaintext length of a record (section 5.1).
+const TEXT_LEN_MAX: usize = 1 << 14;
+/// The context string in the server's CertificateVerify signature (section 4.4.3).
+const SIGNATURE_CONTEXT: &[u8] = b"TLS 1.3, server CertificateVerify";
+/// The type of the synthetic message that replaces the first ClientHello in the transcript after a
+/// retry.
+const MESSAGE_HASH: u8 = 254;
+
+/// An established TLS session. It does not own the stream, so every call must pass the same one.
+#[derive(Debug)]
+pub struct TlsSession {
+    reading: RecordLayer,
+    writing: TrafficKeys,
+    /// The server asked for a client certificate and has sent no data since. In TLS 1.3 the client
+    /// finishes the handshake first, so a refusal only shows up in a later read.
+    may_be_refused: bool,
+}
+
+impl Client<'_> {
+    /// Runs the handshake. Also returns whatever was learned about the server, even if the
+    /// handshake failed.
+    pub fn connect(
+        self,
+        stream: &mut (impl Read + Write),
+    ) -> (Option<Tls>, io::Result<TlsSession>) {
+        let share = self.share(X25519).unwrap_or_default();
+        let hello = self.hello((X25519, &share), &[]);
+        self.connect_with(hello, stream)
+    }
+
+    pub(super) fn connect_with(
+        self,
+        hello: Vec<u8>,
+        stream: &mut (impl Read + Write),
+    ) -> (Option<Tls>, io::Result<TlsSession>) {
+        let mut handshake = Handshake {
+            client: self,
+            stream,
+            reading: RecordLayer::default(),
+            transcript: Vec::new(),
+            seen: None,
+            certificate: Vec::new(),
+            withheld_certificate: false,
+        };
+        let session = handshake.run(hello).map_err(|error| {
+            let failed = FailedHandshake {
+                offer: handshake.client.offer,
+                may_need_name: handshake.seen.is_none() && !handshake.client.tells_name(),
+                withheld_certificate: handshake.withheld_certificate,
+            };
+            failed.explain(error)
+        });
+        (handshake.seen, session)
+    }
+}
+
+struct Handshake<'c, 's, S> {
+    client: Client<'c>,
+    stream: &'s mut S,
+    reading: RecordLayer,
+    transcript: Vec<u8>,
+    seen: Option<Tls>,
+    /// The server's leaf certificate, until its handshake signature has been received.
+    certificate: Vec<u8>,
+    /// The server's request for a client certificate was answered with an empty one.
+    withheld_certificate: bool,
+}
+
+impl<S: Read + Write> Handshake<'_, '_, S> {
+    fn run(&mut self, hello: Vec<u8>) -> io::Result<TlsSession> {
+        let answer = self.exchange_hellos(hello)?;
+        let hello = server_hello(&answer)?;
+        let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
+            return Err(bad("the server chose a version or cipher that was not offered"));
+        };
+        self.seen = Some(Tls { version: version.to_string(), cipher: name, certificate: None });
+        if hello.is_downgraded() {
+            return Err(bad("TLS was downgraded on the way"));
+        }
+        if hello.version != VERSION_1_3 {
+            let next = self.message()?;
+            if next[0] == CERTIFICATE {
+                self.inspect_certificate(&next, false);
+            }
+            return match cipher {
+                _ if hello.version != VERSION_1_2 => {
+                    Err(unsupported("the server does not support TLS 1.2"))
+                }
+                None => Err(unusable_cipher()),
+                Some(cipher) => self.finish_tls12(&hello, cipher),
+            };
+        }
+        let cipher = cipher.ok_or_else(unusable_cipher)?;
+        let (group, theirs) = hello.share();
+        let Some(shared) = self.client.shared(group, theirs) else {
+            return Err(bad("the server's hello does not fit the client's"));
+        };
+        let (handshake, master) = secrets(cipher.hash(), &shared);
+        let keys = |secret: &[u8], label, hash: &[u8]| {
+            TrafficKeys::new(cipher, derive(cipher.hash(), secret, label, hash))
+        };
+        let hash = cipher.hash().digest(&self.transcript);
+        self.reading.change_keys(keys(&handshake, "s hs traffic", &hash))?;
+        let mut writing = keys(&handshake, "c hs traffic", &hash);
+        let mut reply = self.read_server_flight(&keys(&handshake, "s hs traffic", &hash))?;
+        let hash = cipher.hash().digest(&self.transcript);
+        self.reading.change_keys(keys(&master, "s ap traffic", &hash))?;
+        let may_be_refused = !reply.is_empty();
+        self.transcript.extend_from_slice(&reply);
+        reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
+        // Some middleboxes expect a ChangeCipherSpec record here (appendix D.4).
+        let mut records = clear([CHANGE_CIPHER, 3, 3], &[1]);
+        records.extend(writing.seal(HANDSHAKE, &reply));
+        self.stream.write_all(&records)?;
+        Ok(TlsSession {
+            reading: std::mem::take(&mut self.reading),
+            writing: keys(&master, "c ap traffic", &hash),
+            may_be_refused,
+        })
+    }
+
+    /// Sends the ClientHello, repeating it after a HelloRetryRequest, and returns the ServerHello.
+    fn exchange_hellos(&mut self, hello: Vec<u8>) -> io::Result<Vec<u8>> {
+        self.stream.write_all(&clear([HANDSHAKE, 3, 1], &hello))?;
+        self.transcript.clone_from(&hello);
+        let first = self.message()?;
+        let retry = server_hello(&first)?;
+        if !retry.is_retry() {
+            return Ok(first);
+        }
+        let Some((_, cipher)) = retry.cipher() else {
+            return Err(bad("the server chose a cipher that was not offered"));
+        };
+        let cipher = cipher.ok_or_else(unusable_cipher)?;
+        let hash = message(MESSAGE_HASH, &cipher.hash().digest(&hello));
+        let (group, _) = retry.share();
+        let share = self.client.share(group)?;
+        let hello = self.client.hello((group, &share), retry.cookie);
+        self.stream.write_all(&clear([HANDSHAKE, 3, 3], &hello))?;
+        self.transcript = [hash, first, hello].concat();
+        let second = self.message()?;
+        if server_hello(&second)?.is_retry() {
+            Err(bad("a second HelloRetryRequest"))
+        } else {
+            Ok(second)
+        }
+    }
+
+    /// Reads the server's messages up to Finished. Returns an empty Certificate message to send if
+    /// the server requested a client certificate, and otherwise no bytes.
+    fn read_server_flight(&mut self, keys: &TrafficKeys) -> io::Result<Vec<u8>> {
+        let mut answer = Vec::new();
+        loop {
+            let before = self.transcript.len();
+            let next = self.message()?;
+            match next[0] {
+                CERTIFICATE => self.inspect_certificate(&next, true),
+                CERTIFICATE_VERIFY => {
+                    let hash = keys.cipher.hash().digest(&self.transcript[..before]);
+                    let signed = [&[b' '; 64][..], SIGNATURE_CONTEXT, &[0], &hash].concat();
+                    self.verify_signature(&signed, Bytes(&next[4..]), true)?;
+                }
+                CERTIFICATE_REQUEST => {
+                    let context = Bytes(&next[4..]).sized(1).unwrap_or_default();
+                    answer =
+                        message(CERTIFICATE, &[&[context.len() as u8], context, &[0; 3]].concat());
+                }
+                FINISHED if self.client.wants_proof && !self.certificate.is_empty() => {
+                    return Err(bad("the server does not prove that its certificate is its own"));
+                }
+                FINISHED if same(&next[4..], &keys.finished(&self.transcript[..before])) => {
+                    return Ok(answer);
+                }
+                FINISHED => return Err(bad("the handshake was changed on the way")),
+                _ => {}
+            }
+        }
+    }
+
+    fn inspect_certificate(&mut self, message: &[u8], is_tls13: bool) {
+        if let (Some(seen), Some(chain)) = (&mut self.seen, Chain::read(&message[4..], is_tls13)) {
+            let path = (self.client.judge)(&chain);
+            seen.certificate = Some(chain.summary(self.client.name, self.client.now, path));
+            self.certificate = chain.own().whole.to_vec();
+        }
+    }
+
+    /// Verifies the server's signature of `signed`, if the client requires it.
+    ///
+    /// TLS 1.3 does not allow RSA PKCS #1 v1.5 for handshake signatures.
+    fn verify_signature(
+        &mut self,
+        signed: &[u8],
+        mut proof: Bytes<'_>,
+        is_tls13: bool,
+    ) -> io::Result<()> {
+        let certificate = std::mem::take(&mut self.certificate);
+        if !self.client.wants_proof {
+            return Ok(());
+        }
+        let code = proof.number(2);
+        let signature = proof.sized(2).unwrap_or_default();
+        let scheme = SCHEMES.iter().find(|(known, _)| Some(usize::from(*known)) == code);
+        let scheme = scheme.filter(|(_, scheme)| !is_tls13 || !matches!(scheme, Scheme::Pkcs1(_)));
+        let own = X509::read(&certificate);
+        let is_valid = own
+            .zip(scheme)
+            .and_then(|(own, (_, scheme))| own.has_signed(*scheme, signed, signature));
+        match is_valid {
+            Some(true) => Ok(()),
+            Some(false) => Err(bad("the server does not have the key of its certificate")),
+            None => Err(unsupported("the server signs in a way that this client lacks")),
+        }
+    }
+
+    fn message(&mut self) -> io::Result<Vec<u8>> {
+        match self.reading.next(self.stream)? {
+            Some((HANDSHAKE, message)) => {
+                self.transcript.extend_from_slice(&message);
+                Ok(message)
+            }
+            Some(_) => Err(bad("data within the handshake")),
+            None => Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+}
+
+fn unusable_cipher() -> io::Error {
+    unsupported("the server chose a cipher that this client lacks")
+}
+
+fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {
+    let body = message.strip_prefix(&[SERVER_HELLO]).and_then(|body| body.get(3..));
+    body.and_then(ServerHello::read).ok_or_else(|| bad("the server's hello is damaged"))
+}
+
+impl TlsSession {
+    /// Reads the next application data. Returns an empty vector at the end of the stream.
+    ///
+    /// The call can be retried after an I/O error such as a timeout without losing data.
+    pub fn read(&mut self, stream: &mut (impl Read + Write)) -> io::Result<Vec<u8>> {
+        loop {
+            let mut next = self.reading.next(stream);
+            if self.may_be_refused {
+                next = next.map_err(blame_client_certificate);
+            }
+            match next? {
+                None => return Ok(Vec::new()),
+                Some((DATA, data)) => {
+                    self.may_be_refused = false;
+                    return Ok(data);
+                }
+                Some(_) if self.writing.are_old() => {
+                    return Err(unsupported("the server wants to renegotiate"));
+                }
+                Some((_, message)) if message[0] == KEY_UPDATE => {
+                    self.reading.update_keys()?;
+                    if message[4..] == [1] {
+                        let answer = self::message(KEY_UPDATE, &[0]);
+                        stream.write_all(&self.writing.seal(HANDSHAKE, &answer))?;
+                        self.writing = self.writing.next();
+                    }
+                }
+                // Ignore session tickets, because this client never resumes a session.
+                Some(_) => {}
+            }
+        }
+    }
+
+    pub fn write(&mut self, stream: &mut impl Write, text: &[u8]) -> io::Result<()> {
+        let records = text.chunks(TEXT_LEN_MAX).map(|part| self.writing.seal(DATA, part));
+        stream.write_all(&records.collect::<Vec<_>>().concat())
+    }
+
+    pub fn close(&mut self, stream: &mut impl Write) -> io::Result<()> {
+        stream.write_all(&self.writing.seal(ALERT, &[1, CLOSE_NOTIFY]))
+    }
+}

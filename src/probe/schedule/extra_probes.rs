@@ -1,0 +1,83 @@
+//! Extra probes that tell a target's failure from a failure of the agent's own network.
+//!
+//! The schedule tracks which targets responded to their last probe, and how far away they are. When a
+//! target stops responding, it brings forward the probes of a few that did.
+
+use std::time::Duration;
+
+use super::{Job, Schedule};
+use crate::base::units::Distance;
+use crate::model::Mono;
+
+/// How many targets on other hosts are probed when a target does not respond, and how soon.
+const OTHERS: usize = 3;
+pub(super) const OTHERS_WITHIN: Duration = Duration::from_secs(2);
+/// Minimum time between two such probes, however many targets are unresponsive.
+const OTHERS_APART: Duration = Duration::from_millis(200);
+
+impl Schedule {
+    /// Records whether anything responded to a job, and returns the target's distance, or `None` if
+    /// the target is no evidence about the network.
+    ///
+    /// `find_distance` is only called for a new target, and for one that was unresponsive.
+    pub fn note(
+        &mut self,
+        job: &Job,
+        has_responded: bool,
+        find_distance: impl FnOnce() -> Distance,
+    ) -> Option<Distance> {
+        let slot = self.slots[job.place].as_mut()?;
+        let previous = slot.distance?;
+        let was_responsive = std::mem::replace(&mut slot.is_responsive, has_responded);
+        let distance = if was_responsive && !job.is_first { previous } else { find_distance() };
+        slot.distance = Some(distance);
+        self.responsive[previous as usize] -= usize::from(was_responsive);
+        self.responsive[distance as usize] += usize::from(has_responded);
+        Some(distance)
+    }
+
+    /// Returns whether a target at least this far away responded to its last probe, or has had none.
+    pub fn may_answer(&self, distance: Distance) -> bool {
+        self.responsive[distance as usize..].iter().any(|count| *count > 0)
+    }
+
+    /// Brings a target's next probe forward to `at`, if the connection budget of its port allows.
+    pub fn again(&mut self, index: usize, at: Mono) {
+        let Some(slot) = &mut self.slots[index] else {
+            return;
+        };
+        if slot.due.is_none_or(|due| due <= at) {
+            return;
+        }
+        if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
+            slot.has_turn = slot.is_backing_off;
+            self.set_due(index, at);
+        }
+    }
+
+    /// Brings forward probes of other hosts than the job's, unless they are due soon anyway. If one of
+    /// them responds, the agent's network is not to blame for the job's failure.
+    pub fn ask_others(&mut self, job: &Job, now: Mono) {
+        let soon = now.after(OTHERS_WITHIN);
+        let indices = (job.place + 1..self.slots.len()).chain(0..job.place);
+        let witnesses: Vec<usize> =
+            indices.filter(|index| self.is_witness(*index, job)).take(OTHERS).collect();
+        for index in witnesses {
+            let at = self.others_at.max(now);
+            let due = self.slots[index].as_ref().and_then(|slot| slot.due);
+            if at < soon && due.is_some_and(|due| due > soon) {
+                self.again(index, at);
+                self.others_at = at.after(OTHERS_APART);
+            }
+        }
+    }
+
+    /// Returns whether a response from this target would show that the network works.
+    fn is_witness(&self, index: usize, job: &Job) -> bool {
+        let Some(slot) = &self.slots[index] else {
+            return false;
+        };
+        let is_other_host = slot.target.address.host != job.target.address.host;
+        is_other_host && slot.is_responsive && slot.distance.is_some()
+    }
+}

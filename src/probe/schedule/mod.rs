@@ -1,0 +1,456 @@
+//! Decides when each target is probed. This module does no I/O and takes the time as an argument.
+//!
+//! Each target has a fixed grid of ticks: an offset derived from its name, plus whole intervals. The
+//! interval therefore never drifts, however long probes take. A tick that can't start within
+//! [`LATE_MAX`] or half the interval is skipped and counted. A target is never probed twice at once.
+//!
+//! Probes leave the grid for three reasons. A result that differs from the previous one is confirmed
+//! by a few rechecks. If a target does not respond, other hosts are probed early, to tell its failure
+//! from the agent's own. And probes slow down where a firewall may limit the rate of connections.
+
+mod extra_probes;
+mod rate_limit;
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::crypto::sha256;
+use crate::base::units::Distance;
+use crate::model::key::first_64_bits;
+use crate::model::record::{Body, SkipWhy};
+use crate::model::{INTERVAL_MAX, Mono, Name, Target, Want, micros};
+use crate::probe::network_state::host_no;
+pub(crate) use rate_limit::ConnectOutcome;
+use rate_limit::{PortLoad, Ports};
+
+/// Maximum time until the first probe of a new target, however long its interval.
+pub const FIRST_WITHIN: Duration = Duration::from_secs(10);
+/// First probes are spread over [`FIRST_APART`] per new target, but at least over this time.
+const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
+const FIRST_APART: Duration = Duration::from_millis(25);
+/// A tick that is later than this, or than half the interval, is skipped.
+pub const LATE_MAX: Duration = Duration::from_secs(1);
+
+/// The assumed duration of a recheck, unless its timeout is shorter or the last probe took longer.
+const RECHECK_TAKES: Duration = Duration::from_secs(3);
+
+/// A probe that is due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Job {
+    pub target: Arc<Target>,
+    pub due: Mono,
+    pub started: Mono,
+    /// The target has not been probed before.
+    pub is_first: bool,
+    /// The target's retries, as far as the connection budget of its port allows them.
+    pub retries: u32,
+    /// The index of the target's slot in the schedule.
+    pub place: usize,
+    phase: Mono,
+}
+
+#[derive(Debug)]
+struct Slot {
+    target: Arc<Target>,
+    /// Every tick is `phase` plus a multiple of the interval.
+    phase: Mono,
+    /// The time of the next probe; `None` while one is running.
+    due: Option<Mono>,
+    is_first: bool,
+    /// Whether the last probe succeeded.
+    was_ok: bool,
+    /// How far a response from this target proves that the network works; `None` if it proves nothing.
+    distance: Option<Distance>,
+    /// Whether the last probe got any response. True before the first probe.
+    is_responsive: bool,
+    /// The number of rechecks still to be made.
+    rechecks: u32,
+    /// `None` if no connection rate limit can apply to this target.
+    port: Option<PortLoad>,
+    /// The number of consecutive probes that the port refused.
+    refusals: u32,
+    is_backing_off: bool,
+    /// In backoff, `due` is a turn that the port has granted.
+    has_turn: bool,
+    /// The interval that was last recorded, from which managers work out when results are overdue.
+    announced_interval: Duration,
+}
+
+/// The grids of all targets, and the order in which they are due.
+#[derive(Debug, Default)]
+pub struct Schedule {
+    /// A target keeps its index until it is removed. The list never shrinks, because a running job may
+    /// refer to any index.
+    slots: Vec<Option<Slot>>,
+    /// Due times with their slots' indices. An entry that differs from its slot's `due` is obsolete.
+    due: BinaryHeap<Reverse<(Mono, usize)>>,
+    /// The earliest time for the next probe that is brought forward for an unresponsive target.
+    others_at: Mono,
+    /// The number of responsive targets, by distance.
+    responsive: [usize; Distance::ALL.len()],
+    ports: Ports,
+    /// Started and ended targets, skipped ticks and changed intervals that are not recorded yet.
+    events: Vec<Body>,
+}
+
+impl Schedule {
+    /// Replaces the list of targets. `resumed` says that they were already probed before a restart.
+    ///
+    /// Unchanged targets keep their grid and any running probe. A changed target ends and starts again.
+    pub fn replace(&mut self, targets: Vec<Target>, resumed: bool, now: Mono) {
+        let mut old_slots = std::mem::take(&mut self.slots);
+        self.slots.resize_with(targets.len().max(old_slots.len()), || None);
+        let mut old_indices: HashMap<Name, usize> = HashMap::new();
+        for (index, slot) in old_slots.iter().enumerate() {
+            if let Some(slot) = slot {
+                old_indices.insert(slot.target.name.clone(), index);
+            }
+        }
+
+        let mut added = Vec::new();
+        for target in targets.into_iter().map(Arc::new) {
+            if let Some(&index) = old_indices.get(&target.name) {
+                match old_slots[index].take() {
+                    Some(slot) if is_probed_alike(&slot.target, &target) => {
+                        self.slots[index] = Some(Slot { target, ..slot });
+                        continue;
+                    }
+                    Some(slot) => self.events.push(ended_event(&slot.target)),
+                    None => {}
+                }
+            }
+            added.push(target);
+        }
+
+        // Ends come first, so that a renamed target ends before it starts under its new name.
+        self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
+        let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_WITHIN);
+        let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
+        for (slot, target) in free_slots.zip(added) {
+            self.events.push(began_event(&target, target.interval, resumed));
+            *slot = Some(Slot::new(target, spread, now));
+        }
+        self.rebuild_indices();
+    }
+
+    /// Recomputes everything that is derived from the slots.
+    fn rebuild_indices(&mut self) {
+        let mut due = Vec::with_capacity(self.slots.len());
+        let mut loads: HashMap<u64, PortLoad> = HashMap::new();
+        self.responsive = Default::default();
+        for (index, slot) in self.slots.iter().enumerate() {
+            let Some(slot) = slot else { continue };
+            if let Some(at) = slot.due {
+                due.push(Reverse((at, index)));
+            }
+            if let Some(PortLoad { id, .. }) = slot.port {
+                let load = loads.entry(id).or_insert(PortLoad { id, ..PortLoad::default() });
+                load.add_target(slot.target.interval);
+            }
+            if let (true, Some(distance)) = (slot.is_responsive, slot.distance) {
+                self.responsive[distance as usize] += 1;
+            }
+        }
+        self.due = due.into();
+        for slot in self.slots.iter_mut().flatten() {
+            slot.port = slot.port.map(|port| loads[&port.id]);
+        }
+        self.ports.retain(|id| loads.contains_key(&id));
+    }
+
+    /// Returns the number of targets.
+    pub fn count(&self) -> usize {
+        self.slots.iter().flatten().count()
+    }
+
+    /// Returns whether the slot is empty, or holds a target that has not been probed yet.
+    pub fn is_new(&self, index: usize) -> bool {
+        self.slots[index].as_ref().is_none_or(|slot| slot.is_first)
+    }
+
+    /// Returns the earliest due time.
+    pub fn next_at(&self) -> Option<Mono> {
+        self.due.peek().map(|Reverse((at, _))| *at)
+    }
+
+    /// Returns the two earliest due times, in order.
+    pub fn next_two(&self) -> impl Iterator<Item = Mono> {
+        let mut ticks = self.due.iter().map(|tick| tick.0.0);
+        ticks.next().into_iter().chain(ticks.take(2).min())
+    }
+
+    /// Takes the events that have to be recorded.
+    pub fn events(&mut self) -> Vec<Body> {
+        std::mem::take(&mut self.events)
+    }
+
+    /// Takes the next probe, if one is due. Ticks that are too late are skipped, for the given reason.
+    pub fn take(&mut self, now: Mono, reason: SkipWhy) -> Option<Job> {
+        while self.next_at().is_some_and(|due| due <= now) {
+            let Reverse((due, index)) = self.due.pop()?;
+            let slot = match &mut self.slots[index] {
+                Some(slot) if slot.due == Some(due) => slot,
+                _ => continue,
+            };
+            slot.due = None;
+
+            if let Some(until) = slot.port.and_then(|port| self.ports.paused_until(port, now)) {
+                self.skip(index, due, until, SkipWhy::Busy);
+            } else if now > slot.latest_start(due) {
+                self.skip(index, due, now, reason);
+            } else if let Some(until) = slot.wait_for_port(&mut self.ports, now) {
+                self.set_due(index, until);
+            } else {
+                return Some(Job {
+                    target: Arc::clone(&slot.target),
+                    due,
+                    started: now,
+                    is_first: std::mem::take(&mut slot.is_first),
+                    retries: slot.allowed_retries(&self.ports, now),
+                    place: index,
+                    phase: slot.phase,
+                });
+            }
+        }
+        None
+    }
+
+    /// Returns whether the job's target is still scheduled with the same settings.
+    pub fn wanted(&self, job: &Job) -> bool {
+        let Some(slot) = &self.slots[job.place] else {
+            return false;
+        };
+        // A target that was removed and added again has a different phase.
+        slot.due.is_none() && slot.phase == job.phase && is_probed_alike(&slot.target, &job.target)
+    }
+
+    /// Records how the port responded to a job that connected `tries` times. Returns whether that
+    /// reveals a connection rate limit.
+    pub(crate) fn record_connect(
+        &mut self,
+        job: &Job,
+        outcome: ConnectOutcome,
+        tries: u32,
+        now: Mono,
+    ) -> bool {
+        let Some(slot) = &mut self.slots[job.place] else {
+            return false;
+        };
+        let Some(port) = slot.port else {
+            return false;
+        };
+        let is_refused = outcome == ConnectOutcome::Refused;
+        slot.refusals = if is_refused { slot.refusals.saturating_add(1) } else { 0 };
+
+        if outcome == ConnectOutcome::Accepted && self.ports.has_reservations(port, now) {
+            self.end_backoff(port, now);
+        }
+        self.ports.spend(port, tries.saturating_sub(1) as usize, now);
+        self.ports.record(port, outcome, now)
+    }
+
+    /// Makes the targets that wait for their turn on a port due now, since it accepts connections again.
+    fn end_backoff(&mut self, port: PortLoad, now: Mono) {
+        for index in 0..self.slots.len() {
+            let Some(slot) = &mut self.slots[index] else { continue };
+            if slot.is_backing_off && slot.port.is_some_and(|other| other.id == port.id) {
+                slot.is_backing_off = false;
+                if std::mem::take(&mut slot.has_turn) {
+                    self.set_due(index, now);
+                }
+            }
+        }
+    }
+
+    /// Ends a job, and schedules the target's next tick or a recheck before it.
+    pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
+        let index = job.place;
+        let Some(slot) = &mut self.slots[index] else {
+            return;
+        };
+        slot.is_backing_off = slot.needs_backoff(&self.ports, now);
+        let interval = slot.effective_interval(&self.ports, now);
+        if interval != slot.announced_interval {
+            slot.announced_interval = interval;
+            self.events.push(began_event(&slot.target, interval, true));
+        }
+
+        let tick = slot.next_tick(job.due);
+        if let Some(at) = slot.plan_recheck(is_ok, job, tick, now) {
+            if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
+                self.set_due(index, at);
+                return;
+            }
+        }
+        if now > slot.latest_start(tick) {
+            self.skip(index, tick, now, SkipWhy::Busy);
+        } else {
+            self.set_due(index, tick);
+        }
+    }
+
+    /// Ends a job that this host could not carry out. Its tick counts as skipped.
+    pub fn missed(&mut self, job: &Job, now: Mono) {
+        self.skip(job.place, job.due, now, SkipWhy::Host);
+    }
+
+    fn set_due(&mut self, index: usize, due: Mono) {
+        if let Some(slot) = &mut self.slots[index] {
+            slot.due = Some(due);
+            self.due.push(Reverse((due, index)));
+        }
+    }
+
+    /// Skips `due`, and all later ticks that are too late at `now`.
+    fn skip(&mut self, index: usize, due: Mono, now: Mono, why: SkipWhy) {
+        let Some(slot) = &mut self.slots[index] else {
+            return;
+        };
+        slot.has_turn = false;
+        let interval_us = micros(slot.target.interval);
+        let next = slot.next_tick(due);
+        let also_late = micros(now.since(slot.latest_start(next))).div_ceil(interval_us);
+        let target = slot.target.name.clone();
+        self.events.push(Body::Skip { target, count: 1 + also_late, why });
+        self.set_due(index, Mono(next.0 + also_late * interval_us));
+    }
+}
+
+impl Slot {
+    /// Schedules a new target, with its first probe at most `spread` from now.
+    fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
+        let is_loopback = target.address.is_loopback();
+        let proves_network = target.want != Want::Closed && !is_loopback;
+        // A host does not limit connections from itself.
+        let port = if target.kind.uses_tcp() && !is_loopback {
+            Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
+        } else {
+            None
+        };
+        Slot {
+            phase: now.after(offset(&target.name, target.interval)),
+            due: Some(now.after(offset(&target.name, target.interval.min(spread)))),
+            is_first: true,
+            was_ok: true,
+            // The first result corrects this.
+            distance: proves_network.then_some(Distance::Public),
+            is_responsive: true,
+            rechecks: 0,
+            port,
+            refusals: 0,
+            is_backing_off: false,
+            has_turn: false,
+            announced_interval: target.interval,
+            target,
+        }
+    }
+
+    /// Returns the last moment at which the tick `due` may start.
+    fn latest_start(&self, due: Mono) -> Mono {
+        due.after(LATE_MAX.min(self.target.interval / 2))
+    }
+
+    /// Returns the first tick after `due`.
+    fn next_tick(&self, due: Mono) -> Mono {
+        let interval = micros(self.target.interval);
+        match due.0.checked_sub(self.phase.0) {
+            Some(elapsed) => Mono(self.phase.0 + (elapsed / interval + 1) * interval),
+            None => self.phase,
+        }
+    }
+
+    /// Counts a result, and returns when to recheck it before the next `tick`, if at all.
+    ///
+    /// Rechecks follow a result that differs from the previous one, or a first result that is a failure.
+    /// A recheck that could still be running at the tick is left out.
+    fn plan_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
+        let recheck = self.target.recheck;
+        let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;
+        self.rechecks = if has_changed { recheck.times } else { self.rechecks.saturating_sub(1) };
+        if self.rechecks == 0 || recheck.after.is_zero() {
+            return None;
+        }
+
+        let at = job.due.after(recheck.after).max(now);
+        let duration = self.target.timeout.min(RECHECK_TAKES.max(now.since(job.started)));
+        (at < tick && tick.since(at) >= duration).then_some(at)
+    }
+
+    fn allowed_retries(&self, ports: &Ports, now: Mono) -> u32 {
+        let Some(port) = self.port else {
+            return self.target.retries;
+        };
+        if self.is_backing_off {
+            return 0;
+        }
+        // Rechecks tell more than retries, so they get the budget first.
+        let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
+        budget.min(self.target.retries as usize) as u32
+    }
+
+    /// Returns whether the target was refused often enough to be down, on a port that may have banned us.
+    fn needs_backoff(&self, ports: &Ports, now: Mono) -> bool {
+        let is_confirmed =
+            self.refusals >= rate_limit::FAILURES_MIN.max(self.target.recheck.times + 1);
+        is_confirmed && self.port.is_some_and(|port| ports.needs_backoff(port, now))
+    }
+
+    /// Returns until when a due probe has to wait for its port, if it must. In backoff, this reserves
+    /// the port's next turn, or uses the one that was reserved.
+    fn wait_for_port(&mut self, ports: &mut Ports, now: Mono) -> Option<Mono> {
+        let port = self.port?;
+        if !self.is_backing_off {
+            return ports.recovering_until(port, now);
+        }
+        if std::mem::take(&mut self.has_turn) {
+            return None;
+        }
+        let turn = ports.reserve_turn(port, now);
+        self.has_turn = turn > now;
+        self.has_turn.then_some(turn)
+    }
+
+    /// Returns how often the target is really probed, which is less often during pacing and backoff.
+    fn effective_interval(&self, ports: &Ports, now: Mono) -> Duration {
+        let mut interval = self.target.interval;
+        let Some(port) = self.port else {
+            return interval;
+        };
+        if ports.is_paced(port, now) {
+            interval = interval.max(rate_limit::WINDOW);
+        }
+        if self.is_backing_off {
+            interval = interval.max((rate_limit::BACKOFF * port.targets).min(INTERVAL_MAX));
+        }
+        interval
+    }
+}
+
+fn ended_event(target: &Target) -> Body {
+    Body::Ended { target: target.name.clone(), address: target.address.clone() }
+}
+
+fn began_event(target: &Target, interval: Duration, resumed: bool) -> Body {
+    Body::Began { target: target.name.clone(), address: target.address.clone(), interval, resumed }
+}
+
+/// Returns whether two targets are equal apart from their rechecks.
+fn is_probed_alike(a: &Arc<Target>, b: &Arc<Target>) -> bool {
+    if a == b {
+        return true;
+    }
+    let mut adjusted = Target::clone(a);
+    Arc::make_mut(&mut adjusted.terms).recheck = b.recheck;
+    adjusted == **b
+}
+
+/// Spreads names evenly over `range`, by taking the first 64 bits of their hash as a fraction of it.
+fn offset(name: &Name, range: Duration) -> Duration {
+    let hash = u128::from(first_64_bits(&sha256(name.as_str().as_bytes())));
+    Duration::from_micros(((hash * u128::from(micros(range))) >> 64) as u64)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,42 @@
+//! Remembers the targets whose servers accept none of the ciphers that we can use.
+//!
+//! Their certificates can only be read with [`Offer::Full`]. Starting with that offer saves a refused
+//! connection in every probe, which the server would log and a firewall would count. A target is
+//! remembered only while its probes succeed, so the shortcut can't keep a target from recovering.
+
+use std::sync::Mutex;
+
+use crate::base::units::HostPort;
+use crate::model::{Name, Target};
+use crate::net::tls::Offer;
+use crate::sys::threads::lock;
+
+/// Maximum number of remembered targets. Beyond it, the oldest entry is dropped.
+const TARGETS_MAX: usize = 1_000;
+
+static TARGETS: Mutex<Vec<(Name, HostPort)>> = Mutex::new(Vec::new());
+
+/// Returns the offer for the first connection of a probe.
+pub(crate) fn first_offer(target: &Target) -> Offer {
+    if target.script.has_tls() && lock(&TARGETS).iter().any(|entry| is_for(entry, target)) {
+        Offer::Full
+    } else {
+        Offer::Usable
+    }
+}
+
+pub(crate) fn remember(target: &Target) {
+    let mut targets = lock(&TARGETS);
+    if targets.len() == TARGETS_MAX {
+        targets.remove(0);
+    }
+    targets.push((target.name.clone(), target.address.clone()));
+}
+
+pub(crate) fn forget(target: &Target) {
+    lock(&TARGETS).retain(|entry| !is_for(entry, target));
+}
+
+fn is_for((name, address): &(Name, HostPort), target: &Target) -> bool {
+    *name == target.name && *address == target.address
+}

@@ -1,0 +1,539 @@
+//! Probes a TCP target: connects, runs its script, and reports how long that took or why it failed.
+//!
+//! A failed probe is a result, not an error. The reported time includes neither the pauses between
+//! attempts nor closing the connection.
+
+pub(crate) mod interactive;
+pub(crate) mod legacy_tls;
+pub(crate) mod open_connection;
+pub mod script_runner;
+
+use std::io;
+use std::time::Duration;
+
+pub use crate::net::connection::Connection;
+pub use interactive::Call;
+pub use open_connection::Visit;
+
+use crate::base::text::cut;
+use crate::base::units::Reach;
+use crate::model::script::{CertRule, PATIENCE, StartTls};
+use crate::model::{
+    Failure, Mono, Phases, Sample, TEXT_LEN_MAX, Target, Tls, Trust, Want, Why, micros,
+};
+use crate::net::dial::{dial, why_of};
+use crate::net::resolve::Resolver;
+use crate::net::stream::TimedStream;
+use crate::net::tls::Offer;
+use crate::probe::tcp::script_runner::{Talk, TalkStep};
+use crate::sys::clock;
+
+/// The part of the default script timeout that connecting may take, so that a host that is switched
+/// off is noticed as quickly as it is without a script.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Probes a TCP target, with up to `retries` extra attempts, if `reach` allows its address.
+///
+/// `due` is the scheduled start, from which lateness is measured. If the host name has meanwhile
+/// resolved to a different address, the result is discarded and the new address is probed instead.
+/// The caller must close the returned connection gracefully.
+///
+/// # Errors
+///
+/// Fails only if this host is out of file descriptors or memory. A target that is down is a
+/// successful probe with a failed [`Sample`].
+pub fn tcp(
+    resolver: &Resolver,
+    reach: &Reach,
+    target: &Target,
+    retries: u32,
+    due: Mono,
+) -> Result<(Sample, Option<Visit>), String> {
+    let started = clock::mono();
+    let (sample, visit) = once(resolver, reach, target, retries, due)?;
+    if sample.tries == 0 {
+        return Ok((sample, visit));
+    }
+
+    // Only a failed probe waits for the name server.
+    let has_failed = !sample.ok() || visit.is_none();
+    let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
+    let until = clock::mono().after(wait);
+    if !resolver.wait_for_move(&target.address, started, until, has_failed) {
+        return Ok((sample, visit));
+    }
+
+    if let Some(visit) = visit {
+        visit.as_stranger().leave(target.interval);
+    }
+    let (second, visit) = once(resolver, reach, target, retries, clock::mono())?;
+    Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, visit))
+}
+
+/// Like [`tcp`], but uses the addresses that the resolver has now, and ends within the target's
+/// timeout.
+///
+/// If the server refuses the ciphers that we can use, a second connection offers all of them. That
+/// tells a server that works for other clients from one that works for none.
+pub fn once(
+    resolver: &Resolver,
+    reach: &Reach,
+    target: &Target,
+    retries: u32,
+    due: Mono,
+) -> Result<(Sample, Option<Visit>), String> {
+    let probe = Probe { resolver, reach, target, due, started: clock::mono() };
+    let offer = legacy_tls::first_offer(target);
+    let (mut sample, mut visit) = probe.attempt(retries, offer)?;
+    if offer == Offer::Full {
+        if !sample.ok() {
+            legacy_tls::forget(target);
+        }
+        return Ok((sample, visit));
+    }
+
+    // The server has ended this connection, so it needs no graceful close.
+    if visit.take_if(|visit| visit.line.is_offer_refused).is_none() {
+        return Ok((sample, visit));
+    }
+    let (second, visit) = probe.attempt(0, Offer::Full)?;
+    let tries = sample.tries + second.tries;
+    // Without a second connection, the refusal is all that is known about the server.
+    if visit.is_some() {
+        sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
+    }
+    sample.tries = tries;
+    if sample.ok() {
+        legacy_tls::remember(target);
+    }
+    Ok((sample, visit))
+}
+
+/// What the connections of one probe have in common.
+struct Probe<'a> {
+    resolver: &'a Resolver,
+    reach: &'a Reach,
+    target: &'a Target,
+    due: Mono,
+    /// The target's timeout counts from here.
+    started: Mono,
+}
+
+impl Probe<'_> {
+    /// Connects and runs the target's script, in which TLS starts with `offer`.
+    fn attempt(&self, retries: u32, offer: Offer) -> Result<(Sample, Option<Visit>), String> {
+        let target = self.target;
+        let at = clock::wall();
+        let began = clock::mono();
+        let deadline = self.started.after(target.timeout);
+        let connect_deadline = began.after(connect_timeout(target)).min(deadline);
+
+        let endpoint = (&target.address, target.family);
+        let mut dialled = dial(
+            self.resolver,
+            self.reach,
+            endpoint,
+            connect_deadline,
+            retries,
+            open_connection::lose,
+        );
+        if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
+            return Err(failure.text.clone());
+        }
+
+        if target.want == Want::Closed {
+            dialled.require_proof_of_closed_port();
+        }
+
+        let has_host_name = target.address.literal().is_none();
+        let mut sample = Sample {
+            target: target.name.clone(),
+            at,
+            us: 0,
+            phases: Phases {
+                dns: dialled.dns.map(micros),
+                connect: dialled.connect.map(micros),
+                ..Phases::default()
+            },
+            failure: None,
+            tries: dialled.tries,
+            late_us: micros(self.started.since(self.due)),
+            addr: if has_host_name { dialled.addr.map(Box::new) } else { None },
+            network: None,
+            slow_addr: dialled.slow.map(Box::new),
+            tls: None,
+        };
+        let (connection, failure) = check(dialled.outcome, target, offer, deadline, &mut sample);
+        sample.us = micros(clock::mono().since(began).saturating_sub(dialled.paused));
+        if let Some(Failure { why, text }) = failure {
+            sample.failure = Some(Failure { why, text: cut(&text, TEXT_LEN_MAX).to_string() });
+        }
+
+        let (Some(connection), Some(addr)) = (connection, dialled.addr) else {
+            return Ok((sample, None));
+        };
+        Ok((sample, Some(Visit::new(connection, addr, dialled.connect.unwrap_or_default()))))
+    }
+}
+
+fn connect_timeout(target: &Target) -> Duration {
+    let has_default_script_timeout = !target.script.steps.is_empty() && target.timeout == PATIENCE;
+    if has_default_script_timeout { CONNECT_TIMEOUT } else { target.timeout }
+}
+
+/// Compares the outcome of connecting with what the target expects, and runs the script if the port
+/// is open. Timings and TLS details are added to `sample`.
+fn check(
+    outcome: Result<TimedStream, Failure>,
+    target: &Target,
+    offer: Offer,
+    deadline: Mono,
+    sample: &mut Sample,
+) -> (Option<Connection>, Option<Failure>) {
+    let mut connection = match outcome {
+        Err(failure) if is_expected(target.want, failure.why) => return (None, None),
+        Err(failure) => return (None, Some(failure)),
+        Ok(stream) => Connection::new(stream),
+    };
+    connection.offer = offer;
+
+    let address = &target.address;
+    let failure = match target.want {
+        Want::Open if target.script.steps.is_empty() => None,
+        Want::Open => match run_script(&mut connection, target, deadline, sample) {
+            Ok(()) => None,
+            Err(Failure { why, text }) => {
+                Some(Failure { why, text: format!("talk to {address}: {text}") })
+            }
+        },
+        want => {
+            let text = format!("connect to {address}: open, expected {want}");
+            Some(Failure { why: Why::Mismatch, text })
+        }
+    };
+    (Some(connection), failure)
+}
+
+/// Returns whether this failure to connect is what a target that wants a shut port hopes for.
+fn is_expected(want: Want, why: Why) -> bool {
+    match want {
+        Want::Open => false,
+        Want::Refused => why == Why::Refused,
+        Want::Closed => matches!(why, Why::Refused | Why::Timeout | Why::Unreachable | Why::Reset),
+    }
+}
+
+/// Runs the target's script on a new connection.
+fn run_script(
+    connection: &mut Connection,
+    target: &Target,
+    deadline: Mono,
+    sample: &mut Sample,
+) -> Result<(), Failure> {
+    // The end of connecting, or of the TLS handshake. Later phases are measured from here.
+    let mut established = clock::mono();
+    let mut runner = Talk::new(&target.script, established, deadline);
+    connection.stream.deadline = deadline;
+    loop {
+        match runner.next(clock::mono())? {
+            TalkStep::Done => break,
+            TalkStep::Send(_) if connection.leave.knows_better() && runner.is_leaving() => break,
+            TalkStep::Send(bytes) => send(connection, &mut runner, bytes)?,
+            TalkStep::Tls(step) => {
+                let began = clock::mono();
+                let wants_proof = step.cert == CertRule::Trusted;
+                let (details, handshake) = connection.begin(&tls_host(target, step), wants_proof);
+                established = clock::mono();
+                sample.phases.tls = Some(micros(established.since(began)));
+                sample.tls = details.map(Box::new);
+
+                runner.step_done(established);
+                let is_last = runner.next(established) == Ok(TalkStep::Done);
+                judge_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
+            }
+            TalkStep::Read { until } => {
+                connection.stream.deadline = until;
+                let has_received = receive(connection, &mut runner)?;
+                if has_received && sample.phases.first_byte.is_none() {
+                    sample.phases.first_byte = Some(micros(clock::mono().since(established)));
+                }
+            }
+        }
+    }
+    sample.phases.matched = Some(micros(clock::mono().since(established)));
+    Ok(())
+}
+
+/// Returns the host that the certificate must be for; empty if any will do.
+fn tls_host(target: &Target, step: &StartTls) -> String {
+    match target.address.literal() {
+        Some(addr) if step.host.is_empty() && step.cert == CertRule::Trusted => {
+            addr.ip().to_string()
+        }
+        _ => step.host.clone(),
+    }
+}
+
+/// Carries out a `send` step.
+fn send(connection: &mut Connection, runner: &mut Talk<'_>, bytes: &[u8]) -> Result<(), Failure> {
+    if let Some(text) = connection.leave.objection(bytes) {
+        return Err(Failure { why: Why::Mismatch, text: text.to_string() });
+    }
+    let sent = connection.send(bytes);
+    runner.step_done(clock::mono());
+    let Err(send_error) = sent else {
+        return Ok(());
+    };
+
+    // A server that refuses a client may close at once. Its last message says more than the reset.
+    match connection.hear() {
+        Ok(last) if !last.is_empty() => {
+            runner.heard(&last);
+            Ok(())
+        }
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => Err(broken("read", &error)),
+        _ => Err(broken("send", &send_error)),
+    }
+}
+
+/// Reads once and passes the outcome to the runner. Returns whether any data arrived.
+fn receive(connection: &mut Connection, runner: &mut Talk<'_>) -> Result<bool, Failure> {
+    match connection.hear() {
+        Ok(bytes) if bytes.is_empty() => {
+            runner.closed();
+            Ok(false)
+        }
+        Ok(bytes) => {
+            runner.heard(&bytes);
+            Ok(true)
+        }
+        // The runner reports timeouts, since it knows what was expected.
+        Err(error) if why_of(&error) == Why::Timeout => Ok(false),
+        Err(error) => {
+            runner.closed();
+            // An unexpected reply says more than the way in which the connection ended.
+            match runner.next(clock::mono()) {
+                Err(failure) if failure.why == Why::Mismatch => Err(failure),
+                _ => Err(broken("read", &error)),
+            }
+        }
+    }
+}
+
+/// Judges a handshake by the certificate and by how it ended. When nothing is to be said inside
+/// (`is_last`), it need not succeed: the certificate is enough.
+pub(crate) fn judge_tls(
+    seen: Option<&Tls>,
+    handshake: io::Result<()>,
+    rule: CertRule,
+    is_last: bool,
+) -> Result<(), Failure> {
+    let certificate = seen.and_then(|seen| seen.certificate.as_ref());
+    let trust = certificate.and_then(|certificate| certificate.trust);
+    let trust = trust.filter(|trust| rule == CertRule::Trusted && *trust != Trust::Trusted);
+    let flaw = certificate.and_then(|certificate| certificate.flaw);
+    let flaw = flaw.filter(|_| rule != CertRule::Warn).map(|flaw| (Why::Mismatch, flaw.about()));
+    let why = |trust: Trust| if trust.is_unclear() { Why::Unsupported } else { Why::Mismatch };
+    match (handshake, flaw.or(trust.map(|trust| (why(trust), trust.about())))) {
+        (_, Some((why, about))) => Err(Failure { why, text: format!("its certificate {about}") }),
+        (Err(error), _) => {
+            let failure = broken("TLS", &error);
+            match certificate {
+                // Whoever just repeats a certificate gets as far.
+                _ if rule == CertRule::Trusted => Err(failure),
+                Some(_) if failure.why == Why::Unsupported && is_last => Ok(()),
+                Some(_) if failure.why == Why::Unsupported => {
+                    let text =
+                        format!("{}; without a script its certificate is checked", failure.text);
+                    Err(Failure { text, ..failure })
+                }
+                _ => Err(failure),
+            }
+        }
+        (Ok(()), _) if rule != CertRule::Warn && certificate.is_none() => {
+            let text = "its certificate can't be read".to_string();
+            Err(Failure { why: Why::Unsupported, text })
+        }
+        (Ok(()), _) => Ok(()),
+    }
+}
+
+/// The failure of a connection that broke while doing this.
+pub fn broken(doing: &str, error: &io::Error) -> Failure {
+    let why = why_of(error);
+    let cause = match why {
+        Why::Timeout => "timed out".to_string(),
+        _ => crate::base::error::plain(&error.to_string()),
+    };
+    Failure { why, text: format!("{doing}: {cause}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::script::Step;
+    use crate::model::{Certificate, Flaw, Terms, Trust, Wall};
+    use crate::net::dial::RETRY_PAUSE;
+    use std::io::{ErrorKind, Read, Write};
+    use std::net::TcpListener;
+
+    fn target(port: u16) -> Target {
+        Target::new(
+            "t".parse().unwrap(),
+            format!("127.0.0.1:{port}").parse().unwrap(),
+            Terms::every(Duration::from_secs(10), Duration::from_secs(3)),
+        )
+    }
+
+    #[test]
+    fn a_probe_of_an_open_port_succeeds_and_disconnects_cleanly() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = target(listener.local_addr().unwrap().port());
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let mut rest = Vec::new();
+            stream.read_to_end(&mut rest).map(|_| rest.len())
+        });
+        let (sample, visit) =
+            tcp(&Resolver::default(), &Reach::default(), &target, target.retries, clock::mono())
+                .unwrap();
+        visit.unwrap().leave(target.interval);
+        assert!(sample.ok());
+        assert_eq!(sample.tries, 1);
+        assert_eq!(sample.addr, None);
+        assert_eq!(server.join().unwrap().unwrap(), 0);
+    }
+
+    #[test]
+    fn what_was_found_at_an_old_address_does_not_count() {
+        let listener = TcpListener::bind("127.0.0.2:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        for (before, now, why) in [
+            ("127.0.0.3", Ok("127.0.0.2"), None),
+            ("127.0.0.3", Err("Try again"), Some(Why::Refused)),
+            ("127.0.0.2", Err("Try again"), None),
+            ("127.0.0.3", Err("Name does not resolve"), Some(Why::Dns)),
+        ] {
+            let answers = std::sync::Mutex::new(vec![now, Ok(before)]);
+            let resolver = Resolver::with(move |_| {
+                let mut answers = answers.lock().unwrap();
+                let answer = if answers.len() > 1 { answers.pop().unwrap() } else { answers[0] };
+                answer.map(|addr| vec![addr.parse().unwrap()]).map_err(io::Error::other)
+            });
+            let mut target = target(port);
+            target.address = format!("web.example:{port}").parse().unwrap();
+            resolver.resolve(&target.address, clock::mono().after(target.timeout)).unwrap();
+            let due = clock::mono();
+            let (sample, _) = tcp(&resolver, &Reach::default(), &target, 0, due).unwrap();
+            assert_eq!(sample.failure.map(|failure| failure.why), why, "{before} {now:?}");
+        }
+    }
+
+    #[test]
+    fn tls_results_depend_on_handshake_and_certificate() {
+        let ended = |kind: Option<ErrorKind>| kind.map_or(Ok(()), |kind| Err(kind.into()));
+        let (lacks, broken) = (Some(ErrorKind::Unsupported), Some(ErrorKind::InvalidData));
+        let (warn, required, trusted) = (CertRule::Warn, CertRule::Required, CertRule::Trusted);
+        let (none, good) = (None, Some((None, Trust::Trusted)));
+        let bad = Some((Some(Flaw::Expired), Trust::Trusted));
+        let (own, alone) = (Some((None, Trust::SelfSigned)), Some((None, Trust::NoAuthorities)));
+        for (kind, certificate, rule, is_last, why) in [
+            (None, good, warn, false, None),
+            (None, bad, warn, false, None),
+            (None, bad, required, false, Some(Why::Mismatch)),
+            (None, none, warn, false, None),
+            (None, none, required, false, Some(Why::Unsupported)),
+            (lacks, good, required, true, None),
+            (lacks, good, warn, false, Some(Why::Unsupported)),
+            (lacks, bad, required, true, Some(Why::Mismatch)),
+            (lacks, none, warn, true, Some(Why::Unsupported)),
+            (broken, good, warn, true, Some(Why::Mismatch)),
+            (None, own, required, false, None),
+            (None, own, trusted, false, Some(Why::Mismatch)),
+            (None, alone, trusted, false, Some(Why::Unsupported)),
+            (None, bad, trusted, false, Some(Why::Mismatch)),
+            (None, good, trusted, false, None),
+            (None, none, trusted, false, Some(Why::Unsupported)),
+            // The server did not prove that its certificate is its own.
+            (lacks, good, trusted, true, Some(Why::Unsupported)),
+        ] {
+            let certificate = certificate.map(|(flaw, trust)| Certificate {
+                until: Wall(0),
+                from: None,
+                issuer: String::new(),
+                flaw,
+                trust: Some(trust),
+            });
+            let (version, cipher) = (String::new(), String::new());
+            let seen = Tls { version, cipher, certificate };
+            let judged = judge_tls(Some(&seen), ended(kind), rule, is_last);
+            let case = format!("{kind:?} {seen:?} {rule} {is_last}");
+            assert_eq!(judged.err().map(|failure| failure.why), why, "{case}");
+        }
+    }
+
+    /// `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA`, which the client can't use.
+    const CBC_SUITE: [u8; 2] = [0xc0, 0x13];
+
+    /// Answers one ClientHello like a server that has only [`CBC_SUITE`], or without `has_certificate`
+    /// like one that has no cipher at all. Returns whether that suite was offered.
+    fn answer_hello(listener: &TcpListener, has_certificate: bool) -> bool {
+        let (mut stream, _) = listener.accept().unwrap();
+        let mut header = [0; 5];
+        stream.read_exact(&mut header).unwrap();
+        let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
+        stream.read_exact(&mut hello).unwrap();
+        let suites = &hello[73..][..usize::from(u16::from_be_bytes([hello[71], hello[72]]))];
+        let is_offered = suites.chunks(2).any(|suite| suite == CBC_SUITE);
+        let reply = if is_offered && has_certificate {
+            crate::net::tls::tests::server::old_greeting(CBC_SUITE)
+        } else {
+            vec![21, 3, 3, 0, 2, 2, 40]
+        };
+        stream.write_all(&reply).unwrap();
+        is_offered
+    }
+
+    #[test]
+    fn a_refused_handshake_is_retried_with_all_ciphers() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut target = target(listener.local_addr().unwrap().port());
+        target.script.steps.push(Step::Tls(StartTls::default()));
+        for (has_certificate, offers, why) in [
+            (false, &[false, true][..], Some(Why::Mismatch)),
+            (true, &[false, true], None),
+            // The server is now known to need the full offer, until a probe fails.
+            (true, &[true], None),
+            (false, &[true], Some(Why::Mismatch)),
+            (true, &[false, true], None),
+        ] {
+            let sample = std::thread::scope(|scope| {
+                let probe = scope.spawn(|| {
+                    once(&Resolver::default(), &Reach::default(), &target, 0, clock::mono())
+                });
+                for is_full in offers {
+                    assert_eq!(answer_hello(&listener, has_certificate), *is_full);
+                }
+                probe.join().unwrap().unwrap().0
+            });
+            assert_eq!(sample.tries as usize, offers.len());
+            assert_eq!(sample.failure.map(|failure| failure.why), why, "{has_certificate}");
+        }
+    }
+
+    #[test]
+    fn a_closed_port_is_refused() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut target = target(listener.local_addr().unwrap().port());
+        target.retries = 1;
+        drop(listener);
+        let (sample, visit) =
+            tcp(&Resolver::default(), &Reach::default(), &target, target.retries, clock::mono())
+                .unwrap();
+        assert_eq!(sample.failure.unwrap().why, Why::Refused);
+        assert!(visit.is_none());
+        // The time does not include the pause between the two tries.
+        assert_eq!(sample.tries, 2);
+        assert!(sample.us < micros(RETRY_PAUSE), "{}", sample.us);
+    }
+}

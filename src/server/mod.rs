@@ -1,0 +1,213 @@
+//! The `tcpmon-server` program: a TCP test target that can be slow, unresponsive or down on demand.
+//! It keeps no state, so it is safe to kill at any time.
+
+use std::ffi::OsString;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use crate::base::error::{Result, plain};
+use crate::base::keyword::words;
+use crate::base::units::{duration_text, latency_text, parse_duration};
+use crate::model::micros;
+use crate::model::script;
+use crate::net::listen;
+use crate::net::stream::TimedStream;
+use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::clock;
+use crate::sys::log;
+use crate::sys::threads::{self, Pool, STACK_BYTES, Thread};
+
+/// Maximum number of concurrent connections. Further ones wait in the kernel's accept queue.
+const CONNECTIONS_MAX: usize = 1024;
+/// The idle timeout of a connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const READ_LEN: usize = 4096;
+/// Stack size of a listener thread. It is small because a port range may need a thousand threads.
+const LISTENER_STACK_BYTES: usize = 64 * 1024;
+
+/// The command-line definition, used to generate the man page and shell completions.
+pub const PROGRAMS: &[&Program] = &[&PROGRAM];
+
+const PROGRAM: Program = Program {
+    name: "tcpmon-server",
+    about: "A TCP server to monitor, for trying out how failures look.",
+    usage: &["tcpmon-server [OPTION]..."],
+    opts: &[
+        "--listen ADDR[-LASTPORT]  where to listen: IP:PORT, or a range such as \
+         127.0.0.1:9000-9099; port 0 picks a free one; may be repeated (default: 127.0.0.1:65433)",
+        "--mode MODE  what to do with a connection, see below (default: echo)",
+        r"--banner TEXT  what mode banner says; \r \n \t \\ and \xHH stand for bytes (default: tcpmon-server ready\r\n)",
+        "--delay D  wait before each answer (mode close: before closing) (default: 0s)",
+        "--flap UP,DOWN  listen for UP, refuse connections for DOWN, and so on, such as 30s,5s",
+        "--quiet  do not log connections",
+    ],
+    more: "modes:\n  echo    send back what comes\n  banner  send a line at once, then read and ignore what comes\n  silent  read and ignore what comes\n  close   close at once",
+    free_max: 0,
+};
+
+words! {
+    /// What the server does with a connection.
+    pub enum Mode {
+        Echo = "echo",
+        Banner = "banner",
+        Silent = "silent",
+        Close = "close",
+    }
+}
+
+/// The settings that apply to every connection.
+struct Behaviour {
+    mode: Mode,
+    banner: Vec<u8>,
+    /// The delay before each response.
+    delay: Duration,
+    is_quiet: bool,
+}
+
+/// Runs the server. `args` excludes the program name.
+pub fn main(args: Vec<OsString>) -> ExitCode {
+    cli::run(&PROGRAM, args, run)
+}
+
+fn run(args: Args) -> Result<ExitCode, Fail> {
+    let behaviour = Arc::new(Behaviour {
+        mode: args.value("--mode", str::parse)?,
+        banner: args.value("--banner", script::unescape)?,
+        delay: args.value("--delay", parse_duration)?,
+        is_quiet: args.flag("--quiet"),
+    });
+    let flap = args.parsed("--flap", parse_flap)?;
+    let mut addresses = Vec::new();
+    for text in args.all("--listen") {
+        addresses
+            .extend(parse_range(text).map_err(|expected| cli::wrong("--listen", &expected, text))?);
+    }
+    if addresses.is_empty() {
+        addresses = args.value("--listen", parse_range)?;
+    }
+    let listeners = addresses.into_iter().map(listen::bind).collect::<Result<Vec<_>>>()?;
+    let bound = listeners.iter().map(listen::local_addr).collect::<Result<Vec<_>>>()?;
+    for addr in &bound {
+        cli::print(&format!("listening on {addr}\n"));
+    }
+    accept(listeners, &bound, &behaviour, flap)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Accepts connections forever. With `flap`, the listeners alternate between open and closed for
+/// the given durations; established connections are unaffected.
+fn accept(
+    mut listeners: Vec<TcpListener>,
+    bound: &[SocketAddr],
+    behaviour: &Arc<Behaviour>,
+    flap: Option<(Duration, Duration)>,
+) -> Result<()> {
+    let pool = Pool::new("connection", STACK_BYTES, CONNECTIONS_MAX);
+    loop {
+        let stopped = Arc::new(AtomicBool::new(false));
+        let mut threads = Vec::new();
+        for listener in listeners {
+            let stopped = stopped.clone();
+            let pool = pool.clone();
+            let behaviour = behaviour.clone();
+            threads.push(threads::start("listener", LISTENER_STACK_BYTES, move || {
+                listen::serve_until(&stopped, &listener, &pool, move |stream, peer| {
+                    serve(stream, peer, &behaviour)
+                })
+            })?);
+        }
+
+        let (up, down) = flap.unwrap_or((Duration::MAX, Duration::ZERO));
+        clock::sleep(up);
+        for addr in bound {
+            listen::stop(&stopped, *addr);
+        }
+        threads.into_iter().for_each(Thread::join);
+        log::line(format_args!("closed for {}", duration_text(down)));
+        clock::sleep(down);
+        listeners = bound.iter().copied().map(listen::bind).collect::<Result<_>>()?;
+        log::line(format_args!("open for {}", duration_text(up)));
+    }
+}
+
+/// Parses a `--listen` value, which is an address or a port range.
+fn parse_range(text: &str) -> Result<Vec<SocketAddr>, String> {
+    let (first, last) = match text.rsplit_once('-') {
+        Some((first, last)) => (first, last.parse::<u16>().ok()),
+        None => (text, Some(0)),
+    };
+    let (Ok(first), Some(last)) = (first.parse::<SocketAddr>(), last) else {
+        return Err(
+            "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"".to_string()
+        );
+    };
+    let ports = first.port()..=last.max(first.port());
+    Ok(ports.map(|port| SocketAddr::new(first.ip(), port)).collect())
+}
+
+/// Parses a `--flap` value into the up time and the down time.
+fn parse_flap(text: &str) -> Result<(Duration, Duration), String> {
+    let (up, down) = text.split_once(',').ok_or("expected two durations such as \"30s,5s\"")?;
+    Ok((parse_duration(up)?, parse_duration(down)?))
+}
+
+/// Serves one connection and logs how it ended.
+fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
+    let port = stream.local_addr().map_or(0, |addr| addr.port());
+    let began = clock::mono();
+    let ended = match respond(&mut TimedStream::new(stream, began), behaviour) {
+        Ok(()) => "closed".to_string(),
+        Err(error) => plain(&error.to_string()),
+    };
+    if !behaviour.is_quiet {
+        let lasted = latency_text(micros(clock::mono().since(began)));
+        log::line(format_args!("{peer} on port {port}: {ended} after {lasted}"));
+    }
+}
+
+fn respond(stream: &mut TimedStream, behaviour: &Behaviour) -> io::Result<()> {
+    stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+    if matches!(behaviour.mode, Mode::Banner | Mode::Close) {
+        clock::sleep(behaviour.delay);
+    }
+    match behaviour.mode {
+        Mode::Close => return Ok(()),
+        Mode::Banner => stream.write_all(&behaviour.banner)?,
+        Mode::Echo | Mode::Silent => {}
+    }
+    let mut buffer = [0; READ_LEN];
+    loop {
+        let len = stream.read(&mut buffer)?;
+        if len == 0 {
+            return Ok(());
+        }
+        stream.deadline = clock::mono().after(behaviour.delay + IDLE_TIMEOUT);
+        if behaviour.mode == Mode::Echo {
+            clock::sleep(behaviour.delay);
+            stream.write_all(&buffer[..len])?;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn port_ranges_include_both_ends() {
+        let ports = |text| {
+            let ports = parse_range(text).map(|range| range.iter().map(SocketAddr::port).collect());
+            ports.unwrap_or_else(|_| Vec::new())
+        };
+        assert_eq!(ports("127.0.0.1:9000-9002"), [9000, 9001, 9002]);
+        assert_eq!(ports("[::1]:65535-65535"), [65535]);
+        assert_eq!(ports("0.0.0.0:0"), [0]);
+        for bad in ["localhost:1", "127.0.0.1", "127.0.0.1:1-65536", "127.0.0.1:1-x"] {
+            assert!(ports(bad).is_empty(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Checks that managers acknowledge records soon, and show results sooner.
+
+use std::time::Duration;
+
+use super::{Fleet, Found};
+use crate::model::Mono;
+use crate::sys::clock;
+
+/// How long a record may be unacknowledged on a connection that works: a manager syncs good results
+/// every 15 s, and a slow disk takes up to 10 s.
+pub const ACKED_WITHIN: Duration = Duration::from_secs(27);
+/// A manager finds out within this time that its disk works again.
+const TRIED_WITHIN: Duration = Duration::from_secs(10);
+/// How long a board may lack an agent's latest result, whatever the manager's disk does.
+const SHOWN_WITHIN: Duration = Duration::from_secs(12);
+/// How long a connection has to be quick before this is checked, in microseconds.
+const SETTLED_US: u64 = 30_000_000;
+
+impl Fleet {
+    /// Checks that boards have the latest results soon, also while a manager's disk fails or is slow.
+    pub fn look_at_boards(&self) -> Found {
+        let now = clock::mono();
+        for (a, host) in self.agents.iter().enumerate().filter(|(_, host)| host.program.is_some()) {
+            let made = &self.truth.agents[a].made;
+            let due = made.0.values().filter(|made| made.after(SHOWN_WITHIN) <= now).max();
+            for (m, wire) in self.wires[a].iter().enumerate() {
+                let settled = Mono(now.0.saturating_sub(SETTLED_US));
+                let manager = self.managers[m].program.as_ref();
+                let Some(manager) = manager.filter(|_| wire.is_quick_since(settled)) else {
+                    continue;
+                };
+                let latest = manager.latest(&host.name).into_iter();
+                let shown = latest.filter_map(|key| made.0.get(&key)).max();
+                if shown < due {
+                    return Err(format!(
+                        "the latest result of agent {a} on the board of manager {m} is of {shown:?}, and it has told of one of {due:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a manager with a working disk acknowledges records soon, if its connection has
+    /// been quick for a while. This holds even while the agent's disk fails.
+    pub fn look_at_sending(&self) -> Found {
+        let now = clock::mono();
+        for (a, host) in self.agents.iter().enumerate() {
+            let Some(agent) = &host.program else { continue };
+            for (m, wire) in self.wires[a].iter().enumerate() {
+                let acked = |epoch| self.truth.acked_ever.get(&(m, epoch)).copied().unwrap_or(0);
+                let disk = &self.managers[m];
+                let works = disk.disk_fails_until.is_none()
+                    && disk.disk_mended_at.after(TRIED_WITHIN) <= now;
+                let mut ranges = agent.ranges_for(&self.managers[m].name);
+                let current = ranges.pop().map(|(range, _)| range.epoch);
+                let behind = ranges.iter().any(|(range, _)| acked(range.epoch) < range.last);
+                if !works || behind || !wire.is_quick_since(Mono(now.0.saturating_sub(SETTLED_US)))
+                {
+                    continue;
+                }
+                let acked = current.map_or(0, acked);
+                let mut recorded = self.truth.agents[a].recorded.iter().rev();
+                let due = recorded.find(|(at, _)| at.after(ACKED_WITHIN) < now);
+                if let Some((_, due)) = due.filter(|(_, due)| *due > acked) {
+                    return Err(format!(
+                        "agent {a} has recorded {due} long ago, and manager {m}, which is connected, has {acked}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

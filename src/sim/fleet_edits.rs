@@ -1,0 +1,259 @@
+//! Fleets whose file is edited all the time, while their targets fail. Programs are stopped and started again, and
+//! agents are away during edits.
+//!
+//! Afterwards: what a report once said of the past, it still says; what was announced is in it; pages, API and
+//! badges agree with it; and each target has all its results, whatever it was called.
+
+use std::time::Duration;
+
+use super::check::Violation;
+use super::fleet::{AGENTS, Fleet, TARGETS};
+use super::operator::number;
+use super::wire::Quality;
+use crate::manager::history::report::Report;
+use crate::manager::history::uptime::Uptime;
+use crate::manager::history::window::Outage;
+use crate::manager::silences::Ask;
+use crate::manager::simulated::SimManager;
+use crate::model::Wall;
+use crate::model::alert::{AlertEvent, Condition};
+use crate::model::maintenance::Span;
+use crate::model::stats::percent;
+use crate::sys::clock;
+use crate::sys::clock::simulated as time;
+use crate::sys::files::simulated as disk;
+
+const LASTS: Duration = Duration::from_secs(1_000);
+/// Results decide what was before them, but no longer ago than this.
+const DECIDED_WITHIN: Duration = Duration::from_secs(180);
+const LOADED_WITHIN: Duration = Duration::from_secs(3);
+
+type Found = Result<(), String>;
+
+struct Run {
+    fleet: Fleet,
+    /// No agent is away, so no result comes late, and times are exact.
+    is_exact: bool,
+    /// When a manager did not hear one of its agents.
+    cuts: Vec<(usize, Span)>,
+    /// What managers have reported of the time before some moment.
+    reports: Vec<(usize, Report)>,
+}
+
+/// Errors: what does not agree afterwards.
+fn live(seed: u64) -> Found {
+    let (_time, _disk) = (time::start(seed), disk::start());
+    let mut fleet = Fleet::new(seed);
+    fleet.room = u64::MAX;
+    fleet.operator.down_after = &[1, 1, 3, 6];
+    let delay = Duration::from_millis(1);
+    fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
+    let mut run = Run { fleet, is_exact: seed % 2 == 0, cuts: Vec::new(), reports: Vec::new() };
+    run.play().map_err(|wrong| wrong.to_string())?;
+    (0..run.fleet.managers.len()).try_for_each(|m| run.check(m))
+}
+
+impl Run {
+    fn play(&mut self) -> Result<(), Violation> {
+        let end = clock::mono().after(LASTS);
+        while clock::mono() < end {
+            self.rest(60_000)?;
+            self.remember_reports();
+            self.act()?;
+        }
+        self.fleet.operator.delete_exceptions();
+        self.fleet.save_fleet();
+        self.fleet.live(clock::mono().after(DECIDED_WITHIN))?;
+        self.fleet.calm()
+    }
+
+    fn rest(&mut self, most_ms: u64) -> Result<(), Violation> {
+        let rest = Duration::from_millis(self.fleet.dice.below(most_ms));
+        self.fleet.live(clock::mono().after(rest))
+    }
+
+    /// Has one thing happen.
+    fn act(&mut self) -> Result<(), Violation> {
+        let fleet = &mut self.fleet;
+        let [a, m] =
+            [AGENTS, fleet.managers.len()].map(|count| fleet.dice.below(count as u64) as usize);
+        fleet.managers[m].enter();
+        let (now, away) = (clock::wall(), Duration::from_millis(fleet.dice.below(60_000)));
+        let later = clock::mono().after(away);
+        match fleet.dice.below(14) {
+            0 if !self.is_exact => fleet.stop_agent(a, later, false),
+            1 if !self.is_exact => {
+                fleet.cut(a, m, later, true, true);
+                self.cuts.push((m, Span { from: now, until: now.after(away) }));
+            }
+            2 => fleet.stop_manager(m, later, false),
+            3 => fleet.break_fleet(),
+            4..7 => self.edit(now),
+            7..9 => {
+                fleet.operator.edit_exceptions(&mut fleet.dice, now);
+                fleet.save_fleet();
+                // A single window that is loaded after its time changes the past, as it should.
+                fleet.live(clock::mono().after(LOADED_WITHIN))?;
+            }
+            9 => self.silence(m, now.after(away)),
+            _ => self.flip_target()?,
+        }
+        Ok(())
+    }
+
+    /// The first manager configures the agents. Until a second one has loaded the edit, too, results under a new name
+    /// mean nothing to it: they count later, like those of an agent that was cut off.
+    fn edit(&mut self, now: Wall) {
+        let names =
+            |fleet: &Fleet| (0..TARGETS).map(|t| fleet.operator.name(t)).collect::<Vec<_>>();
+        let before = names(&self.fleet);
+        self.fleet.change_fleet();
+        if names(&self.fleet) != before {
+            self.cuts.push((1, Span { from: now, until: now.after(LOADED_WITHIN) }));
+        }
+    }
+
+    /// Silences a target, or lifts all silences.
+    fn silence(&mut self, m: usize, until: Wall) {
+        let name = self.fleet.operator.name(self.fleet.dice.below(TARGETS as u64) as usize);
+        let targets = vec![name.as_str().parse().expect("a name is a pattern")];
+        let silence =
+            Ask::Silence { targets, from: None, until, until_up: false, note: String::new() };
+        let ask = if self.fleet.dice.once_in(4) { Ask::Unsilence(None) } else { silence };
+        self.fleet.managers[m].program.iter().for_each(|manager| manager.mute(&ask));
+    }
+
+    fn flip_target(&mut self) -> Result<(), Violation> {
+        let t = self.fleet.flip_target();
+        // Some outages are so short that it depends on the rules whether they count.
+        if self.fleet.dice.once_in(2) {
+            self.rest(30_000)?;
+            self.fleet.flip(t);
+        }
+        Ok(())
+    }
+
+    fn manager(&self, m: usize) -> &SimManager {
+        self.fleet.managers[m].enter();
+        self.fleet.managers[m].program.as_ref().expect("a manager")
+    }
+
+    /// Asks for reports while no result is under way.
+    fn remember_reports(&mut self) {
+        for m in (0..self.fleet.managers.len()).filter(|_| self.fleet.in_order()) {
+            let manager = self.manager(m);
+            let report = manager.report(manager.now().before(DECIDED_WITHIN));
+            self.reports.push((m, report));
+        }
+    }
+
+    fn check(&self, m: usize) -> Found {
+        let manager = self.manager(m);
+        let report = manager.report(manager.now());
+        let mut earlier = self.reports.iter().filter(|(of, _)| *of == m);
+        let mut told = self.fleet.delivered[m].iter().flat_map(|message| &message.events);
+        earlier
+            .try_for_each(|(_, then)| says_the_same(then, &manager.report(then.until)))
+            .and_then(|()| told.try_for_each(|event| self.is_reported(m, event, &report.outages)))
+            .and_then(|()| is_shown(&report, manager))
+            .and_then(|()| self.has_all_results(&report, manager))
+            .map_err(|wrong| format!("manager {m}: {wrong}"))
+    }
+
+    /// If a message said that an outage is over, the report has to have it.
+    fn is_reported(&self, m: usize, event: &AlertEvent, report: &[Outage]) -> Found {
+        let is_end =
+            event.was.condition == Condition::Down && event.is.condition == Condition::Fine;
+        let Some(t) = number(event.subject.name()).filter(|_| is_end) else { return Ok(()) };
+        let told = Span { from: event.was.since, until: event.is.since };
+        let own = report.iter().filter(|outage| number(&outage.target) == Some(t));
+        let own: Vec<Span> =
+            own.map(|of| Span { from: of.from, until: of.until.unwrap_or(Wall::LAST) }).collect();
+        let is_there = if self.is_exact {
+            // If it left the fleet meanwhile, people heard only of its second part. While it flapped, several
+            // outages were told as one.
+            own.iter().any(|of| of.contains(told.from))
+                && own.iter().any(|of| of.until == told.until)
+        } else {
+            own.iter().any(|of| of.overlap(told).is_some())
+        };
+        if is_there || self.may_lack(m, t, told) {
+            return Ok(());
+        }
+        Err(format!("told {} {told:?}, but the report has {own:?}", event.text))
+    }
+
+    /// Whether a report may differ from what was told of an outage of target `t`.
+    fn may_lack(&self, m: usize, t: usize, told: Span) -> bool {
+        let operator = &self.fleet.operator;
+        let touches = |span: &Span| span.from <= told.until && told.from <= span.until;
+        // What it depends on may turn out later to have failed, too; and so may an anchor.
+        let may_be_suppressed = operator.has_depended(t)
+            || operator.anchored_from.is_some_and(|from| from < told.until);
+        // Late results may have said that the target answered.
+        let was_late = self.cuts.iter().any(|(of, cut)| *of == m && touches(cut));
+        operator.has_left(t)
+            || may_be_suppressed
+            || was_late
+            || operator.excluded.iter().any(touches)
+    }
+
+    /// Each target has one history from its first day on.
+    fn has_all_results(&self, report: &Report, manager: &SimManager) -> Found {
+        if !self.fleet.operator.excluded.is_empty() {
+            return Ok(());
+        }
+        let results = manager.results();
+        for target in &report.targets {
+            let stored = results.iter().filter(|of| number(of) == number(&target.name)).count();
+            let counted = target.all.counted.probes;
+            if counted < stored as u64 {
+                return Err(format!("{} has {counted} of {stored} results", target.name));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Two reports of the same time, of each target that both have.
+fn says_the_same(then: &Report, now: &Report) -> Found {
+    for was in &then.targets {
+        let is = now.targets.iter().find(|is| number(&is.name) == number(&was.name));
+        let differs = |is: &&Uptime| **is != was.all.uptime;
+        if let Some(is) = is.map(|is| &is.all.uptime).filter(differs) {
+            let (name, was) = (&was.name, &was.all.uptime);
+            return Err(format!("until {:?}, {name} had {was:?}, and now has {is:?}", then.until));
+        }
+    }
+    Ok(())
+}
+
+/// Pages, the API and badges say what the report does.
+fn is_shown(report: &Report, manager: &SimManager) -> Found {
+    let mut due: Vec<(String, String)> = Vec::new();
+    for target in report.targets.iter().filter(|target| number(&target.name).is_some()) {
+        let (name, Uptime { known_ms, down_ms, .. }) = (&target.name, &target.all.uptime);
+        let figures = format!(r#""known_ms":{known_ms},"down_ms":{down_ms}}}"#);
+        due.push((format!("/api/v1/targets/{name}"), figures));
+        let part =
+            target.all.uptime.share().hundredths().map(|part| format!(" {} %", percent(part)));
+        due.push((format!("/badge/{name}/uptime.svg"), part.unwrap_or_default()));
+    }
+    let (paths, due): (Vec<String>, Vec<String>) = due.into_iter().unzip();
+    let (outages, answers) = manager.shown(&paths);
+    if outages != report.outages {
+        return Err(format!("report {:#?}, page {outages:#?}", report.outages));
+    }
+    let wrong = due.iter().zip(answers).find(|(due, answer)| !answer.contains(*due));
+    wrong.map_or(Ok(()), |(due, answer)| Err(format!("no {due} in {answer}")))
+}
+
+#[test]
+fn no_edit_changes_what_was_announced() {
+    let from = super::setting("TCPMON_SEED", 1);
+    for seed in from..from + super::setting("TCPMON_EDITED", 3) {
+        if let Err(violation) = live(seed) {
+            panic!("seed {seed}: {violation}");
+        }
+    }
+}

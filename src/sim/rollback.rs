@@ -1,0 +1,129 @@
+//! An agent whose machine is put back to a snapshot with its memory. The memory of a program can't be
+//! copied here. Instead, a stand-in lives through the time that the agent does not know afterwards: it
+//! sends the agent's records to a manager, then others that the agent never made.
+
+use std::time::Duration;
+
+use super::fleet::{Fleet, finding};
+use crate::agent::simulated::{SimAgent, sample};
+use crate::manager::simulated::SimLink;
+use crate::model::record::{Body, Record};
+use crate::model::{Epoch, Mono, Why};
+use crate::net::link::protocol::{Message, Status};
+use crate::sys::clock;
+
+/// Most records that are made in the time between the snapshot and the restore.
+const FORGOTTEN_MAX: u64 = 60;
+/// Most of them that the manager has only heard of.
+const UNSENT_MAX: u64 = 5;
+
+impl Fleet {
+    /// Puts agent `a` back, if it has a session with manager `m`. The session's connection is dead
+    /// then, but the agent does not notice that. The next one begins after `until`.
+    pub fn put_back(&mut self, a: usize, m: usize, until: Mono) {
+        // What the agent says has its host's time.
+        self.agents[a].enter();
+        let hello = self.agents[a].program.as_ref().map(SimAgent::hello);
+        let wire = &self.wires[a][m];
+        let side = wire.agent.as_ref().filter(|_| wire.manager.is_some());
+        let memory = side.and_then(|side| side.session.memory());
+        self.cut(a, m, until, false, true);
+        self.managers[m].enter();
+        let (Some(hello), Some(manager)) = (hello, &self.managers[m].program) else {
+            return;
+        };
+        let link = manager.begin(&self.agents[a].name, &hello);
+        if let (Some((status, lines)), Ok(mut link)) = (memory, link) {
+            let ended = self.stand_in(a, m, &mut link, status, &lines);
+            self.tell(&format!("agent {a} is put back: {ended:?}"));
+            self.managers[m].enter();
+            link.end("put back");
+        }
+    }
+
+    /// A session in which the manager gets `lines`, which are all records of the current run, and
+    /// some that follow.
+    fn stand_in(
+        &mut self,
+        a: usize,
+        m: usize,
+        link: &mut SimLink,
+        mut status: Status,
+        lines: &[u8],
+    ) -> Result<(), String> {
+        let current = status.epochs.last().ok_or("no run")?;
+        let epoch = current.epoch;
+        status.more = true;
+        self.agents[a].enter();
+        let beat = Message::Beat { at: clock::wall(), status: Some(status.clone()) };
+        self.hears(m, link, &beat)?;
+        let said = link.say();
+        self.truth.manager_says(m, said.as_bytes())?;
+        let resumes = said.lines().filter_map(|line| match Message::parse(line.as_bytes()) {
+            Ok(Message::Resume(cursors)) => Some(cursors),
+            _ => None,
+        });
+        let cursor = resumes.flatten().find(|cursor| cursor.epoch == epoch);
+        let mut next = cursor.ok_or("no answer")?.seq + 1;
+        self.hears(m, link, &Message::Epoch(epoch))?;
+        let lines = lines.split(|byte| *byte == b'\n');
+        let first = next;
+        let known = lines.filter_map(|line| Record::parse(line).ok());
+        for record in known.filter(|record| record.seq >= first) {
+            if record.span().first != next {
+                return Err("the manager has only a part of a summary".into());
+            }
+            next = record.seq + 1;
+            self.sends(a, m, link, epoch, &record)?;
+        }
+        for _ in 0..self.dice.below(FORGOTTEN_MAX) {
+            let record = self.forgotten(a, next);
+            next += 1;
+            self.sends(a, m, link, epoch, &record)?;
+        }
+        let current = status.epochs.last_mut().expect("as before");
+        current.last = next - 1 + self.dice.below(UNSENT_MAX);
+        self.agents[a].enter();
+        let beat = Message::Beat { at: clock::wall(), status: Some(status) };
+        self.hears(m, link, &beat)?;
+        self.truth.forgets(m, epoch);
+        link.settle().map_err(|error| error.to_string())
+    }
+
+    /// A result that the agent does not know afterwards.
+    fn forgotten(&mut self, a: usize, seq: u64) -> Record {
+        let target = self.operator.name(self.dice.below(self.truth.up.len() as u64) as usize);
+        let mut found = finding(&target, &self.truth.up, &mut self.dice);
+        if clock::mono() < self.agents[a].silent_until {
+            found = (Duration::from_secs(3), Some(Why::Timeout));
+        }
+        let (takes, why) = found;
+        self.agents[a].enter();
+        let sample = sample(&target, takes, why, Duration::ZERO);
+        Record { seq, at: sample.at, body: Body::Result(sample) }
+    }
+
+    fn hears(&mut self, m: usize, link: &mut SimLink, message: &Message) -> Result<(), String> {
+        let line = message.line();
+        let line = line.trim_end().as_bytes();
+        self.managers[m].enter();
+        link.hear(line).map_err(|error| error.to_string())?;
+        self.truth.manager_hears(m, line);
+        Ok(())
+    }
+
+    fn sends(
+        &mut self,
+        a: usize,
+        m: usize,
+        link: &mut SimLink,
+        epoch: Epoch,
+        record: &Record,
+    ) -> Result<(), String> {
+        let mut line = String::new();
+        record.write(&mut line);
+        self.truth.agent_says(a, m, line.as_bytes(), &mut Some(epoch))?;
+        self.managers[m].enter();
+        link.hear(line.trim_end().as_bytes()).map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,159 @@
+//! A wall clock that ignores sudden steps of the host's clock.
+//!
+//! [`Steady`] normally follows the host's wall clock. When that clock steps relative to the
+//! monotonic clock, the step may be a mistake, so `Steady` continues from its previous time and
+//! adopts the new time only after it has been stable for [`HELD`]. The caller supplies all clock
+//! readings.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::base::units::age_text;
+use crate::model::{Mono, Wall};
+
+/// Differences above this many milliseconds are steps. Smaller ones are routine adjustments.
+const JUMP_MS: u64 = 500;
+/// How long the host's clock must be stable after a step before its time is adopted.
+pub const HELD: Duration = Duration::from_secs(300);
+/// The start of 2025. A clock that shows an earlier time has never been set.
+pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
+/// How far a clock may lag behind the last persisted timestamp and still be trusted.
+const BEHIND_MAX: Duration = Duration::from_secs(60);
+/// Minimum growth of [`Reading::slept_ms`] that indicates that the host was suspended.
+const SLEPT_MS_MIN: u64 = 2_000;
+
+/// A simultaneous reading of the host's clocks.
+#[derive(Debug, Clone, Copy)]
+pub struct Reading {
+    pub wall: Wall,
+    pub mono: Mono,
+    /// The host's uptime that `mono` has not counted, in milliseconds. The monotonic clock may stop
+    /// while the host is suspended.
+    pub slept_ms: u64,
+}
+
+impl Reading {
+    /// Returns the wall time that corresponds to monotonic time 0, in milliseconds.
+    fn zero_ms(&self) -> i64 {
+        signed(self.wall.0) - signed(self.mono.0 / 1000)
+    }
+}
+
+/// A wall clock that is derived from the monotonic clock and an offset.
+#[derive(Debug)]
+pub struct Steady {
+    /// This clock's time at monotonic time 0, in milliseconds.
+    zero_ms: i64,
+    /// While the host's clock is unset, the time that it must reach to count as set.
+    unset_until: Option<Wall>,
+    /// A step that has not been adopted yet: the host clock's [`Reading::zero_ms`], and when it was
+    /// first seen.
+    pending_step: Option<(i64, Mono)>,
+    slept_ms: u64,
+    /// The latest time that [`Steady::now`] has returned.
+    latest: Wall,
+}
+
+/// A change in the relation between the host's clock and the steady clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClockChange {
+    /// The host's clock stepped by this many milliseconds, and is being ignored.
+    Jumped(i64),
+    /// The host's clock agrees with the steady clock again.
+    Back,
+    /// The host's time was adopted, which moved the steady clock by this many milliseconds.
+    Set(i64),
+}
+
+impl Steady {
+    /// Creates a clock from a first reading.
+    ///
+    /// `last_saved` is the latest timestamp that the caller has persisted. If the host's clock is
+    /// far behind it, the clock is assumed not to be set yet, and time continues from `last_saved`.
+    pub fn new(at: Reading, last_saved: Wall) -> Steady {
+        let earliest = last_saved.max(NEVER_SET);
+        let is_unset = at.wall.after(BEHIND_MAX) < earliest;
+        let wall = if is_unset { at.wall.max(last_saved) } else { at.wall };
+        Steady {
+            zero_ms: Reading { wall, ..at }.zero_ms(),
+            unset_until: is_unset.then_some(earliest),
+            pending_step: None,
+            slept_ms: at.slept_ms,
+            latest: Wall(0),
+        }
+    }
+
+    /// Returns the current time.
+    ///
+    /// If the host's clock is adjusted backwards by less than a step, the result pauses instead of
+    /// decreasing, so that a period that has ended stays ended.
+    pub fn now(&mut self, mono: Mono) -> Wall {
+        self.latest = self.latest.max(self.at(mono));
+        self.latest
+    }
+
+    /// Converts a monotonic time to this clock's wall time.
+    pub fn at(&self, mono: Mono) -> Wall {
+        let ms = self.zero_ms.saturating_add(signed(mono.0 / 1000));
+        Wall(u64::try_from(ms).unwrap_or(0))
+    }
+
+    /// Updates this clock from a reading of the host's clocks. Call it about once per second.
+    pub fn look(&mut self, at: Reading) -> Option<ClockChange> {
+        let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
+        if slept_ms >= SLEPT_MS_MIN {
+            // Account for the time spent suspended, which the monotonic clock did not count.
+            self.slept_ms = at.slept_ms;
+            self.zero_ms = self.zero_ms.saturating_add(signed(slept_ms));
+        }
+        let zero_ms = at.zero_ms();
+        let was_just_set = self.unset_until.is_some_and(|until| at.wall >= until);
+        if was_just_set {
+            self.unset_until = None;
+        }
+        let step_ms = zero_ms - self.zero_ms;
+        if step_ms.unsigned_abs() <= JUMP_MS {
+            self.zero_ms = zero_ms;
+            return self.pending_step.take().map(|_| ClockChange::Back);
+        }
+        let since = match self.pending_step {
+            Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
+            _ => at.mono,
+        };
+        let has_held = at.mono.since(since) >= HELD && at.wall >= NEVER_SET;
+        if was_just_set || has_held {
+            self.zero_ms = zero_ms;
+            self.pending_step = None;
+            self.latest = Wall(0);
+            return Some(ClockChange::Set(step_ms));
+        }
+        let already_reported = self.pending_step.is_some();
+        self.pending_step = Some((zero_ms, since));
+        if already_reported { None } else { Some(ClockChange::Jumped(step_ms)) }
+    }
+}
+
+fn signed(ms: u64) -> i64 {
+    i64::try_from(ms).unwrap_or(i64::MAX / 4)
+}
+
+impl fmt::Display for ClockChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            ClockChange::Jumped(ms) => {
+                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let direction = if ms < 0 { "behind" } else { "ahead" };
+                write!(f, "this host's clock is {amount} {direction}, and is ignored for now")
+            }
+            ClockChange::Back => f.write_str("this host's clock is right again"),
+            ClockChange::Set(ms) => {
+                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let direction = if ms < 0 { "back" } else { "forward" };
+                write!(f, "this host's clock is used again: time moves {amount} {direction}")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

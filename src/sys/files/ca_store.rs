@@ -1,0 +1,117 @@
+//! Loads the host's trusted CA certificates from PEM files (RFC 7468), using the same locations as
+//! OpenSSL.
+
+use std::env;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::ErrorKind::{NotFound, PermissionDenied};
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use crate::base::crypto::base64_decode;
+
+/// The CA bundle paths of common systems. The first one that exists is used.
+const CA_BUNDLES: [&str; 8] = [
+    // Debian, Alpine, Arch and OpenWrt.
+    "/etc/ssl/certs/ca-certificates.crt",
+    // Fedora and derivatives.
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    // SUSE.
+    "/etc/ssl/ca-bundle.pem",
+    // FreeBSD.
+    "/usr/local/etc/ssl/cert.pem",
+    // OpenBSD and macOS.
+    "/etc/ssl/cert.pem",
+    // NetBSD.
+    "/etc/openssl/certs/ca-certificates.crt",
+    // DragonFly.
+    "/usr/local/share/certs/ca-root-nss.crt",
+];
+/// Maximum number of bytes read from each file.
+const FILE_BYTES_MAX: u64 = 8 << 20;
+
+/// Returns the CA files and directories with their modification times. The list is empty if the
+/// host has no trust store.
+pub fn places() -> Vec<(PathBuf, Option<SystemTime>)> {
+    let mut paths = Vec::new();
+    if let Some(file) = non_empty_var("SSL_CERT_FILE") {
+        paths.push(PathBuf::from(file));
+    }
+    if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
+        paths.extend(env::split_paths(&directories));
+    }
+    if paths.is_empty() {
+        paths.extend(CA_BUNDLES.iter().map(PathBuf::from).find(|file| file.exists()));
+    }
+    paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
+}
+
+fn non_empty_var(name: &str) -> Option<OsString> {
+    env::var_os(name).filter(|value| !value.is_empty())
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    fs::metadata(path).and_then(|metadata| metadata.modified()).ok()
+}
+
+/// Reads the certificates in `paths` that satisfy `wanted`, and returns them in DER form. Missing,
+/// inaccessible and malformed files are skipped.
+///
+/// # Errors
+///
+/// Fails if a file cannot be opened for another reason, such as running out of file descriptors.
+pub fn authorities(paths: &[PathBuf], wanted: impl Fn(&[u8]) -> bool) -> io::Result<Vec<Vec<u8>>> {
+    let files = paths.iter().flat_map(|path| match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
+        Err(_) => vec![path.clone()],
+    });
+    let mut found = Vec::new();
+    for file in files {
+        let file = match File::open(file) {
+            Err(error) if matches!(error.kind(), NotFound | PermissionDenied) => continue,
+            file => file?,
+        };
+        let mut text = String::new();
+        for line in BufReader::new(file.take(FILE_BYTES_MAX)).split(b'\n').map_while(io::Result::ok)
+        {
+            match String::from_utf8_lossy(&line).trim() {
+                "-----BEGIN CERTIFICATE-----" => text.clear(),
+                "-----END CERTIFICATE-----" => {
+                    let mut certificate = Vec::new();
+                    let is_valid = base64_decode(text.as_bytes(), &mut certificate);
+                    // CA directories contain each certificate under several names.
+                    if is_valid && wanted(&certificate) && !found.contains(&certificate) {
+                        found.push(certificate);
+                    }
+                }
+                line => text.push_str(line),
+            }
+        }
+    }
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn authorities_are_read_from_files_and_directories() {
+        let dir = tempfile::tempdir().unwrap();
+        let pem = |text: &str| {
+            format!("-----BEGIN CERTIFICATE-----\r\n{text}\r\n-----END CERTIFICATE-----\r\n")
+        };
+        let (file, more) = (dir.path().join("file"), dir.path().join("more"));
+        fs::create_dir(&more).unwrap();
+        let text =
+            ["# One\n", &pem("AQ==\n"), "more text\n", &pem("Ag=="), &pem("?"), &pem("Aw==")];
+        fs::write(&file, [&b"Soci\xe9t\xe9\n"[..], text.concat().as_bytes()].concat()).unwrap();
+        fs::write(more.join("a.0"), pem("BAQE\nBAQE")).unwrap();
+        fs::write(more.join("b.0"), pem("Ag==")).unwrap();
+        let missing = dir.path().join("missing");
+        let found = authorities(&[file, missing, more], |certificate| certificate != [3]).unwrap();
+        assert_eq!(found, [vec![1], vec![2], vec![4; 6]]);
+    }
+}

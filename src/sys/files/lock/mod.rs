@@ -1,0 +1,195 @@
+//! An exclusive lock on a data directory. The kernel releases the lock however the process ends, so
+//! it cannot become stale.
+//!
+//! On Linux, the lock is a Unix socket named `lock` in the directory. A socket that refuses
+//! connections was left by a dead process and can be replaced. To stop two processes from replacing
+//! it at once, each first binds an abstract socket (see unix(7)) named after the directory's device
+//! and inode. Any user can bind that name, so a process that holds only the abstract socket is
+//! ignored after a timeout. On file systems without sockets, the abstract socket is the only lock.
+//!
+//! On macOS and the BSDs, the file `lock` is opened and locked atomically with `O_EXLOCK` (see
+//! open(2)). On Windows, it is opened with sharing disabled.
+
+use std::io;
+use std::path::Path;
+
+use crate::base::error::{Context, Error, Result};
+
+/// The control socket's name in the data directory.
+pub const CONTROL: &str = "control";
+
+pub use system::{DirLock, is_on};
+
+/// Locks an existing directory. Fails without blocking if another process holds the lock.
+pub fn lock(dir: &Path) -> Result<DirLock> {
+    match try_lock(dir)? {
+        Some(lock) => Ok(lock),
+        None => {
+            let dir = super::shown(dir);
+            Err(Error::new(format!(
+                "data directory {dir} is in use by another process: stop it, or give another --data"
+            )))
+        }
+    }
+}
+
+/// Locks an existing directory, or returns `None` if another process holds the lock.
+pub fn try_lock(dir: &Path) -> Result<Option<DirLock>> {
+    match system::acquire(dir) {
+        Ok(lock) => Ok(Some(lock)),
+        Err(cause) if system::is_contended(&cause) => Ok(None),
+        Err(cause) => Err(cause).context(|| format!("lock data directory {}", dir.display())),
+    }
+}
+
+/// Returns whether any process holds the lock on `dir`. A missing directory is not locked.
+pub fn is_locked(dir: &Path) -> Result<bool> {
+    Ok(dir.is_dir() && try_lock(dir)?.is_none())
+}
+
+#[cfg(target_os = "linux")]
+mod system {
+    use super::{CONTROL, Path, io};
+    use std::fs::{self, Permissions};
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
+    use std::os::unix::net::{SocketAddr, UnixDatagram, UnixListener, UnixStream};
+    use std::time::Duration;
+
+    use crate::sys::clock;
+
+    const LOCK: &str = "lock";
+    /// How long to wait for the holder of the abstract socket to bind the socket in the directory.
+    const BIND_TIMEOUT: Duration = Duration::from_secs(1);
+    const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+    /// A lock on a directory, which is released when dropped.
+    #[derive(Debug)]
+    pub struct DirLock {
+        name: Option<UnixListener>,
+        socket: Option<UnixDatagram>,
+    }
+
+    /// Returns whether `held` still locks the directory that `dir` currently refers to.
+    pub fn is_on(held: &DirLock, dir: &Path) -> bool {
+        if held.socket.is_some() {
+            // If we are out of file descriptors and cannot check, assume that nothing has changed.
+            return UnixDatagram::unbound()
+                .map_or(true, |socket| socket.connect(dir.join(LOCK)).is_ok());
+        }
+        // Without a socket in the directory, compare the device and inode in the abstract name.
+        let held_address = held.name.as_ref().and_then(|name| name.local_addr().ok());
+        let held_name = held_address.as_ref().and_then(SocketAddr::as_abstract_name);
+        abstract_address(dir).is_ok_and(|current| current.as_abstract_name() == held_name)
+    }
+
+    fn abstract_address(dir: &Path) -> io::Result<SocketAddr> {
+        let metadata = fs::metadata(dir)?;
+        if !metadata.is_dir() {
+            return Err(io::ErrorKind::NotADirectory.into());
+        }
+        let name = format!("tcpmon-lock-{:x}-{:x}", metadata.dev(), metadata.ino());
+        SocketAddr::from_abstract_name(name)
+    }
+
+    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
+        let address = abstract_address(dir)?;
+        let deadline = clock::mono().after(BIND_TIMEOUT);
+        let name = loop {
+            let bound = UnixListener::bind_addr(&address);
+            if has_listener(dir) {
+                return Err(io::ErrorKind::AddrInUse.into());
+            }
+            match bound {
+                Err(error) if is_contended(&error) && clock::mono() < deadline => {
+                    clock::sleep(POLL_INTERVAL)
+                }
+                bound => break bound,
+            }
+        };
+        match (name, bind(&dir.join(LOCK))) {
+            (Err(error), Err(_)) => Err(error),
+            (name, socket) => Ok(DirLock { name: name.ok(), socket: socket.ok() }),
+        }
+    }
+
+    /// Binds the lock socket, replacing one that a dead process has left behind.
+    fn bind(path: &Path) -> io::Result<UnixDatagram> {
+        if fs::symlink_metadata(path).is_ok_and(|metadata| metadata.file_type().is_socket()) {
+            fs::remove_file(path)?;
+        }
+        let socket = UnixDatagram::bind(path)?;
+        fs::set_permissions(path, Permissions::from_mode(0o600))?;
+        Ok(socket)
+    }
+
+    /// Returns whether a process in any network namespace is listening on the directory's lock or
+    /// control socket. Earlier releases bind only the control socket.
+    fn has_listener(dir: &Path) -> bool {
+        let lock = UnixDatagram::unbound().and_then(|socket| socket.connect(dir.join(LOCK)));
+        lock.is_ok() || UnixStream::connect(dir.join(CONTROL)).is_ok()
+    }
+
+    pub fn is_contended(cause: &io::Error) -> bool {
+        cause.kind() == io::ErrorKind::AddrInUse
+    }
+}
+
+#[cfg(any(
+    windows,
+    target_vendor = "apple",
+    target_os = "freebsd",
+    target_os = "netbsd",
+    target_os = "openbsd",
+    target_os = "dragonfly"
+))]
+mod system {
+    use super::{Path, io};
+    use std::fs::{File, OpenOptions};
+
+    /// A lock on a directory, which is released when dropped.
+    pub type DirLock = File;
+
+    /// Returns whether `held` still locks the directory that `dir` currently refers to. This is
+    /// always true on Windows, where a disk that is in use cannot be unmounted.
+    pub fn is_on(held: &DirLock, dir: &Path) -> bool {
+        #[cfg(unix)]
+        {
+            use std::os::unix::fs::MetadataExt;
+            let (Ok(current), Ok(held)) = (std::fs::metadata(dir.join("lock")), held.metadata())
+            else {
+                return false;
+            };
+            current.dev() == held.dev() && current.ino() == held.ino()
+        }
+        #[cfg(not(unix))]
+        {
+            let _ = (held, dir);
+            true
+        }
+    }
+
+    pub fn acquire(dir: &Path) -> io::Result<DirLock> {
+        let mut options = OpenOptions::new();
+        options.write(true).create(true).truncate(false);
+        #[cfg(windows)]
+        std::os::windows::fs::OpenOptionsExt::share_mode(&mut options, 0);
+        // `O_NONBLOCK | O_EXLOCK`, as defined in `<fcntl.h>` on these systems.
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, 0x4 | 0x20);
+        options.open(dir.join("lock"))
+    }
+
+    /// Returns whether the error means that another process holds the lock. On Windows, 32 is
+    /// `ERROR_SHARING_VIOLATION` from `<winerror.h>`.
+    pub fn is_contended(cause: &io::Error) -> bool {
+        if cfg!(windows) {
+            cause.raw_os_error() == Some(32)
+        } else {
+            cause.kind() == io::ErrorKind::WouldBlock
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,473 @@
+//! File system helpers: size-limited reads, atomic replacement, the data directory and its lock,
+//! key files and random bytes.
+//!
+//! Replacement is crash-safe: after a crash, a file has either its complete old content or its
+//! complete new content.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use crate::base::crypto::base64_encode;
+use crate::base::error::{Context, Error, Result};
+use crate::base::json::{self, Field};
+use crate::base::units::size_text;
+use crate::model::key::Identity;
+use crate::model::{Name, Wall};
+use crate::sys::clock;
+use crate::sys::log;
+
+pub mod ca_store;
+#[cfg(not(test))]
+pub mod disk;
+mod lock;
+mod mount_watch;
+mod procfs;
+mod reserved;
+mod run_as_owner;
+mod secret;
+mod temp_dir;
+mod token;
+
+use disk::FileMode;
+
+/// Maximum size of an identity file.
+const ID_BYTES_MAX: usize = 128;
+/// Maximum size of a state file, which is enough to describe a million segments.
+const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// How long to wait for another editor's lock file before treating it as stale.
+const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+const EDIT_LOCK_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const HOST_NAME_BYTES_MAX: usize = 4096;
+
+pub use disk::FileFacts as Stamp;
+pub use lock::{CONTROL, DirLock, is_locked, is_on, lock, try_lock};
+pub use mount_watch::{check_own, stay};
+pub use procfs::{boot_id, files_max, up_ms, write_process};
+pub use reserved::{keep_surely, load_surely};
+pub use run_as_owner::{Deed, Owner, begin, is_trusted, typed};
+pub use secret::{Holder, KeyFile, read_keys, secret, write_keys};
+pub use temp_dir::TempDir;
+pub use token::{read_token, read_url};
+
+/// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.
+pub fn read_bounded(path: &Path, max: usize) -> Result<Vec<u8>> {
+    let bytes = read_start(path, max)?;
+    if bytes.len() > max {
+        let path = path.display();
+        let limit = size_text(max as u64);
+        return Err(Error::new(format!("read {path}: larger than {limit}")));
+    }
+    Ok(bytes)
+}
+
+/// Reads up to `max + 1` bytes of a file, so that the caller can tell whether it exceeds `max`.
+pub fn read_start(path: &Path, max: usize) -> Result<Vec<u8>> {
+    let operation = || format!("read {}", path.display());
+    let file = disk::open(path).context(operation)?;
+    let limit = (max as u64).saturating_add(1);
+    let size = disk::look_at_open(&file).map_or(0, |metadata| metadata.bytes.min(limit));
+    // The extra byte lets `read_to_end` detect the end of the file without reallocating.
+    let mut bytes = Vec::with_capacity(size as usize + 1);
+    file.take(limit).read_to_end(&mut bytes).context(operation)?;
+    Ok(bytes)
+}
+
+/// Reads and parses a state file that only this program writes.
+///
+/// Returns `None` if the file is missing or corrupt. A corrupt file is renamed to `*.bad` and
+/// logged, with `description` naming the expected content.
+///
+/// # Errors
+///
+/// Fails if the file cannot be read. Its content may still be valid, so it is left in place.
+pub fn read_own<T>(
+    path: &Path,
+    max: usize,
+    description: &str,
+    parse: impl FnOnce(&[u8]) -> Option<T>,
+) -> Result<Option<T>> {
+    if stamp(path).is_none() {
+        return Ok(None);
+    }
+    let bytes = read_start(path, max)?;
+    let parsed = if bytes.len() <= max { parse(&bytes) } else { None };
+    if parsed.is_none() {
+        let aside = set_aside(path)?;
+        let path = path.display();
+        log::line(format_args!(
+            "read {path}: not {description}; the damaged file is kept as {aside}"
+        ));
+    }
+    Ok(parsed)
+}
+
+/// Reads a value from a JSON file. Returns `None` if the file does not exist.
+pub fn load<T: Field>(path: &Path) -> Result<Option<T>> {
+    if stamp(path).is_none() {
+        return Ok(None);
+    }
+    let bytes = read_bounded(path, FILE_BYTES_MAX)?;
+    let operation = || format!("read {}", path.display());
+    let value = json::parse(&bytes).context(operation)?;
+    T::read(&value).map(Some).context(operation)
+}
+
+/// Reads a value from a JSON state file. Returns `None` if the file is missing or corrupt; a
+/// corrupt file is renamed and logged, with `description` naming the expected content.
+pub fn load_own<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+    read_own(path, FILE_BYTES_MAX, description, |bytes| T::read(&json::parse(bytes).ok()?).ok())
+}
+
+/// Atomically replaces a file with `value`, serialized as one line of JSON.
+pub fn keep(path: &Path, value: &impl Field) -> Result<()> {
+    replace(path, (value.json() + "\n").as_bytes())
+}
+
+/// Formats a path for messages, expanding `.` to the current directory.
+pub fn shown(path: &Path) -> String {
+    let expanded = if path == Path::new(".") { std::env::current_dir().ok() } else { None };
+    expanded.as_deref().unwrap_or(path).display().to_string()
+}
+
+pub fn is_dir(path: &Path) -> bool {
+    disk::look(path).is_ok_and(|metadata| metadata.is_dir)
+}
+
+/// Returns whether `path` exists. A path that cannot be inspected is assumed to exist.
+pub fn exists(path: &Path) -> bool {
+    !disk::look(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
+/// Returns whether this process can open the file for writing.
+pub fn may_change(path: &Path) -> bool {
+    fs::OpenOptions::new().append(true).open(path).is_ok()
+}
+
+/// Returns whether `path` is an executable file.
+pub fn is_program(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && has_execute_bit(&metadata))
+}
+
+#[cfg(unix)]
+fn has_execute_bit(metadata: &fs::Metadata) -> bool {
+    std::os::unix::fs::MetadataExt::mode(metadata) & 0o111 != 0
+}
+
+#[cfg(not(unix))]
+fn has_execute_bit(_: &fs::Metadata) -> bool {
+    true
+}
+
+/// Atomically and durably replaces a file, making it accessible only to its owner.
+///
+/// The content is written to a temporary file in the same directory, which is fsynced and renamed
+/// over `path`; then the directory is fsynced. If `path` is a symlink, its target is replaced. If
+/// writing fails, the old file is untouched and the temporary file is removed.
+pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
+    replace_as(path, bytes, FileMode::Owner)
+}
+
+/// Atomically replaces a user's file with `after`, provided that it still contains `before`.
+///
+/// Returns `false` if the file has changed, so concurrent edits cannot overwrite each other. A
+/// missing file counts as empty. An existing file keeps its permissions.
+pub fn save(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
+    let real = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
+    let name = real.file_name().unwrap_or_default().to_string_lossy();
+
+    // Creating this file takes the lock. A killed process leaves it behind, hence the timeout.
+    let lock = real.with_file_name(format!(".{name}.lock"));
+    let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
+    while fs::File::create_new(&lock)
+        .is_err_and(|error| error.kind() == io::ErrorKind::AlreadyExists)
+    {
+        if clock::mono() > deadline {
+            remove(&lock)?;
+        }
+        clock::sleep(EDIT_LOCK_POLL_INTERVAL);
+    }
+
+    let is_unchanged = (!exists(path) && before.is_empty())
+        || read_bounded(path, before.len()).is_ok_and(|current| current == before);
+    let saved = if is_unchanged { replace_as(path, after, FileMode::AsBefore) } else { Ok(()) };
+    let _ = remove(&lock);
+    saved.map(|()| is_unchanged)
+}
+
+/// Writes a file without fsync, for data that does not need to survive a power cut.
+pub fn jot(path: &Path, bytes: &[u8]) -> Result<()> {
+    disk::create(path)
+        .and_then(|mut file| file.write_all(bytes))
+        .context(|| format!("write {}", path.display()))
+}
+
+fn replace_as(path: &Path, bytes: &[u8], mode: FileMode) -> Result<()> {
+    replace_atomically(path, bytes, mode).context(|| format!("write {}", path.display()))
+}
+
+fn replace_atomically(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
+    let path = match fs::symlink_metadata(path) {
+        Ok(metadata) if metadata.is_symlink() && !is_trusted(path) => {
+            return Err(io::Error::other(
+                "it is another user's link: name the file that it leads to",
+            ));
+        }
+        Ok(metadata) if metadata.is_symlink() => fs::canonicalize(path)?,
+        _ => path.to_path_buf(),
+    };
+    let temp = temp_path_for(&path)?;
+    let written = write_new(&temp, &path, bytes, mode).and_then(|()| disk::rename(&temp, &path));
+    if let Err(cause) = written {
+        // Report the original error even if the cleanup fails too.
+        let _ = disk::remove(&temp);
+        return Err(cause);
+    }
+    sync_parent(&path)
+}
+
+/// Creates, writes and fsyncs the file `path`, which is going to replace `old`.
+fn write_new(path: &Path, old: &Path, bytes: &[u8], mode: FileMode) -> io::Result<()> {
+    let mut file = disk::create_new(path, old, mode)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+/// Returns a unique temporary path in the same directory as `path`, so that renaming it does not
+/// cross file systems.
+fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
+    let Some(name) = path.file_name() else {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a file's name"));
+    };
+    let mut temp = OsString::from(".");
+    temp.push(name);
+    temp.push(format!(".{:016x}.tmp", clock::random()));
+    Ok(path.with_file_name(temp))
+}
+
+/// Removes the temporary files of interrupted replacements, ignoring errors. No other process may
+/// be writing to the directory.
+pub fn remove_leftovers(dir: &Path) {
+    for name in names_in(dir).unwrap_or_default() {
+        if name.starts_with('.') && name.ends_with(".tmp") {
+            let _ = remove(&dir.join(name));
+        }
+    }
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+    disk::sync_dir(parent.unwrap_or(Path::new(".")))
+}
+
+/// Returns the storage quota for `dir` in bytes: `allowed`, capped at three quarters of the disk's
+/// total size. The quota does not depend on how much of the disk is free.
+pub fn room_in(dir: &Path, allowed: u64) -> u64 {
+    disk::size(dir).map_or(allowed, |size| allowed.min(size / 4 * 3))
+}
+
+/// Returns at least `bytes` bytes of filler lines for reserving disk space. Record readers skip
+/// these lines, and their content is random so that file system compression cannot eliminate them.
+pub fn placeholder(bytes: usize) -> String {
+    let mut text = Vec::with_capacity(bytes + 1024);
+    let mut random = [0; 720];
+    while text.len() < bytes {
+        for chunk in random.chunks_mut(8) {
+            chunk.copy_from_slice(&clock::random().to_le_bytes());
+        }
+        text.extend_from_slice(b"{\"base\":\"");
+        base64_encode(&random, &mut text);
+        text.extend_from_slice(b"\"}\n");
+    }
+    String::from_utf8(text).expect("base64 is valid UTF-8")
+}
+
+/// Creates a directory and any missing parents with mode 0700 on Unix. Existing directories are
+/// left unchanged.
+pub fn ensure_dir(path: &Path) -> Result<()> {
+    disk::make_dirs(path).context(|| format!("create directory {}", path.display()))
+}
+
+/// Creates the data directory if necessary and locks it. Logs a warning if other users can access
+/// it.
+pub fn take_dir(dir: &Path) -> Result<DirLock> {
+    ensure_dir(dir).map_err(|error| Error::new(format!("{error}: give another --data")))?;
+    let lock = lock(dir)?;
+    let metadata = fs::metadata(dir).ok();
+    if let Some(mode) = metadata.and_then(|metadata| secret::open_to_others(dir, &metadata)) {
+        let dir = shown(dir);
+        log::line(format_args!(
+            "data directory {dir}: others may enter it (mode {mode:o}): chmod 700 {dir}"
+        ));
+    }
+    Ok(lock)
+}
+
+/// Renames a corrupt file to `*.bad` so that it can be inspected later, and returns the new path.
+fn set_aside(path: &Path) -> Result<String> {
+    let mut aside = path.as_os_str().to_owned();
+    aside.push(".bad");
+    let aside = PathBuf::from(aside);
+    disk::rename(path, &aside).context(|| format!("set {} aside", path.display()))?;
+    Ok(aside.display().to_string())
+}
+
+pub fn remove_dir(path: &Path) -> Result<()> {
+    fs::remove_dir_all(path).context(|| format!("remove {}", path.display()))
+}
+
+/// Removes a file. Succeeds if the file does not exist.
+pub fn remove(path: &Path) -> Result<()> {
+    match disk::remove(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(error).context(|| format!("remove {}", path.display()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns a file's modification time, or `None` if it is unavailable.
+pub fn modified(path: &Path) -> Option<Wall> {
+    let stamp = disk::look(path).ok()?.modified?;
+    let since = stamp.duration_since(SystemTime::UNIX_EPOCH).ok()?;
+    u64::try_from(since.as_millis()).ok().map(Wall)
+}
+
+/// Lists the entries of a directory, treating a missing directory as empty. Names that are not
+/// UTF-8 are skipped, because tcpmon never creates them.
+pub fn names_in(dir: &Path) -> Result<Vec<String>> {
+    match disk::names(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        names => names.context(|| format!("read {}", dir.display())),
+    }
+}
+
+/// Returns the host name from the kernel (on Linux) or the environment, or `fallback` if neither
+/// provides a valid name.
+pub fn host_name(fallback: &str) -> Name {
+    let kernel = read_bounded(Path::new("/proc/sys/kernel/hostname"), HOST_NAME_BYTES_MAX);
+    let kernel = kernel.ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let names = kernel.into_iter().chain(
+        ["HOSTNAME", "COMPUTERNAME"].into_iter().filter_map(|name| std::env::var(name).ok()),
+    );
+    let mut valid = names.filter_map(|name| name.trim().parse().ok());
+    valid.next().unwrap_or_else(|| fallback.parse().expect("the fallback is a valid name"))
+}
+
+/// Loads the identity from the file `id` in a data directory, creating it on first use.
+///
+/// If the file is corrupt, it is restored from `id.copy`. If it is missing, a new identity is
+/// generated even if the copy exists: deleting `id` is how users give a cloned directory its own.
+pub fn own_identity(dir: &Path) -> Result<Identity> {
+    let path = dir.join("id");
+    let copy_path = dir.join("id.copy");
+    let mut stored = None;
+    let mut stored_copy = None;
+    if exists(&path) {
+        stored_copy = read_own(&copy_path, ID_BYTES_MAX, "an id", parse_identity)?;
+        stored = read_own(&path, ID_BYTES_MAX, "an id", parse_identity)?;
+    }
+    let identity = match stored.as_ref().or(stored_copy.as_ref()) {
+        Some(identity) => identity.clone(),
+        None => Identity::new(secret()?),
+    };
+
+    for (path, stored) in [(copy_path, stored_copy), (path, stored)] {
+        if stored.is_none_or(|stored| stored.id != identity.id) {
+            let hint = "a first start needs this file: make room for it, or give another --data";
+            replace(&path, identity.line().as_bytes())
+                .map_err(|error| Error::new(format!("{error}; {hint}")))?;
+        }
+    }
+    Ok(identity)
+}
+
+fn parse_identity(bytes: &[u8]) -> Option<Identity> {
+    std::str::from_utf8(bytes).ok()?.trim_end().parse().ok()
+}
+
+/// Returns a file's metadata, or `None` if it is unavailable. Comparing two stamps shows whether
+/// the file was modified or replaced in between.
+pub fn stamp(path: &Path) -> Option<Stamp> {
+    disk::look(path).ok()
+}
+
+/// Returns the data directory of `program` (`agent` or `manager`), without creating it.
+///
+/// The first of these that is available is used:
+///
+/// - `given`, the value of `--data`
+/// - `$STATE_DIRECTORY`
+/// - the installed service's directory, if this user can read it
+/// - `%LOCALAPPDATA%\tcpmon\PROGRAM`
+/// - `$XDG_STATE_HOME/tcpmon/PROGRAM`
+/// - `~/.local/state/tcpmon/PROGRAM`
+pub fn data_dir(program: &str, given: Option<&str>) -> Result<PathBuf> {
+    data_dir_in(program, given, |name| match std::env::var_os(name) {
+        None if name == "STATE_DIRECTORY" => service_dir(program).map(PathBuf::into_os_string),
+        value => value,
+    })
+}
+
+/// Returns the installed service's data directory, if it exists and this user can read it.
+pub fn service_dir(program: &str) -> Option<PathBuf> {
+    let dir = PathBuf::from(format!("/var/lib/tcpmon-{program}"));
+    fs::read_dir(&dir).is_ok().then_some(dir)
+}
+
+/// Returns the shell command that starts the service under this host's init system.
+pub fn start_service(program: &str) -> String {
+    if is_dir("/run/openrc".as_ref()) {
+        format!("rc-service tcpmon-{program} start")
+    } else {
+        format!("systemctl start tcpmon-{program}")
+    }
+}
+
+/// Returns whether the service's data directory exists but is inaccessible to this user.
+pub fn is_service_closed(program: &str) -> bool {
+    let dir = format!("/var/lib/tcpmon-{program}");
+    fs::read_dir(&dir).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+}
+
+fn data_dir_in(
+    program: &str,
+    given: Option<&str>,
+    env: impl Fn(&str) -> Option<OsString>,
+) -> Result<PathBuf> {
+    let env_path = |name: &str| {
+        let value = env(name).filter(|value| !value.is_empty())?;
+        Some(PathBuf::from(value))
+    };
+    match given {
+        Some("") => return Err(Error::new("expected a directory after --data, found none")),
+        Some(dir) => return Ok(PathBuf::from(dir)),
+        None => {}
+    }
+    // systemd passes multiple directories as a colon-separated list.
+    if let Some(dir) = env_path("STATE_DIRECTORY") {
+        let first = dir.to_str().and_then(|dirs| dirs.split(':').next()).map(PathBuf::from);
+        return Ok(first.unwrap_or(dir));
+    }
+    let base = env_path("LOCALAPPDATA")
+        // The XDG Base Directory Specification requires relative paths to be ignored.
+        .or_else(|| env_path("XDG_STATE_HOME").filter(|dir| dir.has_root()))
+        .or_else(|| env_path("HOME").map(|home| home.join(".local").join("state")));
+    let Some(base) = base else {
+        let variable = if cfg!(windows) { "LOCALAPPDATA" } else { "HOME" };
+        return Err(Error::new(format!(
+            "no place for the data directory: give --data DIR or set {variable}"
+        )));
+    };
+    Ok(base.join("tcpmon").join(program))
+}
+
+#[cfg(test)]
+pub mod simulated;
+#[cfg(test)]
+pub use simulated as disk;
+
+#[cfg(test)]
+mod tests;

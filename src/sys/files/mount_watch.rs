@@ -1,0 +1,111 @@
+//! Watches the data directory, whose disk may be removed and reattached, or mounted only after the
+//! program has started.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::{DirLock, ID_BYTES_MAX, disk, is_on, parse_identity, read_bounded, shown, try_lock};
+use crate::base::error::{Error, Result};
+use crate::model::Id;
+use crate::sys::clock;
+use crate::sys::log;
+use crate::sys::threads::{self, STACK_BYTES};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts a thread that holds `lock` and watches the data directory of the program with this `id`.
+///
+/// The program keeps running while the directory is missing. When the directory returns, the thread
+/// locks it again and calls `on_return`. If a disk with a different identity is mounted over the
+/// directory, the program restarts with the data on that disk.
+pub fn stay(
+    dir: &Path,
+    mut lock: DirLock,
+    id: Id,
+    on_return: impl Fn() -> Result<()> + Send + 'static,
+) -> Result<()> {
+    let original_device = device(dir);
+    let dir = dir.to_path_buf();
+    let watch = move || {
+        loop {
+            clock::sleep(POLL_INTERVAL);
+            let found = if is_on(&lock, &dir) { None } else { read_id(&dir) };
+            let name = shown(&dir);
+            match found {
+                Some(found) if found == id => {}
+                Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
+                    log::line(format_args!("a disk was mounted at {name}: starting again"));
+                    exit_with(&restart(&dir));
+                }
+                _ => continue,
+            }
+            match try_lock(&dir) {
+                Ok(Some(again)) => lock = again,
+                Ok(None) => {
+                    exit_with(&format!("data directory {name} is in use by another process"))
+                }
+                Err(_) => continue,
+            }
+            match on_return() {
+                Ok(()) => log::line(format_args!("data directory {name} is back")),
+                Err(error) => log::line(error),
+            }
+        }
+    };
+    threads::start("data", STACK_BYTES, watch).map(drop)
+}
+
+/// Returns the number of the device that holds `dir`.
+fn device(dir: &Path) -> Option<u64> {
+    disk::look(dir).ok().map(|found| found.device)
+}
+
+/// Returns the device of the file system on which the directory's own file system is mounted.
+fn parent_device(dir: &Path) -> Option<u64> {
+    let own = device(dir);
+    // The ancestors of a relative or symlinked path are not the real parent directories.
+    let canonical = dir.canonicalize().ok()?;
+    canonical.ancestors().skip(1).map(device).find(|device| *device != own).flatten()
+}
+
+fn exit_with(reason: &dyn std::fmt::Display) -> ! {
+    log::line(reason);
+    std::process::exit(1);
+}
+
+/// Fails if `dir` belongs to an identity other than `id`. This happens when the program's disk has
+/// been unmounted, exposing another data directory at the mount point.
+pub fn check_own(dir: &Path, id: Id) -> Result<()> {
+    match read_id(dir) {
+        Some(found) if found != id => {
+            Err(Error::new(format!("data directory {} is another one now", shown(dir))))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn read_id(dir: &Path) -> Option<Id> {
+    let bytes = read_bounded(&dir.join("id"), ID_BYTES_MAX).ok()?;
+    parse_identity(&bytes).map(|identity| identity.id)
+}
+
+/// Re-executes this program in the current process. Returns only on failure.
+#[cfg(unix)]
+fn restart(dir: &Path) -> Error {
+    use std::ffi::OsString;
+    use std::os::unix::process::CommandExt;
+    let executable = std::env::current_exe().unwrap_or_else(|_| "/proc/self/exe".into());
+    let mut args: Vec<OsString> = std::env::args_os().skip(1).collect();
+    // An invitation is single-use, so restart as a normal agent instead of joining again.
+    if args.first().is_some_and(|first| first == "join") {
+        args = vec!["--data".into(), dir.into()];
+    }
+    let cause = std::process::Command::new(executable).args(args).exec();
+    Error::new(format!("start again: {cause}"))
+}
+
+/// Returns an error: without `exec`, restarting is left to the service manager.
+#[cfg(not(unix))]
+fn restart(_: &Path) -> Error {
+    Error::new("it has to be started again")
+}

@@ -1,0 +1,53 @@
+//! State files that can be updated even when the disk is full.
+//!
+//! Each file has a preallocated spare. If the file cannot be replaced for lack of space, the new
+//! value overwrites the first line of the spare, which then takes precedence on loading. The next
+//! successful save clears that line.
+
+use std::path::{Path, PathBuf};
+
+use super::{
+    FILE_BYTES_MAX, disk, load_own, placeholder, read_bounded, read_start, replace, stamp,
+};
+use crate::base::error::Result;
+use crate::base::json::{self, Field};
+
+/// A spare file is allocated with twice the size of the value plus this many bytes.
+const SPARE_BYTES_MIN: usize = 16 * 1024;
+
+/// Saves a value as JSON, falling back to the spare file if the disk is full. Returns `true` if the
+/// value was written to `path`, and `false` if it was written to the spare.
+pub fn keep_surely(path: &Path, value: &impl Field) -> Result<bool> {
+    let text = value.json() + "\n";
+    let spare = spare_path(path);
+    if let Err(error) = replace(path, text.as_bytes()) {
+        if error.is_of_full_disk() && disk::overwrite(&spare, text.as_bytes()).is_ok() {
+            return Ok(false);
+        }
+        return Err(error);
+    }
+
+    // Leave a large enough spare with an empty first line, so that loading uses the main file.
+    if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
+        let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
+        let _ = replace(&spare, filler.as_bytes());
+    } else if read_start(&spare, 0).is_ok_and(|first| first != b"\n") {
+        let _ = disk::overwrite(&spare, b"\n");
+    }
+    Ok(true)
+}
+
+/// Loads a value from the spare file if that holds one, and otherwise from `path`. Returns `None`
+/// if the file is missing or corrupt; `description` names the expected content in the log.
+pub fn load_surely<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+    let spare = read_bounded(&spare_path(path), FILE_BYTES_MAX).unwrap_or_default();
+    let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    match json::parse(line).ok().and_then(|value| T::read(&value).ok()) {
+        Some(value) => Ok(Some(value)),
+        None => load_own(path, description),
+    }
+}
+
+fn spare_path(path: &Path) -> PathBuf {
+    path.with_extension("spare")
+}

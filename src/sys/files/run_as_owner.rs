@@ -1,0 +1,379 @@
+//! Drops root privileges for work in directories that another user controls.
+//!
+//! Root must not follow a path that another user can modify, or give that user its terminal. Work
+//! in such a directory, for example a service's data directory, is therefore outcome by a process
+//! running as the directory's owner. A planted symlink then grants no extra access, and new files
+//! belong to the right user.
+//!
+//! The standard library can only set the user of a program that it executes, and cannot create a
+//! session. So root runs this program again, through `setsid` if there is a terminal. The new
+//! process first enters the directory, which the owner may be unable to reach from outside (as with
+//! systemd's `DynamicUser=`), and then re-executes itself as the owner. None of this applies
+//! outside Unix.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf, absolute};
+use std::process::{Child, Command, Stdio, exit};
+
+use crate::base::error::{Context, Error, ErrorKind, Result, plain};
+use crate::base::text;
+use crate::sys::threads::{self, STACK_BYTES, Thread};
+
+#[cfg(not(unix))]
+use non_unix as system;
+pub use system::is_trusted;
+#[cfg(unix)]
+use unix as system;
+
+/// The first argument of a child that runs a command for root and must exit when its parent does.
+const CHILD_MARKER: &str = "@attend";
+/// The exit code with which a child reports `Ok(None)`.
+const EXIT_NOT_FOUND: i32 = 3;
+/// The exit code with which a child reports that it was denied access.
+const EXIT_PERMISSION_DENIED: i32 = 4;
+/// Maximum number of bytes of a line that are buffered when relaying a child's output.
+const PART_BYTES_MAX: u64 = 1 << 20;
+
+/// The output of a file operation, or `None` if it found nothing.
+pub type DeedResult = Result<Option<Vec<u8>>>;
+
+/// A named operation on a path and an input. The name lets a child process run the operation.
+pub struct Deed(pub &'static str, pub fn(&Path, &[u8]) -> DeedResult);
+
+impl Deed {
+    /// Runs the operation. If this process is root and another user controls `path`, the operation
+    /// runs in a child process as that user.
+    pub fn on(&self, path: &Path, input: &[u8]) -> DeedResult {
+        let Some(owner) = Owner::of(path) else {
+            return (self.1)(path, input);
+        };
+        let mut child = owner.start(&[self.0.into(), path.into()])?;
+        if let Some(mut stdin) = child.stdin.take() {
+            // If the child has already exited, its stderr explains why.
+            let _ = stdin.write_all(input);
+        }
+        let outcome =
+            child.wait_with_output().context(|| "wait for another process".to_string())?;
+        let message = String::from_utf8_lossy(&outcome.stderr);
+        match (outcome.status.code(), message.trim_end()) {
+            (Some(0), _) => Ok(Some(outcome.stdout)),
+            (Some(EXIT_NOT_FOUND), _) => Ok(None),
+            (Some(EXIT_PERMISSION_DENIED), message) => Err(Error::new(format!(
+                "{message} to user {}, who owns {}: give it to that user, or move it",
+                owner.uid,
+                owner.dir.display()
+            ))),
+            (_, message) => Err(Error::new(message)),
+        }
+    }
+
+    /// Runs the operation in the child process, as the owner of `path`, and returns the exit code.
+    fn run_in_child(&self, path: &Path) -> i32 {
+        let mut input = Vec::new();
+        // Treat special files as missing, because opening a FIFO would block.
+        let is_pipe = path.exists() && !path.is_file() && !path.is_dir();
+        let outcome = match Owner::of(path) {
+            Some(owner) => Err(owner.take_over(&[self.0.into(), owner.rest.display().to_string()])),
+            None if is_pipe => Ok(None),
+            None => {
+                let read = io::stdin().read_to_end(&mut input);
+                read.context(|| "read the request".to_string()).and_then(|_| (self.1)(path, &input))
+            }
+        };
+        match outcome {
+            Ok(Some(answer)) => i32::from(io::stdout().write_all(&answer).is_err()),
+            Ok(None) => EXIT_NOT_FOUND,
+            Err(error) => {
+                let _ = writeln!(io::stderr(), "{error}");
+                if error.kind() == ErrorKind::PermissionDenied { EXIT_PERMISSION_DENIED } else { 1 }
+            }
+        }
+    }
+}
+
+/// A non-root user who controls what a path resolves to.
+#[derive(Debug)]
+pub struct Owner {
+    pub uid: u32,
+    gid: u32,
+    /// The directory on the path that this user controls.
+    dir: PathBuf,
+    /// The rest of the path, relative to that directory.
+    pub rest: PathBuf,
+}
+
+impl Owner {
+    /// Translates `path` for use by the owner's process, which runs in the owner's directory.
+    pub fn sees(&self, path: &Path) -> PathBuf {
+        let resolved = match Owner::of(path) {
+            Some(other) => other.dir.join(other.rest),
+            None => absolute(path).unwrap_or_else(|_| path.to_path_buf()),
+        };
+        resolved.strip_prefix(&self.dir).map_or_else(|_| resolved.clone(), Path::to_path_buf)
+    }
+
+    /// Continues the current command as the owner, with the given arguments. Returns only on
+    /// failure.
+    pub fn take_over(&self, args: &[String]) -> Error {
+        if has_terminal() {
+            let mut child_args = vec![OsString::from(CHILD_MARKER)];
+            child_args.extend(std::env::args_os().skip(1));
+            match self.start(&child_args) {
+                Ok(child) => exit(relay_output(child)),
+                Err(error) => return error,
+            }
+        }
+        let moved = std::env::set_current_dir(&self.dir).and_then(|()| std::env::current_dir());
+        let error = match moved {
+            // The owner has replaced the directory with a symlink.
+            Ok(dir) if dir != self.dir => io::ErrorKind::NotADirectory.into(),
+            Ok(_) => self.exec_as_owner(args),
+            Err(error) => error,
+        };
+        let dir = self.dir.display();
+        let cause = plain(&error.to_string());
+        Error::new(format!("act as user {} in {dir}: {cause}", self.uid))
+    }
+
+    /// Spawns this program with piped standard streams and no controlling terminal.
+    fn start(&self, args: &[OsString]) -> Result<Child> {
+        let executable = std::env::current_exe().context(|| "find this program".to_string())?;
+        let mut command = if has_terminal() {
+            let mut setsid = Command::new("setsid");
+            setsid.arg(&executable);
+            setsid
+        } else {
+            Command::new(&executable)
+        };
+        command.args(args);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.spawn().map_err(|error| {
+            let uid = self.uid;
+            let cause = plain(&error.to_string());
+            let instead = typed(&format!("sudo -u '#{uid}'"));
+            Error::new(format!(
+                "start setsid, which keeps this terminal from user {uid}: {cause}; instead, type: {instead}"
+            ))
+        })
+    }
+}
+
+/// Returns whether a child would inherit a terminal, either as a standard stream or as `/dev/tty`.
+fn has_terminal() -> bool {
+    let streams =
+        [io::stdin().is_terminal(), io::stdout().is_terminal(), io::stderr().is_terminal()];
+    File::open("/dev/tty").is_ok() || streams.contains(&true)
+}
+
+/// Returns this process's command line with `prefix` (such as `sudo`) prepended, for use in a hint.
+pub fn typed(prefix: &str) -> String {
+    let words: Vec<String> =
+        std::env::args_os().filter(|word| word != CHILD_MARKER).map(quote_if_needed).collect();
+    format!("{prefix} {}", words.join(" "))
+}
+
+fn quote_if_needed(word: OsString) -> String {
+    let word = word.to_string_lossy();
+    if word.contains(|c: char| " *?&;$'\"".contains(c)) {
+        format!("{word:?}")
+    } else {
+        word.into_owned()
+    }
+}
+
+/// Handles the internal arguments that root passes when it delegates work. Every program calls this
+/// first.
+///
+/// If `args` names one of `operations`, this runs it and exits. Otherwise it returns, leaving only
+/// the ordinary arguments in `args`.
+pub fn begin(args: &mut Vec<OsString>, operations: &[Deed]) {
+    if args.first().is_some_and(|word| word == CHILD_MARKER) {
+        args.remove(0);
+        let _ = threads::start("stdin", STACK_BYTES, || {
+            let _ = io::stdin().read_to_end(&mut Vec::new());
+            exit(1);
+        });
+    }
+    let operation =
+        args.first().and_then(|word| operations.iter().find(|operation| operation.0 == word));
+    if let (Some(operation), Some(path)) = (operation, args.get(1)) {
+        exit(operation.run_in_child(path.as_ref()));
+    }
+}
+
+/// Relays a child's output with terminal control characters escaped, and returns its exit code.
+fn relay_output(mut child: Child) -> i32 {
+    // The child exits when its stdin is closed, so keep it open.
+    let _stdin = child.stdin.take();
+    let mut stdout = child.stdout.take().expect("stdout is piped");
+    let mut stderr = child.stderr.take().expect("stderr is piped");
+    let stderr_thread =
+        threads::start("stderr", STACK_BYTES, move || copy_escaped(&mut stderr, &mut io::stderr()));
+    copy_escaped(&mut stdout, &mut io::stdout());
+    let _ = stderr_thread.map(Thread::join);
+    child.wait().ok().and_then(|status| status.code()).unwrap_or(1)
+}
+
+fn copy_escaped(from: &mut dyn Read, to: &mut dyn Write) {
+    let mut from = BufReader::new(from);
+    let mut line = Vec::new();
+    while from.by_ref().take(PART_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|len| len > 0) {
+        let text = text::escape_lines(&String::from_utf8_lossy(&line));
+        if to.write_all(text.as_bytes()).and_then(|()| to.flush()).is_err() {
+            return;
+        }
+        line.clear();
+    }
+}
+
+#[cfg(unix)]
+mod unix {
+    use std::fs::{self, Metadata};
+    use std::os::fd::OwnedFd;
+    use std::os::unix::fs::MetadataExt;
+    use std::os::unix::net::UnixStream;
+    use std::os::unix::process::CommandExt;
+
+    use super::*;
+
+    /// The environment variables passed to the owner's process. Others might contain root's
+    /// secrets.
+    const INHERITED_VARIABLES: [&str; 6] = ["PATH", "TERM", "TZ", "LANG", "LC_ALL", "NO_COLOR"];
+    /// Maximum number of symlinks followed in one path, as on Linux.
+    const LINKS_MAX: usize = 40;
+
+    /// Returns this process's user ID. The standard library has no `geteuid`, so this inspects the
+    /// owner of a new socket.
+    fn uid() -> io::Result<u32> {
+        let (socket, _) = UnixStream::pair()?;
+        Ok(File::from(OwnedFd::from(socket)).metadata()?.uid())
+    }
+
+    /// Returns whether it is safe to use a file that the user did not name explicitly.
+    ///
+    /// The file must belong to the current user, root or the user who invoked `sudo`; otherwise it
+    /// may have been planted. A symlink owned by root is judged by its target.
+    pub fn is_trusted(path: &Path) -> bool {
+        let metadata = fs::symlink_metadata(path);
+        let is_roots_link =
+            metadata.as_ref().is_ok_and(|metadata| metadata.is_symlink() && metadata.uid() == 0);
+        let metadata = if is_roots_link { fs::metadata(path) } else { metadata };
+        let (Ok(owner), Ok(me)) = (metadata.map(|metadata| metadata.uid()), uid()) else {
+            return false;
+        };
+        let is_sudo_user =
+            me == 0 && std::env::var("SUDO_UID").is_ok_and(|uid| uid == owner.to_string());
+        owner == me || owner == 0 || is_sudo_user
+    }
+
+    impl Owner {
+        /// Returns the user who controls what `path` resolves to, or `None` if this process is not
+        /// root or no other user does.
+        ///
+        /// The path is resolved as the kernel would, up to the first component that another user
+        /// can replace.
+        pub fn of(path: &Path) -> Option<Owner> {
+            if uid().ok()? != 0 {
+                return None;
+            }
+            // The unresolved components form a stack, with the next one on top.
+            let mut remaining = reversed_components(&absolute(path).ok()?);
+            let mut dir = PathBuf::new();
+            let mut links_followed = 0;
+            while let Some(part) = remaining.pop() {
+                let next = dir.join(&part);
+                match fs::symlink_metadata(&next) {
+                    _ if part == ".." => _ = dir.pop(),
+                    Ok(metadata) if metadata.is_dir() => dir = next,
+                    Ok(metadata)
+                        if metadata.is_symlink()
+                            && find_controlling_user(&dir, &part).is_none() =>
+                    {
+                        if links_followed == LINKS_MAX {
+                            return None;
+                        }
+                        links_followed += 1;
+                        remaining.extend(reversed_components(&fs::read_link(next).ok()?));
+                    }
+                    _ => {
+                        remaining.push(part);
+                        break;
+                    }
+                }
+            }
+            let (owner_dir, metadata) =
+                find_controlling_user(&dir, remaining.last().unwrap_or(&".".into()))?;
+            let rest = dir
+                .strip_prefix(&owner_dir)
+                .ok()?
+                .join(remaining.iter().rev().collect::<PathBuf>());
+            let rest = if rest.as_os_str().is_empty() { ".".into() } else { rest };
+            // Never run with root's group, which could grant more access than the user has.
+            let gid = if metadata.gid() == 0 { metadata.uid() } else { metadata.gid() };
+            Some(Owner { uid: metadata.uid(), gid, dir: owner_dir, rest })
+        }
+
+        /// Re-executes this program as the owner with the given arguments. Returns only on failure.
+        pub(super) fn exec_as_owner(&self, args: &[String]) -> io::Error {
+            if let Ok(executable) = std::env::current_exe() {
+                let _ = self.exec(&executable, args);
+            }
+            // The owner may be unable to enter the directory that holds the executable.
+            self.exec(Path::new("/proc/self/exe"), args)
+        }
+
+        fn exec(&self, executable: &Path, args: &[String]) -> io::Error {
+            let marker = std::env::args_os().nth(1).filter(|word| word == CHILD_MARKER);
+            let variables =
+                INHERITED_VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+            let mut command = Command::new(executable);
+            command.args(marker).args(args).env_clear().envs(variables);
+            command.uid(self.uid).gid(self.gid).exec()
+        }
+    }
+
+    fn reversed_components(path: &Path) -> Vec<OsString> {
+        path.iter().rev().map(OsString::from).collect()
+    }
+
+    /// Finds a non-root user who can replace `entry` in `dir`. Returns the directory that the user
+    /// controls, and metadata that identifies the user.
+    ///
+    /// This is the owner of the nearest ancestor that does not belong to root or, in a shared
+    /// directory such as `/tmp`, the owner of the entry itself.
+    fn find_controlling_user(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
+        for ancestor in dir.ancestors() {
+            match fs::metadata(ancestor) {
+                Ok(metadata) if metadata.uid() != 0 => {
+                    return Some((ancestor.to_path_buf(), metadata));
+                }
+                _ => {}
+            }
+        }
+
+        let is_shared = fs::metadata(dir).is_ok_and(|metadata| metadata.mode() & 0o022 != 0);
+        let entry = fs::symlink_metadata(dir.join(entry)).ok()?;
+        if is_shared && entry.uid() != 0 { Some((dir.to_path_buf(), entry)) } else { None }
+    }
+}
+
+#[cfg(not(unix))]
+mod non_unix {
+    use super::*;
+
+    pub fn is_trusted(_: &Path) -> bool {
+        true
+    }
+
+    impl Owner {
+        pub fn of(_: &Path) -> Option<Owner> {
+            None
+        }
+
+        pub(super) fn exec_as_owner(&self, _: &[String]) -> io::Error {
+            io::ErrorKind::Unsupported.into()
+        }
+    }
+}

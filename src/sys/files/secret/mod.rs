@@ -1,0 +1,215 @@
+//! Random secrets and key files. Key files are created with owner-only permissions, and are
+//! rejected if other users can access them.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use super::disk::FileMode;
+use super::{exists, sync_parent, write_new};
+use crate::base::error::{Context, Error, Result};
+use crate::base::units::size_text;
+use crate::model::Name;
+use crate::model::key::{self, Key, SECRET_LEN};
+use crate::sys::clock;
+use crate::sys::threads::{self, STACK_BYTES, lock};
+
+/// Returns 32 cryptographically secure random bytes.
+pub fn secret() -> Result<[u8; SECRET_LEN]> {
+    #[cfg(test)]
+    if crate::sys::clock::simulated::is_on() {
+        let mut bytes = [0; SECRET_LEN];
+        bytes[..8].copy_from_slice(&crate::sys::clock::random().to_be_bytes());
+        return Ok(bytes);
+    }
+    from_device(Path::new("/dev/urandom"))
+}
+
+/// Reads a secret from the random device at `path`. Falls back to the standard library's randomness
+/// if the device is missing, and on non-Unix systems, where any user could create that path.
+fn from_device(path: &Path) -> Result<[u8; SECRET_LEN]> {
+    if cfg!(not(unix)) || !exists(path) {
+        return from_threads();
+    }
+    let source = path.display();
+    let mut bytes = [0; SECRET_LEN];
+    let mut file = File::open(path).context(|| format!("open {source}"))?;
+    file.read_exact(&mut bytes).context(|| format!("read {source}"))?;
+    Ok(bytes)
+}
+
+/// Derives a secret from the OS randomness that seeds `RandomState`, the only source that the
+/// standard library exposes.
+///
+/// Each thread gets one independent 128-bit seed, of which a hash reveals 64 bits. This function
+/// therefore combines one hash from each of 32 new threads.
+fn from_threads() -> Result<[u8; SECRET_LEN]> {
+    const THREADS: usize = 32;
+    let seeds = Arc::new(Mutex::new(Vec::new()));
+    for _ in 0..THREADS {
+        let seeds = Arc::clone(&seeds);
+        threads::start("seed", STACK_BYTES, move || {
+            lock(&seeds).extend(clock::random().to_be_bytes())
+        })?
+        .join();
+    }
+    Ok(crate::base::crypto::sha256(&lock(&seeds)))
+}
+
+/// Reads the keys in a file, starting with the preferred one.
+///
+/// # Errors
+///
+/// Fails if the file is unreadable, accessible to other users, empty or malformed. The message
+/// never includes the file's content.
+pub fn read_keys(path: &Path) -> Result<Vec<Key>> {
+    let keys = read_keys_or_empty(path)?;
+    if keys.is_empty() {
+        Err(Error::new(format!("key file {}: empty", path.display())))
+    } else {
+        Ok(keys)
+    }
+}
+
+/// Like [`read_keys`], but accepts an empty file.
+fn read_keys_or_empty(path: &Path) -> Result<Vec<Key>> {
+    let bytes = read_private(path, "key file", key::FILE_BYTES_MAX)?;
+    let keys = key::parse_file(&bytes);
+    keys.map_err(|text| Error::new(format!("key file {}: {text}", path.display())))
+}
+
+/// Reads a file of at most `max` bytes that only its owner may access. `kind` describes the file in
+/// error messages.
+pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
+    let shown = path.display();
+    let operation = || format!("read {kind} {shown}");
+    // Check the type first, because opening a FIFO would block.
+    if !std::fs::metadata(path).context(operation)?.is_file() {
+        return Err(Error::new(format!("{kind} {shown}: not a file")));
+    }
+    let file = File::open(path).context(operation)?;
+    if let Some(mode) = open_to_others(path, &file.metadata().context(operation)?) {
+        return Err(Error::new(format!(
+            "{kind} {shown}: others may read it (mode {mode:o}): chmod 600 {shown}"
+        )));
+    }
+    let mut bytes = Vec::new();
+    let limit = max as u64;
+    file.take(limit + 1).read_to_end(&mut bytes).context(operation)?;
+    if bytes.len() > max {
+        Err(Error::new(format!("{kind} {shown}: larger than {}", size_text(limit))))
+    } else {
+        Ok(bytes)
+    }
+}
+
+/// Returns the mode of a file or directory if other users can access it.
+///
+/// Group permissions are tolerated on a read-only file owned by root. systemd passes credentials
+/// that way, and the ACL that grants access shows up in the group bits.
+#[cfg(unix)]
+pub(super) fn open_to_others(path: &Path, metadata: &std::fs::Metadata) -> Option<u32> {
+    use std::os::unix::fs::MetadataExt;
+    let mode = metadata.mode() & 0o777;
+    let is_credential = || metadata.uid() == 0 && metadata.is_file() && !super::may_change(path);
+    let is_private = mode & 0o077 == 0 || (mode & 0o007 == 0 && is_credential());
+    if is_private { None } else { Some(mode) }
+}
+
+/// Returns `None`, because non-Unix systems do not express permissions as a mode.
+#[cfg(not(unix))]
+pub(super) fn open_to_others(_path: &Path, _metadata: &std::fs::Metadata) -> Option<u32> {
+    None
+}
+
+/// Durably writes keys to a new file with mode 0600 on Unix. Fails if the file already exists.
+pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
+    let text: String = keys.iter().map(Key::line).collect();
+    write_new(path, path, text.as_bytes(), FileMode::Owner)
+        .and_then(|()| sync_parent(path))
+        .context(|| format!("write key file {}", path.display()))
+}
+
+/// The side of a link that uses a key file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Holder {
+    /// An agent, which may hold its own keys but never a master key.
+    Agent,
+    /// A manager, for its link to the named agent.
+    ManagerOf(Name),
+}
+
+impl Holder {
+    /// Checks that the keys suit this holder, and derives the agent's keys from any master keys.
+    fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
+        let invalid =
+            |text: String| Err(Error::new(format!("key file {}: {text}", path.display())));
+        match (self, keys.first().map(|key| key.agent.as_ref())) {
+            (Holder::Agent, Some(None)) => invalid(
+                "a master key, which never leaves its manager: tcpmon-manager keygen --agent NAME makes the agent's own"
+                    .to_string(),
+            ),
+            (Holder::ManagerOf(name), Some(Some(other))) if name != other => {
+                invalid(format!("the key of agent {other}, not of {name}"))
+            }
+            (Holder::ManagerOf(name), _) => Ok(keys.iter().map(|k| k.of_agent(name)).collect()),
+            _ => Ok(keys),
+        }
+    }
+}
+
+/// A key file that is reread periodically, so that keys can be rotated and revoked.
+///
+/// An empty or missing file revokes all keys. If the file is unusable for any other reason, the
+/// problem is reported once and the previous keys remain valid.
+#[derive(Debug)]
+pub struct KeyFile {
+    pub path: PathBuf,
+    holder: Holder,
+    state: Mutex<KeyFileState>,
+}
+
+#[derive(Debug, Default)]
+struct KeyFileState {
+    keys: Vec<Key>,
+    problem: Option<String>,
+}
+
+impl KeyFile {
+    /// Reads the file for the first time. Fails if it is unusable or contains no keys.
+    pub fn open(path: PathBuf, holder: Holder) -> Result<KeyFile> {
+        let keys = holder.link_keys(&path, read_keys(&path)?)?;
+        let state = KeyFileState { keys, problem: None };
+        Ok(KeyFile { path, holder, state: Mutex::new(state) })
+    }
+
+    /// Rereads the file. Returns the current keys, and a message to log if there is a new problem.
+    pub fn reread(&self) -> (Vec<Key>, Option<String>) {
+        let mut state = lock(&self.state);
+        let path = self.path.display();
+        let read =
+            read_keys_or_empty(&self.path).and_then(|keys| self.holder.link_keys(&self.path, keys));
+        let problem = match read {
+            Ok(keys) => {
+                state.keys = keys;
+                if state.keys.is_empty() {
+                    Some(format!("key file {path} is empty: its keys are no longer valid"))
+                } else {
+                    None
+                }
+            }
+            Err(_) if !exists(&self.path) => {
+                state.keys.clear();
+                Some(format!("key file {path} is gone: its keys are no longer valid"))
+            }
+            Err(error) => Some(format!("{error}; the old keys stay in force")),
+        };
+        let line = if problem == state.problem { None } else { problem.clone() };
+        state.problem = problem;
+        (state.keys.clone(), line)
+    }
+}
+
+#[cfg(test)]
+mod tests;

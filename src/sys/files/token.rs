@@ -1,0 +1,94 @@
+//! Reads bearer tokens and secret URLs from files that only their owner can access. The files are
+//! read on every use, so a secret can be rotated without a restart.
+
+use std::path::Path;
+
+use super::secret::read_private;
+use crate::base::error::{Context, Error, Result};
+use crate::base::text::encoding;
+use crate::base::units::{HttpUrl, URL_LEN_MAX};
+
+/// Minimum token length in bytes. Shorter tokens could be guessed.
+const TOKEN_LEN_MIN: usize = 16;
+const TOKEN_LEN_MAX: usize = 256;
+
+/// Reads a token from a file.
+///
+/// # Errors
+///
+/// Fails if the file is unreadable, is accessible to other users or does not contain a valid token.
+pub fn read_token(path: &Path) -> Result<String> {
+    let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
+    let token = encoding::word(&bytes);
+    let visible = token.bytes().all(|b| b.is_ascii_graphic());
+    if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
+        return Ok(token);
+    }
+    Err(Error::new(format!(
+        "token file {}: expected one line of {TOKEN_LEN_MIN} to {TOKEN_LEN_MAX} letters, digits or signs",
+        path.display()
+    )))
+}
+
+/// Reads a webhook URL from a file.
+///
+/// # Errors
+///
+/// Fails like [`read_token`]. The message never includes the URL.
+pub fn read_url(path: &Path) -> Result<HttpUrl> {
+    let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
+    encoding::word(&bytes).parse::<HttpUrl>().context(|| format!("webhook file {}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::path::Path;
+
+    fn write(path: &Path, text: &str, mode: u32) {
+        std::fs::write(path, text).unwrap();
+        #[cfg(unix)]
+        std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(mode)).unwrap();
+    }
+
+    #[test]
+    fn a_token_is_read_again_when_its_file_changes() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("token");
+        assert!(read_token(&path).is_err());
+        write(&path, "0123456789abcdef\n", 0o600);
+        assert_eq!(read_token(&path).unwrap(), "0123456789abcdef");
+        write(&path, "another-0123456789", 0o600);
+        assert_eq!(read_token(&path).unwrap(), "another-0123456789");
+        for text in ["", "short", "0123456789 abcdef", &"x".repeat(300)] {
+            write(&path, text, 0o600);
+            assert!(read_token(&path).is_err(), "{text:?}");
+        }
+        std::fs::remove_file(&path).unwrap();
+        assert!(read_token(&path).is_err());
+    }
+
+    #[test]
+    fn a_url_is_read_from_a_file_and_never_shown() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("phone.url");
+        write(&path, "\u{feff}https://h/secret?a=b\r\n", 0o600);
+        assert_eq!(read_url(&path).unwrap().to_string(), "https://h/secret?a=b");
+        for text in ["", "secret", "https://h/secret\nhttps://h/secret", "https://h/ secret"] {
+            write(&path, text, 0o600);
+            let error = read_url(&path).unwrap_err().to_string();
+            let shown = format!("webhook file {}: expected a URL such as ", path.display());
+            assert!(error.starts_with(&shown) && !error.contains("secret"), "{error}");
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_token_file_readable_by_others_is_rejected() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("token");
+        write(&path, "0123456789abcdef", 0o640);
+        let error = read_token(&path).unwrap_err().to_string();
+        assert!(error.contains("others may read it (mode 640): chmod 600 "), "{error}");
+    }
+}

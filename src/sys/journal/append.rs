@@ -1,0 +1,267 @@
+//! Appends the records of one epoch to segment files.
+//!
+//! After a failed write or fsync, a segment is never written again, because a later fsync could
+//! succeed although data was lost. The caller resumes after the last durable record in a new
+//! segment, so records must remain available elsewhere until they are durable.
+//!
+//! An fsync can take seconds, so it may run on another thread while appending continues. Data
+//! counts as durable only if the file still has its name and length afterwards, since another
+//! program may have removed or replaced it.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use crate::base::error::{Context, Error, Result};
+use crate::model::record::{GapWhy, SeqSpan};
+use crate::sys::files::disk::{self, File};
+use crate::sys::journal::index::Segment;
+use crate::sys::journal::segment::Base;
+
+/// The capacity that the write buffer retains after a write.
+const LINES_BYTES_KEPT: usize = 4 * 1024;
+
+#[derive(Debug)]
+struct OpenSegment {
+    file: Arc<File>,
+    path: PathBuf,
+    bytes: u64,
+    /// The length of the prefix that has been fsynced.
+    durable_bytes: u64,
+    /// Whether the directory still needs an fsync to make the file's name durable.
+    fresh: bool,
+}
+
+/// A pending fsync of everything written before [`Appender::begin_sync`]. Any thread may run it; if
+/// several do, the first performs the fsync and the others wait for its result.
+#[derive(Debug)]
+pub struct SyncJob {
+    dir: PathBuf,
+    /// The files to fsync, oldest first, with their paths and lengths.
+    files: Vec<(Arc<File>, PathBuf, u64)>,
+    /// Whether a segment was created since the previous fsync.
+    pub has_fresh: bool,
+    /// The last sequence number that this job makes durable, and the totals at that point.
+    pub end: Base,
+    /// The number of record bytes that this job makes durable.
+    unsynced_bytes: usize,
+    outcome: OnceLock<Result<()>>,
+}
+
+impl SyncJob {
+    /// Performs the fsync, blocking until the disk has finished.
+    pub fn run(&self) -> Result<()> {
+        self.outcome.get_or_init(|| self.sync()).clone()
+    }
+
+    fn sync(&self) -> Result<()> {
+        for (file, path, _) in &self.files {
+            file.sync_data().context(|| format!("sync {}", path.display()))?;
+        }
+        if self.has_fresh {
+            disk::sync_dir(&self.dir).context(|| format!("sync {}", self.dir.display()))?;
+        }
+        Ok(())
+    }
+}
+
+impl OpenSegment {
+    /// Fails if another program has removed, replaced or resized the file.
+    fn check(&self) -> Result<()> {
+        let operation = || format!("write {}", self.path.display());
+        let named = disk::look(&self.path).context(operation)?;
+        let own = disk::look_at_open(&self.file).context(operation)?;
+        let is_own = (named.device, named.inode) == (own.device, own.inode);
+        if is_own && named.bytes == self.bytes {
+            Ok(())
+        } else {
+            Err(Error::new(format!("{}: another program changed it", operation())))
+        }
+    }
+
+    /// Truncates the file to its durable prefix. If another program has already truncated it, the
+    /// data appended since then is removed too.
+    fn truncate_to_durable(&self) -> io::Result<()> {
+        let not_durable = self.bytes - self.durable_bytes;
+        let left = disk::look_at_open(&self.file)?.bytes.saturating_sub(not_durable);
+        self.file.set_len(left.min(self.durable_bytes))
+    }
+}
+
+#[derive(Default)]
+pub struct Appender {
+    dir: PathBuf,
+    /// The size at which a new segment is started.
+    pub segment_bytes_max: u64,
+    /// The position and totals after the last durable record.
+    pub durable: Base,
+    /// The position and totals after the last written record.
+    written: Base,
+    /// The position and totals after the last buffered record.
+    pub taken: Base,
+    /// Buffered lines that have not been written yet.
+    lines: String,
+    /// Bytes written since the last sync.
+    pub unsynced_bytes: usize,
+    /// Full segments that are not yet durable, oldest first.
+    full: Vec<OpenSegment>,
+    open: Option<OpenSegment>,
+    syncing: Option<Arc<SyncJob>>,
+}
+
+impl Appender {
+    /// Creates an appender that continues after `base`, in segments of about `segment_bytes_max`
+    /// bytes.
+    pub fn new(dir: &Path, base: Base, segment_bytes_max: u64) -> Appender {
+        Appender {
+            dir: dir.to_path_buf(),
+            segment_bytes_max,
+            durable: base,
+            written: base,
+            taken: base,
+            ..Appender::default()
+        }
+    }
+
+    pub fn begins_segment(&self) -> bool {
+        self.open.is_none()
+    }
+
+    /// Returns whether any record is not yet durable.
+    pub fn is_dirty(&self) -> bool {
+        self.taken.last != self.durable.last
+    }
+
+    pub fn has_full(&self) -> bool {
+        !self.full.is_empty()
+    }
+
+    /// Buffers a line that covers `span`. `gap` is the reason if the line is a gap or summary.
+    pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapWhy>) {
+        self.lines.push_str(line);
+        self.taken.last = span.seq;
+        self.taken.totals.add(span, gap);
+    }
+
+    /// Writes the buffered lines. They become durable at the next fsync.
+    pub fn write(&mut self) -> Result<Written> {
+        let written = self.try_write();
+        let written = written.inspect_err(|_| self.give_up())?;
+        if written.bytes >= self.segment_bytes_max {
+            // Rotate, so that the next write starts a new segment.
+            self.check()?;
+            self.full.extend(self.open.take());
+        }
+        Ok(written)
+    }
+
+    /// Fsyncs everything written so far, after waiting for any fsync in progress.
+    pub fn sync(&mut self) -> Result<()> {
+        if let Some(job) = self.syncing.clone() {
+            self.end_sync(&job)?;
+        }
+        self.begin_sync().map_or(Ok(()), |job| self.end_sync(&job).map(drop))
+    }
+
+    /// Returns a job that fsyncs everything written so far, or `None` if no segment is open or a
+    /// job is already pending. Writing may continue while the job runs.
+    pub fn begin_sync(&mut self) -> Option<Arc<SyncJob>> {
+        if self.syncing.is_some() || (self.full.is_empty() && self.open.is_none()) {
+            return None;
+        }
+        let mut files = Vec::new();
+        let mut has_fresh = false;
+        for open in self.full.iter_mut().chain(&mut self.open) {
+            has_fresh |= std::mem::take(&mut open.fresh);
+            files.push((Arc::clone(&open.file), open.path.clone(), open.bytes));
+        }
+        let job = SyncJob {
+            dir: self.dir.clone(),
+            files,
+            has_fresh,
+            end: self.written,
+            unsynced_bytes: self.unsynced_bytes,
+            outcome: OnceLock::new(),
+        };
+        Some(Arc::clone(self.syncing.insert(Arc::new(job))))
+    }
+
+    /// Waits for `job` and applies its result. Returns `false` if the job is stale, because it was
+    /// already applied or its segments were abandoned.
+    pub fn end_sync(&mut self, job: &Arc<SyncJob>) -> Result<bool> {
+        if !self.syncing.as_ref().is_some_and(|current| Arc::ptr_eq(current, job)) {
+            return Ok(false);
+        }
+        job.run().inspect_err(|_| self.give_up())?;
+        self.syncing = None;
+        self.check()?;
+        for open in self.full.iter_mut().chain(&mut self.open) {
+            let synced = job.files.iter().find(|(file, ..)| Arc::ptr_eq(file, &open.file));
+            open.durable_bytes = synced.map_or(open.durable_bytes, |(_, _, bytes)| *bytes);
+        }
+        self.full.retain(|open| open.durable_bytes < open.bytes);
+        self.durable = job.end;
+        self.unsynced_bytes -= job.unsynced_bytes;
+        Ok(true)
+    }
+
+    fn check(&mut self) -> Result<()> {
+        self.open.as_ref().map_or(Ok(()), OpenSegment::check).inspect_err(|_| self.give_up())
+    }
+
+    fn try_write(&mut self) -> Result<Written> {
+        let mut fresh = None;
+        if self.open.is_none() {
+            fresh = Some(self.begin()?);
+        }
+        let open = self.open.as_mut().expect("just opened");
+        let written = (&*open.file).write_all(self.lines.as_bytes());
+        written.context(|| format!("write {}", open.path.display()))?;
+        open.bytes += self.lines.len() as u64;
+        let bytes = open.bytes;
+        self.unsynced_bytes += self.lines.len();
+        self.written = self.taken;
+        self.lines.clear();
+        self.lines.shrink_to(LINES_BYTES_KEPT);
+        Ok(Written { fresh, bytes })
+    }
+
+    fn begin(&mut self) -> Result<Segment> {
+        let base = self.written;
+        let path = self.dir.join(base.file_name());
+        let line = base.line();
+        let mut file = disk::create(&path).context(|| format!("create {}", path.display()))?;
+        if let Err(error) = file.write_all(line.as_bytes()) {
+            // An empty segment left behind would be mistaken for the start of its epoch.
+            let _ = disk::remove(&path);
+            return Err(error).context(|| format!("write {}", path.display()));
+        }
+        let bytes = line.len() as u64;
+        let segment = Segment { path: path.clone(), base, last: base.last, bytes };
+        let file = Arc::new(file);
+        self.open = Some(OpenSegment { file, path, bytes, durable_bytes: 0, fresh: true });
+        Ok(segment)
+    }
+
+    /// Abandons the open segments after a failure, and discards everything that is not durable.
+    pub fn give_up(&mut self) {
+        for open in self.full.iter().chain(&self.open) {
+            // If truncation fails too, readers skip the duplicates in the next segment.
+            let _ = open.truncate_to_durable();
+        }
+        self.full.clear();
+        self.open = None;
+        self.syncing = None;
+        self.written = self.durable;
+        self.taken = self.durable;
+        self.lines.clear();
+        self.unsynced_bytes = 0;
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Written {
+    /// The new segment, if this write created one.
+    pub fresh: Option<Segment>,
+    pub bytes: u64,
+}

@@ -1,0 +1,275 @@
+//! Segment compaction: replaces plain results with summaries, and preserves all other records.
+//!
+//! A result is plain if the probe started on time, succeeded at the first attempt and has no TLS
+//! details. Each run of consecutive plain results becomes one summary line, so other records keep
+//! their sequence numbers. The statistics for a window of up to half an hour go into the window's
+//! first summary lines, so a failure in between costs little more than its own line.
+//!
+//! Readers assume that summarised results were evenly spaced, and only the first and last keep
+//! their exact times. A target therefore starts a new series after a pause or after two consecutive
+//! failures, which preserves the time at which an outage ended.
+
+use std::collections::{HashMap, HashSet};
+use std::path::Path;
+
+use super::index::{Segment, UnderWay};
+use super::segment::{Base, Item, Scanner, gap_line};
+use crate::base::error::{Context, Result};
+use crate::model::record::{
+    self, Body, GapWhy, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums,
+};
+use crate::model::{Name, Sample, Wall};
+use crate::sys::files::{self, disk};
+use crate::sys::log;
+
+/// An interval that is more than this many times the average one counts as a pause.
+const PAUSE_FACTOR: u64 = 3;
+/// Compaction must shrink a segment to less than this fraction of its size to be worthwhile.
+const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
+
+/// Returns the compacted content of a segment, or `None` if it is unreadable or would shrink too
+/// little.
+///
+/// Records in flight are preserved, and no summary crosses the edge of an in-flight range, so each
+/// manager has either all or none of a summary.
+///
+/// Up to `singles` isolated failures per target and window also start a new series. This preserves
+/// their end times at the cost of space. Readers can keep only 16 series in order.
+pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<String> {
+    let text = summarised(segment, under_way, singles).inspect_err(|error| {
+        log::line(format_args!("summarise {}: {error}", segment.path.display()));
+    });
+    let bytes_max = segment.bytes.saturating_mul(SIZE_RATIO_MAX.0) / SIZE_RATIO_MAX.1;
+    text.ok().filter(|text| (text.len() as u64) < bytes_max)
+}
+
+/// Replaces a segment with its compacted content. On a full disk, the file is overwritten in index
+/// and then truncated; until then, the rest of the old content follows, so no sequence number is
+/// missing.
+pub fn shrink(path: &Path, text: &str) -> Result<()> {
+    match files::replace(path, text.as_bytes()) {
+        Err(error) if error.is_of_full_disk() => {
+            let shorten = |file: disk::File| file.set_len(text.len() as u64);
+            let shrunk = disk::overwrite(path, text.as_bytes()).and_then(shorten);
+            shrunk.context(|| format!("write {}", path.display()))
+        }
+        done => done,
+    }
+}
+
+fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result<String> {
+    let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
+    let mut compactor = Compactor::new(&Base { thinned: true, ..segment.base }, under_way, singles);
+    loop {
+        match scanner.item()? {
+            Item::Line(span, line) => compactor.take(span, line),
+            Item::Hole(span) => {
+                let gap = gap_line(span, Wall(0), GapWhy::Damaged);
+                compactor.take(span, gap.trim_end().as_bytes());
+            }
+            Item::End => break,
+        }
+    }
+    compactor.flush();
+    Ok(compactor.out)
+}
+
+/// Compacts `lines` in memory, and returns the content of a segment with the header `base`.
+pub fn summary(base: &Base, lines: &[u8], under_way: &[UnderWay]) -> String {
+    let mut compactor = Compactor::new(base, under_way, 0);
+    for line in lines.split(|byte| *byte == b'\n') {
+        if let Ok(span) = record::span(line) {
+            compactor.take(span, line);
+        }
+    }
+    compactor.flush();
+    compactor.out
+}
+
+struct Compactor<'u> {
+    out: String,
+    under_way: &'u [UnderWay],
+    /// The last sequence number processed.
+    before: u64,
+    singles: u32,
+    /// Targets whose last result is a failure.
+    failing: HashSet<Name>,
+    window: Window,
+}
+
+/// Results that are summarised together, and the lines in between.
+#[derive(Default)]
+struct Window {
+    from: Wall,
+    kept: Vec<Piece>,
+    rows: Vec<(Name, Vec<(Wall, u64)>)>,
+    /// The index in `rows` of each target's current series.
+    series_index: HashMap<Name, usize>,
+    /// How often each target has started a new series because of a failure.
+    restarts: HashMap<Name, u32>,
+}
+
+enum Piece {
+    /// A line that is preserved verbatim.
+    Line(String),
+    Plain(SeqSpan),
+}
+
+impl<'u> Compactor<'u> {
+    fn new(base: &Base, under_way: &'u [UnderWay], singles: u32) -> Compactor<'u> {
+        Compactor {
+            out: base.line(),
+            under_way,
+            before: base.last,
+            singles,
+            failing: HashSet::new(),
+            window: Window::default(),
+        }
+    }
+
+    fn take(&mut self, span: SeqSpan, line: &[u8]) {
+        if self.under_way.iter().any(|part| part.begins_or_ends_after(self.before)) {
+            self.flush();
+        }
+        self.before = span.seq;
+        let stays = self.under_way.iter().any(|part| part.contains(span.seq));
+        let kept = |line| Piece::Line(String::from_utf8_lossy(line).into_owned());
+        match Record::parse(line) {
+            Ok(Record { body: Body::Result(sample), .. }) => {
+                self.track_failure(&sample);
+                if is_plain(&sample) && !stays {
+                    self.plain(span.seq, &sample);
+                } else {
+                    self.window.kept.push(kept(line));
+                }
+            }
+            Ok(record) => {
+                match record.body {
+                    Body::Began { target, .. } | Body::Ended { target, .. } => {
+                        self.window.series_index.remove(&target);
+                    }
+                    Body::Start { .. } => self.window.series_index.clear(),
+                    // Timestamps before and after a clock change are not comparable.
+                    Body::Clock { .. } => self.flush(),
+                    _ => {}
+                }
+                self.window.kept.push(kept(line));
+            }
+            Err(_) => self.window.kept.push(kept(line)),
+        }
+    }
+
+    /// Tracks consecutive failures, and ends the target's series if necessary.
+    fn track_failure(&mut self, sample: &Sample) {
+        if sample.ok() {
+            self.failing.remove(&sample.target);
+            return;
+        }
+        let is_second = !self.failing.insert(sample.target.clone());
+        let restarts = self.window.restarts.entry(sample.target.clone()).or_default();
+        let starts_series = is_second || *restarts < self.singles;
+        if starts_series && self.window.series_index.remove(&sample.target).is_some() {
+            *restarts += 1;
+        }
+    }
+
+    fn plain(&mut self, seq: u64, sample: &Sample) {
+        let is_in_window =
+            sample.at >= self.window.from && sample.at < self.window.from.after(SUMS_WITHIN);
+        if !is_in_window && !self.window.rows.is_empty() {
+            self.flush();
+        }
+        let window = &mut self.window;
+        if window.rows.is_empty() {
+            window.from = sample.at;
+        }
+        match window.kept.last_mut() {
+            Some(Piece::Plain(span)) => span.seq = seq,
+            _ => window.kept.push(Piece::Plain(SeqSpan { first: seq, seq })),
+        }
+        let target = &sample.target;
+        let index = window.series_index.get(target).copied();
+        let starts_series = |results: &[(Wall, u64)]| {
+            results.len() as u64 == SUMMED_MAX || is_after_pause(results, sample.at)
+        };
+        if index.is_some_and(|index| starts_series(&window.rows[index].1)) {
+            window.series_index.remove(target);
+        }
+        let index = *window.series_index.entry(target.clone()).or_insert_with(|| {
+            window.rows.push((target.clone(), Vec::new()));
+            window.rows.len() - 1
+        });
+        window.rows[index].1.push((sample.at, sample.us));
+    }
+
+    /// Writes the current window and starts a new one.
+    fn flush(&mut self) {
+        let window = std::mem::take(&mut self.window);
+        let sums = window.rows.into_iter().map(|(target, mut results)| {
+            // The wall clock may have been set back by less than a window.
+            results.sort_by_key(|result| result.0);
+            Sums::of(target, &results)
+        });
+        let sums: Vec<Sums> = sums.collect();
+        let mut batches = batches(&sums).into_iter();
+        for piece in &window.kept {
+            match piece {
+                Piece::Line(line) => {
+                    self.out.push_str(line);
+                    self.out.push('\n');
+                }
+                Piece::Plain(span) => {
+                    let mut span = *span;
+                    // There are at least as many sequence numbers as series, so every batch gets a
+                    // line.
+                    while batches.len() > 1 && span.first < span.seq {
+                        let one = SeqSpan { first: span.first, seq: span.first };
+                        span.first += 1;
+                        self.summary(one, window.from, batches.next());
+                    }
+                    self.summary(span, window.from, batches.next());
+                }
+            }
+        }
+    }
+
+    fn summary(&mut self, span: SeqSpan, at: Wall, batch: Option<&[Sums]>) {
+        let body = Body::Summary { first: span.first, of: batch.unwrap_or_default().to_vec() };
+        record::write_line(&mut self.out, span, at, &body);
+    }
+}
+
+fn is_plain(sample: &Sample) -> bool {
+    let is_usual = sample.tries == 1 && sample.late_us == 0;
+    sample.ok() && is_usual && !sample.is_resent() && sample.tls.is_none()
+}
+
+/// Splits statistics into batches that each fit in one summary line.
+fn batches(mut rest: &[Sums]) -> Vec<&[Sums]> {
+    let mut batches = Vec::new();
+    while !rest.is_empty() {
+        let mut results = 0;
+        let fits = rest.iter().take(SUMS_MAX).take_while(|sums| {
+            results += sums.count;
+            results <= SUMMED_MAX
+        });
+        let (batch, more) = rest.split_at(fits.count());
+        batches.push(batch);
+        rest = more;
+    }
+    batches
+}
+
+/// Returns whether a result at `next` follows `results` after a pause.
+fn is_after_pause(results: &[(Wall, u64)], next: Wall) -> bool {
+    let (Some(first), Some(last)) = (results.first(), results.last()) else {
+        return false;
+    };
+    let intervals = results.len() as u64 - 1;
+    let all_ms = last.0.0.saturating_sub(first.0.0);
+    let pause_ms = next.0.saturating_sub(last.0.0);
+    intervals > 0 && pause_ms.saturating_mul(intervals) > PAUSE_FACTOR.saturating_mul(all_ms)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,180 @@
+//! Tails an epoch's records across segments while they are being written. Agents use this to stream
+//! records to managers.
+
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use crate::base::error::Result;
+use crate::model::record::{self, GapWhy, Record, SeqSpan};
+use crate::model::{Epoch, Wall};
+use crate::sys::files;
+use crate::sys::journal::index::Index;
+use crate::sys::journal::segment::{Item, Scanner, gap_line};
+
+/// A read cursor in one epoch.
+#[derive(Debug)]
+pub struct Follower {
+    pub epoch: Epoch,
+    pub next: u64,
+    /// The open segment: its path, its scanner and the sequence number at which reading started.
+    open: Option<(PathBuf, Scanner, u64)>,
+}
+
+impl Follower {
+    pub fn new(epoch: Epoch, next: u64) -> Follower {
+        Follower { epoch, next, open: None }
+    }
+
+    /// Appends about `bytes` bytes of complete lines to `out`, stopping after sequence number
+    /// `until` or at the end of the journal. Missing and corrupt records are replaced by gaps dated
+    /// `now`.
+    pub fn read(
+        &mut self,
+        index: &Mutex<Index>,
+        until: u64,
+        bytes: usize,
+        now: Wall,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let end = out.len() + bytes;
+        while self.next <= until && out.len() < end {
+            if self.open.is_none() && !self.open_segment(index, until, now, out)? {
+                return Ok(());
+            }
+            let Some((path, scanner, from)) = &mut self.open else {
+                return Ok(());
+            };
+            match scanner.item() {
+                Ok(Item::Line(span, line)) => {
+                    if span.seq > until {
+                        scanner.unread(span);
+                        return Ok(());
+                    }
+                    push_from(out, span, line, self.next, now);
+                    self.next = span.seq + 1;
+                }
+                Ok(Item::Hole(span)) => {
+                    let part = SeqSpan { seq: span.seq.min(until), ..span };
+                    out.extend(gap_line(part, now, GapWhy::Damaged).bytes());
+                    self.next = part.seq + 1;
+                    if part != span {
+                        self.open = None;
+                    }
+                }
+                Ok(Item::End) => {
+                    let mut lock = index.lock().expect("journal index");
+                    if *from == self.next {
+                        // A freshly opened segment yielded nothing, so it may have been truncated.
+                        lock.shorten(path, self.next - 1);
+                    }
+                    // The file may have been replaced by a longer one.
+                    let newer = lock.locate(self.epoch, self.next);
+                    if newer.is_none_or(|s| s.path == *path && s.last < self.next) {
+                        return Ok(());
+                    }
+                    drop(lock);
+                    self.open = None;
+                }
+                Err(error) => {
+                    self.open = None;
+                    return Err(error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Follower::read`], but reads from `lines` that have not been written to disk yet.
+    /// Missing records are reported as deleted.
+    pub fn read_lines(
+        &mut self,
+        lines: &[u8],
+        until: u64,
+        bytes: usize,
+        now: Wall,
+        out: &mut Vec<u8>,
+    ) {
+        // The open segment's scanner would fall behind the cursor.
+        self.open = None;
+        let end = out.len() + bytes;
+        for line in lines.split(|byte| *byte == b'\n') {
+            let Ok(span) = record::span(line) else {
+                return;
+            };
+            if span.seq > until || out.len() >= end {
+                return;
+            }
+            if span.seq < self.next {
+                continue;
+            }
+            if span.first > self.next {
+                self.give_up(span.first - 1, GapWhy::Deleted, now, out);
+            }
+            push_from(out, span, line, self.next, now);
+            self.next = span.seq + 1;
+        }
+    }
+
+    /// Advances the cursor past `through`, and appends a gap record for the skipped range.
+    pub fn give_up(&mut self, through: u64, why: GapWhy, now: Wall, out: &mut Vec<u8>) {
+        if self.next <= through {
+            let span = SeqSpan { first: self.next, seq: through };
+            out.extend(gap_line(span, now, why).bytes());
+            self.next = through + 1;
+            self.open = None;
+        }
+    }
+
+    /// Opens the segment that holds the next record, and returns whether there is one to read.
+    /// Emits a gap for missing records before it, and removes segments whose files are gone from
+    /// the index.
+    fn open_segment(
+        &mut self,
+        index: &Mutex<Index>,
+        until: u64,
+        now: Wall,
+        out: &mut Vec<u8>,
+    ) -> Result<bool> {
+        let mut lock = index.lock().expect("journal index");
+        let (path, before, scanner) = loop {
+            let Some(segment) = lock.locate(self.epoch, self.next) else {
+                return Ok(false);
+            };
+            let path = segment.path.clone();
+            let before = segment.base.last;
+            // Open the file while holding the lock, so that no other thread deletes it first.
+            match Scanner::open(&path, self.next.max(before + 1)) {
+                Ok(scanner) => break (path, before, scanner),
+                Err(error) => {
+                    if files::exists(&path) {
+                        return Err(error);
+                    }
+                    lock.forget(&path);
+                }
+            }
+        };
+        let oldest = lock.epoch(self.epoch).is_some_and(|e| e.first() == before + 1);
+        drop(lock);
+        let why = if oldest { GapWhy::Deleted } else { GapWhy::Damaged };
+        self.give_up(before.min(until), why, now, out);
+        self.open = (before <= until).then_some((path, scanner, self.next));
+        Ok(self.open.is_some())
+    }
+}
+
+/// Appends a record line to `out`. A gap or summary that starts before `next` is replaced by a gap
+/// for its remaining range. A line with a valid checksum but invalid content also becomes a gap.
+fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall) {
+    let record = Record::parse(line).ok().filter(|r| r.span() == span);
+    let (at, why) = match record {
+        Some(_) if span.first >= next => {
+            out.extend_from_slice(line);
+            out.push(b'\n');
+            return;
+        }
+        Some(Record { at, body, .. }) => (at, body.gap_why().unwrap_or(GapWhy::Damaged)),
+        None => (now, GapWhy::Damaged),
+    };
+    let first = span.first.max(next);
+    out.extend(gap_line(SeqSpan { first, ..span }, at, why).bytes());
+}

@@ -1,0 +1,426 @@
+//! The in-memory index of a journal directory: its epochs in order, and the segments of each.
+//!
+//! Opening the index changes nothing on disk. Records are deleted only in whole segments, and an
+//! epoch's newest segment only together with the epoch.
+
+use std::path::{Path, PathBuf};
+
+use crate::base::error::{Context, Result};
+use crate::model::record::{self, GapWhy, LINE_BYTES_MAX, Record, SeqSpan};
+use crate::model::{Epoch, Id};
+use crate::sys::files::{disk, read_bounded, remove, replace};
+use crate::sys::journal::segment::{Base, Item, Scanner, Totals};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Segment {
+    pub path: PathBuf,
+    pub base: Base,
+    /// The last sequence number in the segment, or `base.last` if it has no records.
+    pub last: u64,
+    pub bytes: u64,
+}
+
+impl Segment {
+    /// Scans the file for its actual last sequence number and totals, which [`Depth::Tails`] only
+    /// infers.
+    pub fn end(&self) -> Result<Base> {
+        let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
+        Ok(read.map_or(self.base, |(found, totals)| Base { last: found.last, totals, ..self.base }))
+    }
+
+    /// Returns the checksum of record `seq`, or of the gap or summary that was received in its
+    /// position. Callers usually ask about a recent record, so the end of the file is searched
+    /// first.
+    pub fn checksum(&self, seq: u64) -> Result<Option<String>> {
+        for bytes in [LINE_BYTES_MAX as u64, u64::MAX] {
+            let mut scanner = Scanner::open(&self.path, seq)?;
+            scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
+            if let Item::Line(_, line) = scanner.item()? {
+                if self.base.thinned {
+                    // A summary created by local compaction has a checksum that no peer knows.
+                    return Ok(record::checksum_of(line, seq));
+                }
+                return Ok(Some(record::own_checksum(line)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// One epoch's segments, oldest first. There is at least one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EpochIndex {
+    pub epoch: Epoch,
+    pub order: u64,
+    pub segments: Vec<Segment>,
+    /// The epoch's totals up to [`EpochIndex::last`].
+    pub totals: Totals,
+}
+
+impl EpochIndex {
+    /// Returns the first sequence number on disk.
+    pub fn first(&self) -> u64 {
+        self.segments[0].base.last + 1
+    }
+
+    /// Returns the last sequence number on disk.
+    pub fn last(&self) -> u64 {
+        self.segments.iter().map(|s| s.last).max().unwrap_or(0)
+    }
+
+    /// Returns the header for a new segment that continues this epoch.
+    pub fn tail(&self, agent: Id) -> Base {
+        let base = Base::new(agent, self.epoch, self.order);
+        Base { last: self.last(), totals: self.totals, ..base }
+    }
+}
+
+/// The epochs of one agent in one directory.
+#[derive(Debug)]
+pub struct Index {
+    pub dir: PathBuf,
+    /// Sorted by epoch order.
+    epochs: Vec<EpochIndex>,
+}
+
+/// A range of records in flight to a manager, which may already have stored any part of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct UnderWay {
+    /// The last sequence number that the manager has acknowledged.
+    pub acknowledged: u64,
+    /// The last sequence number sent to the manager.
+    pub sent: u64,
+}
+
+impl UnderWay {
+    pub(super) fn begins_or_ends_after(self, seq: u64) -> bool {
+        [self.acknowledged, self.sent].contains(&seq)
+    }
+
+    pub(super) fn contains(self, seq: u64) -> bool {
+        self.acknowledged < seq && seq <= self.sent
+    }
+}
+
+/// Whether a successful fsync can be trusted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SyncTrust {
+    Whole,
+    /// An earlier fsync failed, so a later one may report success although data was lost.
+    Lost,
+}
+
+/// An upper bound on the size of a segment.
+const SEGMENT_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The typical file system block size, used to estimate disk usage.
+const BLOCK_BYTES: u64 = 4096;
+
+/// How much of the journal [`Index::open`] reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Depth {
+    /// Every line of every segment, which detects corruption anywhere.
+    Everything,
+    /// Only the headers, and the newest segment of each epoch.
+    Tails,
+}
+
+impl Index {
+    /// Scans a directory. Returns the index and a warning for each problem found.
+    pub fn open(dir: &Path, depth: Depth) -> Result<(Index, Vec<String>)> {
+        let mut warnings = Vec::new();
+        let names = list_segments(dir)?;
+        let mut index = Index { dir: dir.to_path_buf(), epochs: Vec::new() };
+        for (at, found) in names.iter().enumerate() {
+            let next = names.get(at + 1).filter(|n| n.epoch == found.epoch);
+            let known = index.epoch(found.epoch);
+            let from_name = Base {
+                last: found.first - 1,
+                totals: known.map(|e| e.totals).unwrap_or_default(),
+                ..Base::new(Id(0), found.epoch, found.order)
+            };
+            let until = match depth {
+                Depth::Tails => next.map(|n| n.first - 1),
+                Depth::Everything => None,
+            };
+            let path = dir.join(&found.name);
+            if let Some((segment, totals)) = read_segment(&path, from_name, until, &mut warnings)? {
+                // After a failed fsync, an older segment may extend past the end of the next one.
+                let is_last = known.is_none_or(|known| known.last() <= segment.last);
+                let epoch = segment.base.epoch;
+                index.add(segment);
+                match index.epoch_mut(epoch) {
+                    Some(known) if is_last => known.totals = totals,
+                    _ => {}
+                }
+            }
+        }
+        Ok((index, warnings))
+    }
+
+    /// The epochs, oldest first.
+    pub fn epochs(&self) -> impl DoubleEndedIterator<Item = &EpochIndex> + ExactSizeIterator {
+        self.epochs.iter()
+    }
+
+    pub fn epoch(&self, epoch: Epoch) -> Option<&EpochIndex> {
+        // Search from the end, because most lookups are for the newest epoch.
+        self.epochs.iter().rfind(|known| known.epoch == epoch)
+    }
+
+    fn epoch_mut(&mut self, epoch: Epoch) -> Option<&mut EpochIndex> {
+        self.epochs.iter_mut().rfind(|known| known.epoch == epoch)
+    }
+
+    /// Fsyncs the epoch's newest segment, whose writer may have been killed before doing so. With
+    /// [`SyncTrust::Lost`], or if the fsync fails, the segment is rewritten instead.
+    pub fn secure(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
+        let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
+            return Ok(());
+        };
+        let path = &newest.path;
+        let sync = || disk::sync_file(path).and_then(|()| disk::sync_dir(&self.dir));
+        if trust == SyncTrust::Whole && sync().is_ok() {
+            return Ok(());
+        }
+        let bytes = read_bounded(path, SEGMENT_BYTES_MAX)?;
+        replace(path, &bytes)
+    }
+
+    pub fn next_order(&self) -> u64 {
+        self.epochs().next_back().map_or(1, |e| e.order + 1)
+    }
+
+    /// Returns the disk usage of all segments in bytes, rounding each up to whole blocks.
+    pub fn bytes(&self) -> u64 {
+        self.segments().map(|s| s.bytes.next_multiple_of(BLOCK_BYTES)).sum()
+    }
+
+    fn segments(&self) -> impl Iterator<Item = &Segment> {
+        self.epochs().flat_map(|e| &e.segments)
+    }
+
+    /// Adds a new segment, and deletes any segments that it supersedes. After a write failure, the
+    /// new segment repeats the records that were not durable.
+    pub fn add(&mut self, segment: Segment) {
+        let base = segment.base;
+        let Base { epoch, order, .. } = base;
+        let position =
+            self.epochs.iter().rposition(|known| known.epoch == epoch).unwrap_or_else(|| {
+                let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
+                let new = EpochIndex { epoch, order, segments: Vec::new(), totals: base.totals };
+                self.epochs.insert(position, new);
+                position
+            });
+        let known = &mut self.epochs[position];
+        let repeated = known.segments.partition_point(|s| s.base.last < base.last);
+        for old in known.segments.drain(repeated..).filter(|old| old.path != segment.path) {
+            // If removal fails, the next start merely finds the same records in two files.
+            let _ = remove(&old.path);
+        }
+        known.segments.push(segment);
+    }
+
+    /// Updates the end position and size of the epoch's newest segment after an append.
+    pub fn grow(&mut self, end: &Base, bytes: u64) {
+        if let Some(known) = self.epoch_mut(end.epoch) {
+            known.totals = end.totals;
+            if let Some(segment) = known.segments.last_mut() {
+                segment.last = end.last;
+                segment.bytes = bytes;
+            }
+        }
+    }
+
+    /// Records that the segment at `path` was truncated after sequence number `last`.
+    pub fn shorten(&mut self, path: &Path, last: u64) {
+        if let Some(segment) = self.segment_at(path).filter(|s| s.last > last) {
+            segment.last = last.max(segment.base.last);
+        }
+    }
+
+    fn segment_at(&mut self, path: &Path) -> Option<&mut Segment> {
+        self.epochs.iter_mut().flat_map(|e| &mut e.segments).find(|s| s.path == path)
+    }
+
+    /// Removes a segment whose file is gone, and its epoch if that was the only one.
+    pub fn forget(&mut self, path: &Path) {
+        for epoch in &mut self.epochs {
+            epoch.segments.retain(|s| s.path != path);
+        }
+        self.epochs.retain(|e| !e.segments.is_empty());
+    }
+
+    /// Returns the newest segment that contains `seq`. If there is none, returns the first segment
+    /// after `seq` or, failing that, the epoch's newest segment.
+    pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
+        let segments = &self.epoch(epoch)?.segments;
+        segments
+            .iter()
+            .rfind(|s| s.base.last < seq && seq <= s.last)
+            .or_else(|| segments.iter().find(|s| s.base.last >= seq))
+            .or_else(|| segments.last())
+    }
+
+    /// Deletes the segments that end at or before `through`, except the newest of `live`.
+    pub fn remove_through(
+        &mut self,
+        epoch: Epoch,
+        through: u64,
+        live: Option<Epoch>,
+    ) -> Result<()> {
+        let segments = self.epoch(epoch).map_or(&[][..], |known| &known.segments);
+        let spare = segments.len().saturating_sub(usize::from(live == Some(epoch)));
+        let ended = segments[..spare].iter().take_while(|segment| segment.last <= through);
+        for path in ended.map(|segment| segment.path.clone()).collect::<Vec<_>>() {
+            remove(&path)?;
+            self.forget(&path);
+        }
+        Ok(())
+    }
+
+    /// Returns the oldest uncompacted segment, excluding the newest segment of the `live` epoch.
+    pub fn oldest_whole(&self, live: Option<Epoch>) -> Option<&Segment> {
+        let spare = |e: &EpochIndex| e.segments.len() - usize::from(live == Some(e.epoch));
+        let mut spare = self.epochs().flat_map(|e| &e.segments[..spare(e)]);
+        spare.find(|segment| !segment.base.thinned)
+    }
+
+    /// Returns whether uncompacted segments account for more than half of the disk usage.
+    pub fn is_mostly_whole(&self) -> bool {
+        let whole = self.segments().filter(|segment| !segment.base.thinned);
+        whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
+    }
+
+    /// Returns the points inside `segment` at which an overlapping segment starts or ends, as empty
+    /// ranges. A summary must not cross them, because a reader may switch segments there.
+    pub fn edges_in(&self, segment: &Segment) -> Vec<UnderWay> {
+        let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
+        let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
+        let within = edges.filter(|edge| segment.base.last < *edge && *edge < segment.last);
+        within.map(|edge| UnderWay { acknowledged: edge, sent: edge }).collect()
+    }
+
+    /// Marks a segment as compacted. `text` is its new content, or `None` if it was left unchanged.
+    pub fn note_thinned(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
+        let Some(segment) = self.segment_at(&thinned.path) else {
+            // The segment was deleted during compaction, which may have recreated its file.
+            return remove(&thinned.path);
+        };
+        segment.base.thinned = true;
+        segment.bytes = text.map_or(segment.bytes, |text| text.len() as u64);
+        Ok(())
+    }
+
+    /// Records that `next` was merged into the file `first`, whose size is now `bytes`, and deletes
+    /// `next`. Returns `false` if `first` was deleted in the meantime.
+    pub fn note_joined(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
+        let Some(joined) = self.segment_at(first) else {
+            return remove(first).map(|()| false);
+        };
+        joined.last = next.last;
+        joined.bytes = bytes as u64;
+        self.forget(&next.path);
+        remove(&next.path).map(|()| true)
+    }
+
+    /// Frees space by deleting the oldest segment, unless it is the newest one of the `live` epoch.
+    /// Readers that still need its records will receive a gap.
+    pub fn drop_oldest(&mut self, live: Epoch) -> Result<Option<Segment>> {
+        let oldest = self.epochs.first().filter(|e| e.epoch != live || e.segments.len() > 1);
+        let Some(oldest) = oldest.map(|e| e.segments[0].clone()) else { return Ok(None) };
+        remove(&oldest.path)?;
+        self.forget(&oldest.path);
+        Ok(Some(oldest))
+    }
+}
+
+/// A segment's file name and the fields parsed from it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SegmentName {
+    pub name: String,
+    pub order: u64,
+    pub epoch: Epoch,
+    /// The first sequence number of the segment.
+    pub first: u64,
+}
+
+/// Lists the segments in `dir`, sorted by epoch order and sequence number. Other files are ignored.
+pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
+    let found = disk::names(dir).context(|| format!("read {}", dir.display()))?;
+    let named = found.into_iter().filter_map(|name| {
+        let (order, epoch, first) = Base::parse_name(&name)?;
+        Some(SegmentName { name, order, epoch, first })
+    });
+    let mut names: Vec<SegmentName> = named.collect();
+    names.sort_by_key(|s| (s.order, s.epoch, s.first));
+    Ok(names)
+}
+
+/// Reads a segment's metadata, or returns `None` if nothing in it is readable. If `until` is given,
+/// it is assumed to be the last sequence number, and the records are not scanned.
+fn read_segment(
+    path: &Path,
+    from_name: Base,
+    until: Option<u64>,
+    warnings: &mut Vec<String>,
+) -> Result<Option<(Segment, Totals)>> {
+    let first = from_name.last + 1;
+    let mut scanner = Scanner::open(path, first)?;
+    let metadata = disk::look(path).context(|| format!("look at {}", path.display()))?;
+    let fits = |b: &Base| b.epoch == from_name.epoch && b.last == from_name.last;
+    let base = match scanner.base().filter(fits) {
+        Some(base) => base,
+        None => {
+            scanner = Scanner::open(path, first)?;
+            if matches!(scanner.item()?, Item::End) {
+                if metadata.bytes > 0 {
+                    warnings.push(format!("{}: nothing in it can be read", path.display()));
+                }
+                return Ok(None);
+            }
+            warnings.push(format!("{}: first line damaged", path.display()));
+            scanner = Scanner::open(path, first)?;
+            from_name
+        }
+    };
+    let (last, totals) = match until {
+        Some(last) => (last, base.totals),
+        None => scan_to_end(&mut scanner, &base)?,
+    };
+    if scanner.damaged > 0 {
+        let count = scanner.damaged;
+        warnings.push(format!("{}: {count} damaged lines", path.display()));
+    }
+    if scanner.torn {
+        warnings.push(format!(
+            "{}: ends within a record; records after number {last} are missing",
+            path.display()
+        ));
+    }
+    let segment = Segment { path: path.to_path_buf(), base, last, bytes: metadata.bytes };
+    Ok(Some((segment, totals)))
+}
+
+/// Scans the rest of a segment, and returns its last sequence number and totals. Corrupt records
+/// count as dropped.
+fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
+    let mut totals = base.totals;
+    loop {
+        match scanner.item()? {
+            Item::Line(span, line) => totals.add(span, gap_of(span, line)),
+            Item::Hole(span) => totals.add(span, Some(GapWhy::Damaged)),
+            Item::End => break,
+        }
+    }
+    Ok((scanner.next - 1, totals))
+}
+
+/// Returns the gap reason if `line` is a gap or summary. Other lines are ruled out without parsing.
+pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapWhy> {
+    let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
+    if !line.starts_with(prefix.as_bytes()) {
+        return None;
+    }
+    Record::parse(line).ok()?.body.gap_why()
+}

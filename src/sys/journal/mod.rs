@@ -1,0 +1,26 @@
+//! The append-only record store behind both an agent's spool and a manager's history.
+//!
+//! A journal is a directory of segment files. Each segment starts with a header, the base line,
+//! followed by consecutive records of one epoch. Only the process that created a segment appends to
+//! it, and only until a write or fsync fails. Records that were not yet durable are then rewritten
+//! to a new segment, so segments can overlap and readers must skip duplicates. An incomplete last
+//! line is ignored, and corruption elsewhere is reported as a gap.
+
+mod append;
+mod compact;
+mod follow;
+mod index;
+mod segment;
+mod walk;
+
+pub use append::{Appender, SyncJob};
+pub use compact::{shrink, summary, thin};
+pub use follow::Follower;
+pub use index::{
+    Depth, EpochIndex, Index, Segment, SegmentName, SyncTrust, UnderWay, gap_of, list_segments,
+};
+pub use segment::{Base, Item, Scanner, Totals, base_of, gap_line, last_line};
+pub use walk::{DamagedLines, Walked, walk};
+
+#[cfg(test)]
+mod tests;

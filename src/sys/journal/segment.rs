@@ -1,0 +1,255 @@
+//! Segment files: their names, their header line and a scanner for their records.
+
+use std::io::{ErrorKind, Seek, SeekFrom};
+use std::path::Path;
+
+use crate::base::error::{Context, Error, Result};
+use crate::base::json::{self, Field, object_fields};
+use crate::model::record::{self, Body, GapWhy, LINE_BYTES_MAX, SeqSpan};
+use crate::model::{Epoch, Id, Wall};
+use crate::sys::files::disk::{self, File};
+use crate::sys::line_reader::{LineEnd, LineReader};
+
+/// Counts of an epoch's sequence numbers by what happened to their records. The counts saturate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Totals {
+    /// Records that were stored individually.
+    pub stored: u64,
+    /// Records that were replaced by summaries.
+    pub summarised: u64,
+    /// Records that were replaced by gaps.
+    pub dropped: u64,
+}
+
+object_fields!(Totals: stored, summarised, dropped);
+
+impl Totals {
+    #[cfg(test)]
+    pub fn all(&self) -> u64 {
+        let sum = self.stored.saturating_add(self.summarised);
+        sum.saturating_add(self.dropped)
+    }
+
+    /// Counts a line that covers `span`.
+    pub fn add(&mut self, span: SeqSpan, gap: Option<GapWhy>) {
+        let sum = match gap {
+            None => &mut self.stored,
+            Some(GapWhy::Summarised) => &mut self.summarised,
+            Some(_) => &mut self.dropped,
+        };
+        *sum = sum.saturating_add(span.count());
+    }
+}
+
+impl std::ops::AddAssign for Totals {
+    fn add_assign(&mut self, other: Totals) {
+        self.stored = self.stored.saturating_add(other.stored);
+        self.summarised = self.summarised.saturating_add(other.summarised);
+        self.dropped = self.dropped.saturating_add(other.dropped);
+    }
+}
+
+/// The header line of a segment, which identifies the epoch and describes the preceding records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Base {
+    pub agent: Id,
+    pub epoch: Epoch,
+    /// The position of this epoch among the agent's epochs, oldest first.
+    pub order: u64,
+    /// The last sequence number before this segment.
+    pub last: u64,
+    /// The epoch's totals before this segment.
+    pub totals: Totals,
+    /// Whether the segment has been compacted, or was found not to be worth compacting.
+    pub thinned: bool,
+}
+
+impl Base {
+    /// Returns the header of an epoch's first segment.
+    pub fn new(agent: Id, epoch: Epoch, order: u64) -> Base {
+        Base { agent, epoch, order, ..Base::default() }
+    }
+
+    /// Returns the segment's file name. Names sort by epoch order, then by sequence number.
+    pub fn file_name(&self) -> String {
+        format!("{:08}-{}-{:020}.jsonl", self.order, self.epoch, self.last + 1)
+    }
+
+    /// Parses a segment's file name into its order, epoch and first sequence number.
+    pub fn parse_name(name: &str) -> Option<(u64, Epoch, u64)> {
+        let mut parts = name.strip_suffix(".jsonl")?.split('-');
+        let order = parts.next()?.parse().ok()?;
+        let epoch = parts.next()?.parse().ok()?;
+        let first = parts.next()?.parse().ok().filter(|n| *n > 0)?;
+        parts.next().is_none().then_some((order, epoch, first))
+    }
+
+    /// Serializes the header, including the trailing newline.
+    pub fn line(&self) -> String {
+        let mut line = String::new();
+        json::object(&mut line, |o| {
+            o.field("base", &self.epoch)
+                .field("agent", &self.agent)
+                .u64("order", self.order)
+                .u64("last", self.last)
+                .fields_of(&self.totals);
+            if self.thinned {
+                o.field("thinned", &true);
+            }
+        });
+        record::add_checksum(&mut line, 0);
+        line
+    }
+
+    fn parse(line: &[u8]) -> Option<Base> {
+        record::verify(line).ok()?;
+        let value = json::parse(line).ok()?;
+        Some(Base {
+            agent: value.field("agent").ok()?,
+            epoch: value.field("base").ok()?,
+            order: value.field("order").ok()?,
+            last: value.field("last").ok()?,
+            totals: Totals::read(&value).ok()?,
+            thinned: value.get("thinned").is_some(),
+        })
+    }
+}
+
+/// Reads the header of the segment at `path`. Fails if it is incomplete or corrupt.
+pub fn base_of(path: &Path) -> Result<Base> {
+    let mut scanner = Scanner::open(path, 0)?;
+    scanner.base().ok_or_else(|| Error::new(format!("read {}: first line damaged", path.display())))
+}
+
+/// Returns the last intact record line of the segment at `path`.
+pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
+    let mut scanner = Scanner::open(path, 0)?;
+    scanner.skip_to_last(LINE_BYTES_MAX as u64).context(|| format!("read {}", path.display()))?;
+    let mut last = None;
+    loop {
+        match scanner.item()? {
+            Item::Line(_, line) => last = Some(line.to_vec()),
+            Item::Hole(_) => {}
+            Item::End => return Ok(last),
+        }
+    }
+}
+
+/// Serializes a gap record that covers `span`, including the trailing newline.
+pub fn gap_line(span: SeqSpan, at: Wall, why: GapWhy) -> String {
+    let mut line = String::new();
+    record::write_line(&mut line, span, at, &Body::Gap { first: span.first, why });
+    line
+}
+
+/// An item read from a segment.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Item<'a> {
+    /// A record line without its newline, and the sequence numbers that it covers.
+    Line(SeqSpan, &'a [u8]),
+    /// A range of records that are corrupt or missing.
+    Hole(SeqSpan),
+    /// The current end of the file, which may still grow.
+    End,
+}
+
+/// Reads a segment's records in order, skipping duplicates.
+#[derive(Debug)]
+pub struct Scanner {
+    pub(super) reader: LineReader<File>,
+    /// The next expected sequence number.
+    pub next: u64,
+    /// The range of the buffered line, if that line has yet to be returned.
+    held: Option<SeqSpan>,
+    /// The number of corrupt lines so far, including a corrupt header.
+    pub damaged: u64,
+    /// The number of duplicate sequence numbers skipped so far.
+    pub repeated: u64,
+    /// Whether the file ended in the middle of a line.
+    pub torn: bool,
+}
+
+impl Scanner {
+    /// Opens a segment at its start. Records numbered below `next` will be skipped.
+    pub fn open(path: &Path, next: u64) -> Result<Scanner> {
+        let file = disk::open(path).context(|| format!("open {}", path.display()))?;
+        Ok(Scanner {
+            reader: LineReader::new(file, LINE_BYTES_MAX),
+            next,
+            held: None,
+            damaged: 0,
+            repeated: 0,
+            torn: false,
+        })
+    }
+
+    /// Seeks to `bytes` before the end of the file, which may be in the middle of a line.
+    pub(super) fn skip_to_last(&mut self, bytes: u64) -> std::io::Result<u64> {
+        let file = self.reader.source();
+        let end = file.seek(SeekFrom::End(0))?;
+        file.seek(SeekFrom::Start(end.saturating_sub(bytes)))
+    }
+
+    /// Reads the header. Must be called before the first [`Scanner::item`].
+    pub fn base(&mut self) -> Option<Base> {
+        match self.reader.step() {
+            Ok(LineEnd::Whole) => Base::parse(self.reader.line()),
+            _ => None,
+        }
+    }
+
+    /// Returns the next item. An incomplete last line is treated as not yet written, and an
+    /// overlong line as corrupt.
+    pub fn item(&mut self) -> Result<Item<'_>> {
+        let span = match self.held.take() {
+            Some(span) => span,
+            None => match self.advance()? {
+                Some(span) => span,
+                None => return Ok(Item::End),
+            },
+        };
+        if span.first > self.next {
+            let hole = SeqSpan { first: self.next, seq: span.first - 1 };
+            self.next = span.first;
+            self.held = Some(span);
+            return Ok(Item::Hole(hole));
+        }
+        self.next = span.seq + 1;
+        Ok(Item::Line(span, self.reader.line()))
+    }
+
+    /// Pushes back the line that was just returned, so that the next call returns it again.
+    pub fn unread(&mut self, span: SeqSpan) {
+        self.next = span.first;
+        self.held = Some(span);
+    }
+
+    /// Advances to the next intact line that covers unseen sequence numbers.
+    fn advance(&mut self) -> Result<Option<SeqSpan>> {
+        loop {
+            match self.reader.step() {
+                Ok(LineEnd::Whole) => {}
+                Ok(LineEnd::End) => return Ok(None),
+                Ok(LineEnd::Torn) => {
+                    self.torn = true;
+                    return Ok(None);
+                }
+                Err(too_long) if too_long.kind() == ErrorKind::InvalidData => {
+                    self.damaged += 1;
+                    continue;
+                }
+                Err(error) => return Err(error).context(|| "read segment".to_string()),
+            }
+            let line = self.reader.line();
+            match record::span(line) {
+                Ok(span) if span.seq < self.next => self.repeated += span.count(),
+                Ok(span) => {
+                    self.repeated += self.next.saturating_sub(span.first);
+                    return Ok(Some(span));
+                }
+                Err(_) if line.starts_with(b"{\"base\":") => {}
+                Err(_) => self.damaged += 1,
+            }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Reads a whole epoch for commands such as `report`, even while it is being written.
+//!
+//! Each sequence number is reported once, in a line or in a hole. If a failed fsync left a record
+//! in two segments, the older segment wins. Segments that disappear during the walk are skipped.
+
+use std::path::{Path, PathBuf};
+
+use super::index::SegmentName;
+use super::segment::{Item, Scanner};
+use crate::base::error::Result;
+use crate::model::record::SeqSpan;
+use crate::sys::files;
+
+/// The number of corrupt lines in a segment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DamagedLines {
+    pub path: PathBuf,
+    pub lines: u64,
+}
+
+/// The end position of a walk and the problems that it found.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Walked {
+    /// One past the last sequence number.
+    pub next: u64,
+    pub damage: Vec<DamagedLines>,
+    /// The number of unexpected duplicate sequence numbers.
+    pub repeated: u64,
+    /// Whether a segment disappeared before it could be read.
+    pub vanished: bool,
+}
+
+/// Calls `each` for every line and hole in `segments`, which must be in order and of one epoch. The
+/// span passed with a line excludes numbers that were already reported.
+pub fn walk(
+    dir: &Path,
+    segments: &[SegmentName],
+    mut each: impl FnMut(Item<'_>),
+) -> Result<Walked> {
+    let next = segments.first().map_or(1, |s| s.first);
+    let mut walked = Walked { next, ..Walked::default() };
+    for segment in segments {
+        if walked.next < segment.first {
+            each(Item::Hole(SeqSpan { first: walked.next, seq: segment.first - 1 }));
+            walked.next = segment.first;
+        }
+        // Overlap between segments is expected after a failed fsync, so it is not counted as
+        // duplication.
+        let overlap = walked.next.saturating_sub(segment.first);
+        let path = dir.join(&segment.name);
+        let mut scanner = match Scanner::open(&path, walked.next) {
+            Err(_) if !files::exists(&path) => {
+                walked.vanished = true;
+                continue;
+            }
+            opened => opened?,
+        };
+        scanner.reader = scanner.reader.reading_ahead();
+        loop {
+            match scanner.item()? {
+                Item::End => break,
+                Item::Hole(span) => each(Item::Hole(span)),
+                Item::Line(span, line) => {
+                    each(Item::Line(SeqSpan { first: span.first.max(walked.next), ..span }, line));
+                }
+            }
+            walked.next = scanner.next;
+        }
+        walked.repeated += scanner.repeated.saturating_sub(overlap);
+        if scanner.damaged > 0 {
+            walked.damage.push(DamagedLines { path, lines: scanner.damaged });
+        }
+    }
+    Ok(walked)
+}

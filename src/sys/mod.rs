@@ -1,0 +1,12 @@
+//! The interface to the operating system, apart from the network: the clock, threads, the log,
+//! files, the journal, the terminal and the command line.
+
+pub mod cli;
+pub mod clock;
+pub mod files;
+pub mod journal;
+pub mod line_reader;
+pub mod log;
+pub mod notifier;
+pub mod terminal;
+pub mod threads;

@@ -1,0 +1,41 @@
+//! Wakes threads that are waiting for a change, without lost wakeups.
+
+use std::sync::{Condvar, Mutex};
+
+use crate::model::Mono;
+use crate::sys::clock;
+
+/// A condition variable with a generation counter.
+///
+/// A waiter passes in the last generation that it saw, so it cannot miss a notification that
+/// arrives before it starts to wait.
+#[derive(Debug, Default)]
+pub struct Bell {
+    counter: Mutex<u64>,
+    changed: Condvar,
+}
+
+impl Bell {
+    /// Wakes all waiting threads.
+    pub fn ring(&self) {
+        *self.counter.lock().expect("mutex poisoned") += 1;
+        self.changed.notify_all();
+    }
+
+    /// Returns the current generation. Read it before checking for changes, and then pass it to
+    /// [`Bell::wait`].
+    pub fn heard(&self) -> u64 {
+        *self.counter.lock().expect("mutex poisoned")
+    }
+
+    /// Blocks until the generation differs from `seen`, or until `deadline`.
+    pub fn wait(&self, seen: u64, deadline: Mono) {
+        let counter = self.counter.lock().expect("mutex poisoned");
+        let timeout = deadline.since(clock::mono());
+        drop(
+            self.changed
+                .wait_timeout_while(counter, timeout, |counter| *counter == seen)
+                .expect("mutex poisoned"),
+        );
+    }
+}
