@@ -14,14 +14,14 @@ use crate::base::units::{HostPort, Reach, parse_seconds};
 use crate::model::config::{MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, of_tls, seconds};
 use crate::model::record::phase_keys;
-use crate::model::{Sample, Target, Terms, Wall, Why};
+use crate::model::{FailureKind, ProbeSettings, Sample, Target, Wall};
 use crate::net::http::access::Access;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Request, method_not_allowed};
 use crate::net::http::server::{self, Answer};
 use crate::net::resolve::Resolver;
 use crate::net::tls;
-use crate::probe::tcp::{self, Visit};
+use crate::probe::tcp::{self, OpenConnection};
 use crate::sys::clock;
 use crate::sys::files::{files_max, write_process};
 
@@ -153,24 +153,24 @@ fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
 }
 
 fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
-    let terms = Terms {
+    let terms = ProbeSettings {
         interval: timeout,
         timeout,
         family: module.family,
         want: module.want,
         script: module.exchange.expand(&address),
-        ..Terms::default()
+        ..ProbeSettings::default()
     };
     Target::new(module.name.clone(), address, terms)
 }
 
 /// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.
-fn metrics_of(sample: &Sample, target: &Target, visit: Option<&Visit>) -> String {
+fn metrics_of(sample: &Sample, target: &Target, visit: Option<&OpenConnection>) -> String {
     let mut out = Exposition::default();
     let addr = sample.addr.as_deref().copied().or(target.address.literal());
     let why = sample.failure.as_ref().map(|failure| failure.why);
     let dns = sample.phases.dns.map_or(0.0, seconds);
-    let is_wrong = why == Some(Why::Mismatch);
+    let is_wrong = why == Some(FailureKind::Mismatch);
     let version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
     let wrong = "probe_failed_due_to_regex gauge Whether the reply was not the expected one.";
     for (about, value) in [
@@ -189,7 +189,7 @@ fn metrics_of(sample: &Sample, target: &Target, visit: Option<&Visit>) -> String
         }
     }
     out.family("probe_failure_reason gauge Why the probe failed: 1 for the reason.");
-    for reason in Why::ALL {
+    for reason in FailureKind::ALL {
         out.sample(&[("reason", reason.as_str())], f64::from(why == Some(reason)));
     }
     out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| of_tls(tls));

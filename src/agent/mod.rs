@@ -31,7 +31,7 @@ use crate::base::units::{Reach, counted};
 use crate::model::key::{Identity, Key};
 use crate::model::record::Body;
 use crate::model::{Id, Name};
-use crate::net::connection_limiter::{self, Door};
+use crate::net::connection_limiter::{self, ConnectionLimiter};
 use crate::net::control_socket;
 use crate::net::listen;
 use crate::net::resolve::Resolver;
@@ -39,7 +39,7 @@ use crate::sys::cli::{self, Args, Fail, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
-use crate::sys::notifier::Bell;
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
 use active_config::InForce;
@@ -116,7 +116,7 @@ struct Agent {
     /// Different for every process.
     instance: Id,
     /// Rings when there is something to send.
-    bell: Arc<Bell>,
+    bell: Arc<Notifier>,
     recorder: Arc<Recorder>,
     prober: Arc<Prober>,
     settings: Mutex<InForce>,
@@ -192,7 +192,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         }
     };
     let pool = Pool::new("session", STACK_BYTES, CONNECTIONS_MAX);
-    let door = Door::of_links(log::line);
+    let door = ConnectionLimiter::of_links(log::line);
     let handler =
         move |stream, peer| crate::agent::link::accept::serve(&agent, &door, stream, peer);
     listen::serve_until(&AtomicBool::new(false), &listener, &pool, handler);

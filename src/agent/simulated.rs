@@ -9,7 +9,7 @@ use super::link::sender::Sender;
 use super::link::session::{self, Session};
 use super::{Agent, AgentOptions, lock, spool, start};
 use crate::base::error::Result;
-use crate::model::{Epoch, Failure, Mono, Name, Phases, Sample, Target, Why, micros};
+use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros};
 use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
 use crate::probe::schedule::Job;
@@ -26,7 +26,7 @@ pub struct SimAgent {
 }
 
 /// How a probe goes: how long it takes, and why it fails, if it does.
-pub type Finding = (Duration, Option<Why>);
+pub type Finding = (Duration, Option<FailureKind>);
 
 impl SimAgent {
     /// Starts an agent on what is in `dir`, with so much room for its records.
@@ -138,7 +138,7 @@ impl SimAgent {
 }
 
 /// The result of a probe that starts now, `late` after its tick.
-pub fn sample(target: &Name, takes: Duration, why: Option<Why>, late: Duration) -> Sample {
+pub fn sample(target: &Name, takes: Duration, why: Option<FailureKind>, late: Duration) -> Sample {
     Sample {
         target: target.clone(),
         at: clock::wall(),

@@ -26,7 +26,7 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::clock::steady::{Reading, Steady};
 use crate::sys::files;
-use crate::sys::notifier::Bell;
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES};
 
 /// Least room for all histories together. Less would delete nearly everything: somebody has forgotten
@@ -72,7 +72,7 @@ pub struct Shared {
     pub time: Mutex<Steady>,
     board: Mutex<Board>,
     /// Rings when the board has changed.
-    pub bell: Bell,
+    pub bell: Notifier,
     fleet: Mutex<Arc<Fleet>>,
     /// What [`Board::last_noted`] was when that was saved.
     events_saved: Mutex<(u64, u64)>,
@@ -114,7 +114,7 @@ impl Shared {
             events_saved: Mutex::new(board.last_noted()),
             noticed: Mutex::new(board.last_event()),
             board: Mutex::new(board),
-            bell: Bell::default(),
+            bell: Notifier::default(),
             fleet: Mutex::default(),
             failing: Mutex::default(),
             unstored: Mutex::default(),

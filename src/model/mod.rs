@@ -194,19 +194,19 @@ pub struct Revision {
     pub hash: ContentHash,
 }
 
-/// An endpoint that an agent probes. Dereferences to its [`Terms`].
+/// An endpoint that an agent probes. Dereferences to its [`ProbeSettings`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Target {
     pub name: Name,
     /// The address as configured, before name resolution.
     pub address: HostPort,
     /// The probe settings, shared among targets with equal settings to save memory.
-    pub terms: Arc<Terms>,
+    pub terms: Arc<ProbeSettings>,
 }
 
 /// Settings that control how often and how a target is probed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Terms {
+pub struct ProbeSettings {
     pub kind: CheckKind,
     pub interval: Duration,
     /// Time limit for the whole probe, including name resolution and all attempts on all
@@ -221,20 +221,20 @@ pub struct Terms {
 }
 
 impl Deref for Target {
-    type Target = Terms;
+    type Target = ProbeSettings;
 
-    fn deref(&self) -> &Terms {
+    fn deref(&self) -> &ProbeSettings {
         &self.terms
     }
 }
 
 /// Interns recently seen probe settings. Most fleets use only a few distinct combinations.
 #[derive(Debug, Default)]
-pub struct TermsSeen(VecDeque<Arc<Terms>>);
+pub struct SettingsInterner(VecDeque<Arc<ProbeSettings>>);
 
 const TERMS_SEEN_MAX: usize = 16;
 
-impl TermsSeen {
+impl SettingsInterner {
     /// Replaces the target's settings with an equal interned copy, or interns them if they are new.
     pub fn share(&mut self, target: &mut Target) {
         match self.0.iter().find(|seen| **seen == target.terms) {
@@ -248,7 +248,7 @@ impl TermsSeen {
 }
 
 impl Target {
-    pub fn new(name: Name, address: HostPort, terms: Terms) -> Target {
+    pub fn new(name: Name, address: HostPort, terms: ProbeSettings) -> Target {
         Target { name, address, terms: Arc::new(terms) }
     }
 }
@@ -373,7 +373,7 @@ impl From<Target> for Watched {
 
 words! {
     /// The reason that a probe failed, as stored in records.
-    pub enum Why {
+    pub enum FailureKind {
         Refused = "refused",
         Timeout = "timeout",
         Unreachable = "unreachable",
@@ -389,15 +389,15 @@ words! {
     }
 }
 
-impl Why {
+impl FailureKind {
     /// Returns whether the failure is on the agent's side, in which case the target may be healthy.
     pub fn is_agents(self) -> bool {
-        matches!(self, Why::Local | Why::Unsupported)
+        matches!(self, FailureKind::Local | FailureKind::Unsupported)
     }
 
     /// Returns whether the remote host responded, although not in the expected way.
     pub fn is_heard(self) -> bool {
-        use Why::{Closed, Mismatch, Refused, Reset, Unsupported};
+        use FailureKind::{Closed, Mismatch, Refused, Reset, Unsupported};
         matches!(self, Refused | Reset | Mismatch | Closed | Unsupported)
     }
 }
@@ -405,7 +405,7 @@ impl Why {
 /// The reason for a failed probe, with a human-readable message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    pub why: Why,
+    pub why: FailureKind,
     pub text: String,
 }
 
@@ -459,7 +459,8 @@ impl Sample {
     /// Returns whether the probe failed locally before name resolution completed, which indicates
     /// that no name server responded. Only meaningful for a target with a host name.
     pub fn is_unresolved(&self) -> bool {
-        let is_local = self.failure.as_ref().is_some_and(|failure| failure.why == Why::Local);
+        let is_local =
+            self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);
         is_local && self.phases.dns.is_none()
     }
 
@@ -474,7 +475,7 @@ impl Sample {
         let Some(failure) = &self.failure else {
             return false;
         };
-        matches!(failure.why, Why::Timeout | Why::Unreachable)
+        matches!(failure.why, FailureKind::Timeout | FailureKind::Unreachable)
             && self.phases.connect.is_none()
             && self.tries > 0
     }

@@ -2,15 +2,15 @@
 
 use super::*;
 
-impl Terms {
+impl ProbeSettings {
     /// Returns settings for a plain TCP probe that expects an open port.
-    pub fn every(interval: Duration, timeout: Duration) -> Terms {
-        Terms { interval, timeout, ..Terms::default() }
+    pub fn every(interval: Duration, timeout: Duration) -> ProbeSettings {
+        ProbeSettings { interval, timeout, ..ProbeSettings::default() }
     }
 }
 
 impl std::ops::DerefMut for Target {
-    fn deref_mut(&mut self) -> &mut Terms {
+    fn deref_mut(&mut self) -> &mut ProbeSettings {
         Arc::make_mut(&mut self.terms)
     }
 }
@@ -54,8 +54,8 @@ fn ids_are_sixteen_hex_digits() {
 
 #[test]
 fn every_failure_reason_is_read_from_its_word() {
-    for why in Why::ALL {
-        assert_eq!(Why::from_word(why.as_str()), Some(why));
+    for why in FailureKind::ALL {
+        assert_eq!(FailureKind::from_word(why.as_str()), Some(why));
     }
-    assert_eq!(Why::from_word("tired"), None);
+    assert_eq!(FailureKind::from_word("tired"), None);
 }

@@ -9,7 +9,7 @@ use super::trust_cache;
 use crate::base::crypto::hmac_sha256;
 use crate::model::script::CertRule;
 use crate::model::{Failure, Tls};
-use crate::net::graceful_close::Leave;
+use crate::net::graceful_close::GracefulClose;
 use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
 use crate::probe::tcp::judge_tls;
@@ -22,7 +22,7 @@ const READ_BYTES: usize = 4096;
 #[derive(Debug)]
 pub struct Connection {
     pub stream: TimedStream,
-    pub leave: Leave,
+    pub leave: GracefulClose,
     /// The server's own, if it has shown one.
     pub certificate: Vec<u8>,
     /// What the client offers when TLS starts.
@@ -36,7 +36,7 @@ impl Connection {
     pub fn new(stream: TimedStream) -> Connection {
         Connection {
             stream,
-            leave: Leave::default(),
+            leave: GracefulClose::default(),
             certificate: Vec::new(),
             offer: Offer::Usable,
             is_offer_refused: false,

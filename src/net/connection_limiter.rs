@@ -27,7 +27,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(25);
 /// Most lines logged in a minute.
 const LINES_MAX: usize = 32;
 
-pub struct Door {
+pub struct ConnectionLimiter {
     state: Mutex<Visitors>,
     /// A place may be free.
     freed: Condvar,
@@ -43,26 +43,30 @@ struct Visitors {
 
 /// A place, given back when dropped.
 pub struct Pass {
-    door: Arc<Door>,
+    door: Arc<ConnectionLimiter>,
     pub peer: SocketAddr,
     number: u64,
 }
 
-impl Door {
+impl ConnectionLimiter {
     /// A door to so many places for everybody, and so many more for those who have proved a key.
     pub fn new(
         open_max: usize,
         reserved_max: usize,
         say: impl Fn(String) + Send + Sync + 'static,
-    ) -> Arc<Door> {
+    ) -> Arc<ConnectionLimiter> {
         let places = Slots::new(open_max, reserved_max);
         let state = Visitors { places, peers: HashMap::new(), log: LogLimit::default() };
-        Arc::new(Door { state: Mutex::new(state), freed: Condvar::new(), say: Box::new(say) })
+        Arc::new(ConnectionLimiter {
+            state: Mutex::new(state),
+            freed: Condvar::new(),
+            say: Box::new(say),
+        })
     }
 
     /// A door for connections between agents and managers.
-    pub fn of_links(say: impl Fn(String) + Send + Sync + 'static) -> Arc<Door> {
-        Door::new(STRANGERS_MAX, RESERVED_MAX, say)
+    pub fn of_links(say: impl Fn(String) + Send + Sync + 'static) -> Arc<ConnectionLimiter> {
+        ConnectionLimiter::new(STRANGERS_MAX, RESERVED_MAX, say)
     }
 
     /// Gives a new connection a place. It may have to wait for that: if it were refused, whoever
@@ -143,7 +147,7 @@ mod tests {
     #[test]
     fn who_loses_a_place_is_disconnected_and_a_flood_logs_only_a_few_lines() {
         let (say, lines) = mpsc::channel();
-        let door = Door::new(2, 0, move |line| say.send(line).unwrap());
+        let door = ConnectionLimiter::new(2, 0, move |line| say.send(line).unwrap());
         let from = |ip: &str| SocketAddr::new(ip.parse().unwrap(), 7);
         let enter = |ip: &str| {
             let (ours, theirs) = listen::pair().unwrap();

@@ -24,7 +24,7 @@ use self::loopback as system;
 use self::socket as system;
 
 /// Longest wait for either side, and for an answer that may take long.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_MAX: Duration = Duration::from_secs(600);
 /// Longest request, in bytes.
 const LINE_BYTES_MAX: usize = 64 * 1024;
@@ -46,7 +46,7 @@ pub fn serve(
 
 /// Asks the program that runs on a directory; `None` when none listens. Errors: it answers with an error or
 /// not at all, or another user runs it.
-pub const ASK: Deed = Deed("@ask", |dir, request| ask(dir, request, PATIENCE));
+pub const ASK: Deed = Deed("@ask", |dir, request| ask(dir, request, SCRIPT_TIMEOUT));
 /// The same for what may take long.
 pub const AWAIT: Deed = Deed("@await", |dir, request| ask(dir, request, ANSWER_MAX));
 
@@ -126,7 +126,7 @@ fn ask_on(
 
 fn patient(stream: TcpStream, patience: Duration) -> io::Result<TcpStream> {
     stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_write_timeout(Some(SCRIPT_TIMEOUT))?;
     Ok(stream)
 }
 
@@ -159,7 +159,7 @@ mod socket {
             let _in_use = &private;
             listener
                 .accept()
-                .and_then(|(stream, _)| patient(OwnedFd::from(stream).into(), PATIENCE))
+                .and_then(|(stream, _)| patient(OwnedFd::from(stream).into(), SCRIPT_TIMEOUT))
         };
         Ok((accept, String::new()))
     }
@@ -204,7 +204,8 @@ mod loopback {
         let port = listener.local_addr().context(doing)?.port();
         let token: String = files::secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
         files::replace(path, format!("{port} {token}\n").as_bytes())?;
-        let accept = move || listener.accept().and_then(|(stream, _)| patient(stream, PATIENCE));
+        let accept =
+            move || listener.accept().and_then(|(stream, _)| patient(stream, SCRIPT_TIMEOUT));
         Ok((accept, format!("{token} ")))
     }
 
@@ -218,7 +219,7 @@ mod loopback {
         let told = told.and_then(|(port, token)| Some((port.parse().ok()?, token)));
         let (port, token) = told.ok_or_else(|| io::Error::other("not a port and a token"))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        match TcpStream::connect_timeout(&addr, PATIENCE) {
+        match TcpStream::connect_timeout(&addr, SCRIPT_TIMEOUT) {
             // It has ended.
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => Ok(None),
             stream => Ok(Some((patient(stream?, patience)?, format!("{token} ")))),
@@ -251,7 +252,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(CONTROL);
         let answer = || {
-            let connected = loopback::connect(&path, PATIENCE);
+            let connected = loopback::connect(&path, SCRIPT_TIMEOUT);
             ask_on(&path, connected, "the status").map_err(|error| error.to_string())
         };
         assert_eq!(answer(), Ok(None));

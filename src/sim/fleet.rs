@@ -16,7 +16,7 @@ use crate::agent::simulated::{Finding, SimAgent};
 use crate::base::crypto::sha256;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
-use crate::model::{Mono, Name, Why};
+use crate::model::{FailureKind, Mono, Name};
 use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, Dice};
 use crate::sys::files;
@@ -283,8 +283,10 @@ impl Fleet {
                 times.probed(epoch, boot, &target.name);
                 let found = finding(&target.name, up, dice);
                 match target.address.literal() {
-                    None if now < nameless_until => (Duration::from_secs(3), Some(Why::Local)),
-                    _ if now < silent_until => (Duration::from_secs(3), Some(Why::Timeout)),
+                    None if now < nameless_until => {
+                        (Duration::from_secs(3), Some(FailureKind::Local))
+                    }
+                    _ if now < silent_until => (Duration::from_secs(3), Some(FailureKind::Timeout)),
                     _ => found,
                 }
             });
@@ -632,7 +634,7 @@ pub fn finding(name: &Name, up: &[bool], dice: &mut Dice) -> Finding {
     let quick = Duration::from_micros(500 + dice.below(20_000));
     match up[t] {
         true => (quick, None),
-        false if dice.once_in(2) => (Duration::from_secs(3), Some(Why::Refused)),
-        false => (quick, Some(Why::Refused)),
+        false if dice.once_in(2) => (Duration::from_secs(3), Some(FailureKind::Refused)),
+        false => (quick, Some(FailureKind::Refused)),
     }
 }

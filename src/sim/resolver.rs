@@ -9,7 +9,7 @@ use super::setting;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline};
 use crate::model::maintenance::Span;
-use crate::model::{Mono, Rules, Wall, Why};
+use crate::model::{FailureKind, Mono, Rules, Wall};
 use crate::net::resolve::cache::CachedName;
 use crate::sys::clock::simulated::Dice;
 
@@ -83,7 +83,7 @@ impl World {
     }
 
     /// What an agent finds with what is known of the name.
-    fn once(&mut self) -> Result<(), Why> {
+    fn once(&mut self) -> Result<(), FailureKind> {
         let asked = self.now;
         if !self.entry.has_recent_addrs(self.now) {
             let patience = if self.entry.has_addrs() { TIMEOUT / 2 } else { TIMEOUT };
@@ -94,14 +94,14 @@ impl World {
         let addrs = self.entry.addrs(80, asked).map_err(|(why, _)| why)?;
         self.pass(self.now.after(Duration::from_millis(30)));
         let is_home = addrs.iter().any(|addr| addr.ip() == IpAddr::from([10, 0, 0, self.home]));
-        if self.is_up && is_home { Ok(()) } else { Err(Why::Refused) }
+        if self.is_up && is_home { Ok(()) } else { Err(FailureKind::Refused) }
     }
 
     /// The same as [`crate::probe::tcp::tcp`].
-    fn probe(&mut self) -> Result<(), Why> {
+    fn probe(&mut self) -> Result<(), FailureKind> {
         let started = self.now;
         let found = self.once();
-        if matches!(found, Err(Why::Dns | Why::Local)) {
+        if matches!(found, Err(FailureKind::Dns | FailureKind::Local)) {
             return found;
         }
         if found.is_err() {

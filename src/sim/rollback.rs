@@ -8,7 +8,7 @@ use super::fleet::{Fleet, finding};
 use crate::agent::simulated::{SimAgent, sample};
 use crate::manager::simulated::SimLink;
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Mono, Why};
+use crate::model::{Epoch, FailureKind, Mono};
 use crate::net::link::protocol::{Message, Status};
 use crate::sys::clock;
 
@@ -95,7 +95,7 @@ impl Fleet {
         let target = self.operator.name(self.dice.below(self.truth.up.len() as u64) as usize);
         let mut found = finding(&target, &self.truth.up, &mut self.dice);
         if clock::mono() < self.agents[a].silent_until {
-            found = (Duration::from_secs(3), Some(Why::Timeout));
+            found = (Duration::from_secs(3), Some(FailureKind::Timeout));
         }
         let (takes, why) = found;
         self.agents[a].enter();

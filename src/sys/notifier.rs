@@ -10,12 +10,12 @@ use crate::sys::clock;
 /// A waiter passes in the last generation that it saw, so it cannot miss a notification that
 /// arrives before it starts to wait.
 #[derive(Debug, Default)]
-pub struct Bell {
+pub struct Notifier {
     counter: Mutex<u64>,
     changed: Condvar,
 }
 
-impl Bell {
+impl Notifier {
     /// Wakes all waiting threads.
     pub fn ring(&self) {
         *self.counter.lock().expect("mutex poisoned") += 1;
@@ -23,7 +23,7 @@ impl Bell {
     }
 
     /// Returns the current generation. Read it before checking for changes, and then pass it to
-    /// [`Bell::wait`].
+    /// [`Notifier::wait`].
     pub fn heard(&self) -> u64 {
         *self.counter.lock().expect("mutex poisoned")
     }

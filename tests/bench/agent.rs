@@ -6,7 +6,7 @@ use std::time::Duration;
 use tcpmon::sys::clock;
 
 use crate::load::{Hole, POOL_RATE, Sink, Site, Stretch, bare_loop, bare_pool, fleet};
-use crate::support::{Dir, PATIENCE, Running, arg, until};
+use crate::support::{Dir, Running, SCRIPT_TIMEOUT, arg, until};
 use crate::table::Table;
 
 /// Within this time, every target is probed for the first time.
@@ -94,7 +94,7 @@ pub fn tls(dir: &Dir, table: &mut Table) {
     }
     let args = ["s_server", "-www", "-accept", "0", "-key", arg(&key), "-cert", arg(&certificate)];
     let server = Running::start("openssl", &args, &dir.join("server"));
-    let port = until("openssl listens", PATIENCE, || {
+    let port = until("openssl listens", SCRIPT_TIMEOUT, || {
         server
             .said()
             .lines()

@@ -5,12 +5,12 @@ use std::net::{SocketAddr, TcpListener};
 
 use tcpmon::model::key::Identity;
 use tcpmon::model::record::{self, Body, SeqSpan};
-use tcpmon::model::{Epoch, Failure, Mono, Name, Phases, Sample, Wall, Why};
+use tcpmon::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Wall};
 use tcpmon::net::link::channel::{self, Channel, ChannelWriter, Me};
 use tcpmon::net::link::protocol::{EpochRange, Message, Role, Status};
 use tcpmon::sys::clock;
 
-use crate::support::{PATIENCE, name};
+use crate::support::{SCRIPT_TIMEOUT, name};
 
 /// A fake agent that is connected to a manager.
 pub struct Fake {
@@ -62,7 +62,7 @@ impl Waiting {
         let epoch = Epoch(self.identity.id.0);
         let beat = beat(epoch, backlog);
         writer.write(beat.line().as_bytes()).expect("a beat");
-        let until = clock::mono().after(PATIENCE);
+        let until = clock::mono().after(SCRIPT_TIMEOUT);
         loop {
             assert!(reader.wait(until, "manager").expect("a line"));
             if let Ok(Message::Resume(_)) = Message::parse(reader.line()) {
@@ -134,7 +134,7 @@ pub fn sample(target: &Name, at: Wall, seq: u64) -> Sample {
     let noise = seq.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
     let us = 800 + noise % 400 + (noise % 17) * (noise % 13) * 10;
     let failure = (noise % 200 == 0).then(|| Failure {
-        why: Why::Refused,
+        why: FailureKind::Refused,
         text: "connect to 10.0.0.7:5432: refused".to_string(),
     });
     Sample {

@@ -10,13 +10,13 @@ use tcpmon::manager::board::Board;
 use tcpmon::manager::silences::Silences;
 use tcpmon::model::config::{KeyRule, parse_fleet};
 use tcpmon::model::record::{Body, Record};
-use tcpmon::model::{Epoch, Failure, Name, Sample, Wall, Why};
+use tcpmon::model::{Epoch, Failure, FailureKind, Name, Sample, Wall};
 use tcpmon::sys::clock;
 use tcpmon::sys::journal::list_segments;
 
 use crate::fake::{self, Fake, Waiting};
 use crate::load::{Sink, Site, fleet};
-use crate::support::{Dir, MANAGER, PATIENCE, Running, arg, name, percentile, until};
+use crate::support::{Dir, MANAGER, Running, SCRIPT_TIMEOUT, arg, name, percentile, until};
 use crate::table::Table;
 use crate::web::complete;
 
@@ -68,7 +68,7 @@ pub fn backlog(dir: &Dir, table: &mut Table) {
     let waiting = site.look().probes;
     let began = clock::mono();
     site.manage(dir, "backlog", &fleet(site.agent_addr, 0, "1s", |_| 0));
-    until("the backlog is stored", PATIENCE, || {
+    until("the backlog is stored", SCRIPT_TIMEOUT, || {
         (last_stored(&site.manager_data) >= waiting).then_some(())
     });
     let rate = waiting as f64 / clock::mono().since(began).as_secs_f64();
@@ -239,7 +239,8 @@ pub fn judge(_: &Dir, table: &mut Table) {
     // Three answers, then three failures, ten seconds apart.
     for round in 1..=6 {
         let now = at(10 * round);
-        let failure = (round > 3).then(|| Failure { why: Why::Refused, text: "refused".into() });
+        let failure =
+            (round > 3).then(|| Failure { why: FailureKind::Refused, text: "refused".into() });
         for target in &names {
             let sample = Sample { failure: failure.clone(), ..fake::sample(target, now, seq) };
             seq += 1;
@@ -314,7 +315,7 @@ pub fn fill(dir: &Dir, waiting: &[Waiting], targets: &[Name], records: u64, hour
             }
         }
     }
-    until("all is stored", PATIENCE, || {
+    until("all is stored", SCRIPT_TIMEOUT, || {
         let said = run(dir, &["audit", "--json"]).wait();
         let stored = format!("\"stored\":{records},");
         (said.matches(&stored).count() == agents.len()).then_some(())

@@ -16,7 +16,7 @@ pub const MANAGER: &str = env!("CARGO_BIN_EXE_tcpmon-manager");
 /// The agent's name in fleets, hellos and keys.
 pub const NAME: &str = "bench";
 /// Longest wait for a program.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Clock ticks of `/proc/PID/stat` in a second: 100 wherever Linux runs.
 const TICK_MS: u64 = 10;
 
@@ -79,7 +79,7 @@ impl Running {
 
     /// The addresses that it listens on, once it has printed `count` of them.
     pub fn listening(&mut self, count: usize) -> Vec<SocketAddr> {
-        until("a program listens", PATIENCE, || {
+        until("a program listens", SCRIPT_TIMEOUT, || {
             let said = fs::read_to_string(&self.out).unwrap_or_default();
             let whole = said.split_inclusive('\n').filter(|l| l.ends_with('\n'));
             let addrs: Vec<SocketAddr> = whole

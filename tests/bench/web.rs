@@ -7,7 +7,7 @@ use tcpmon::sys::clock;
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};
-use crate::support::{Dir, PATIENCE, Running, until};
+use crate::support::{Dir, Running, SCRIPT_TIMEOUT, until};
 use crate::table::Table;
 
 /// Requests a path. Returns the body, and how many milliseconds that took.
@@ -26,10 +26,10 @@ fn get(http: SocketAddr, path: &str) -> (String, f64) {
 
 /// Waits until the figures of a manager's pages are complete. Returns their address.
 pub fn complete(manager: &Running) -> SocketAddr {
-    let http = until("http", PATIENCE, || {
+    let http = until("http", SCRIPT_TIMEOUT, || {
         manager.said().lines().find_map(|line| line.strip_prefix("http on ")?.parse().ok())
     });
-    until("the history is read", PATIENCE, || {
+    until("the history is read", SCRIPT_TIMEOUT, || {
         get(http, "/readyz").0.starts_with("ok").then_some(())
     });
     http

@@ -8,7 +8,7 @@ use tcpmon::model::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::script::Script;
 use tcpmon::model::script::preset::{Preset, mysql_login, mysql_packet};
-use tcpmon::model::{Target, Terms};
+use tcpmon::model::{ProbeSettings, Target};
 
 use super::support::{Peer, Running, own_loopback, program, verdict};
 
@@ -26,11 +26,11 @@ impl Guest {
         let host = TcpListener::bind((own_loopback(), 0)).unwrap();
         let address = host.local_addr().unwrap().to_string().parse().unwrap();
         let steps = preset.map(|preset| preset.steps(&address)).unwrap_or_default();
-        let terms = Terms {
+        let terms = ProbeSettings {
             script: Script { steps },
             interval: Duration::from_millis(200),
             timeout: Duration::from_millis(200),
-            ..Terms::default()
+            ..ProbeSettings::default()
         };
         let target = Target::new("host".parse().unwrap(), address, terms);
         let dir = tempfile::tempdir().unwrap();

@@ -8,7 +8,7 @@ use tcpmon::model::config::agent_config_json;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::model::script::preset::Preset;
 use tcpmon::model::script::{Expect, Script, Step};
-use tcpmon::model::{Sample, Target, Terms, Want, Why};
+use tcpmon::model::{FailureKind, ProbeSettings, Sample, Target, Want};
 
 use super::support::{Peer, Running, own_loopback, program, verdict};
 
@@ -25,12 +25,12 @@ fn target(name: &str, addr: SocketAddr, want: Want, steps: Vec<Step>) -> Target 
     Target::new(
         name.parse().unwrap(),
         addr.to_string().parse().unwrap(),
-        Terms {
+        ProbeSettings {
             want,
             script: Script { steps },
             interval: Duration::from_secs(1),
             timeout: Duration::from_millis(500),
-            ..Terms::default()
+            ..ProbeSettings::default()
         },
     )
 }
@@ -150,7 +150,7 @@ fn a_record_has_the_time_of_each_phase() {
     let phases = plain.phases;
     assert!(phases.connect.is_some() && phases.close.is_some());
     assert_eq!((phases.dns, phases.first_byte, phases.matched), (None, None, None));
-    assert_eq!(refused.failure.as_ref().map(|f| f.why), Some(Why::Refused));
+    assert_eq!(refused.failure.as_ref().map(|f| f.why), Some(FailureKind::Refused));
     assert_eq!(refused.phases, Default::default());
     assert!(named.phases.dns.is_some() && named.addr.is_some(), "{named:?}");
 }

@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::{PATIENCE, Running, own_loopback, program, run};
+use crate::support::{Running, SCRIPT_TIMEOUT, own_loopback, program, run};
 
 /// How long a test waits to see that nothing comes.
 const MOMENT: Duration = Duration::from_millis(100);
@@ -19,7 +19,7 @@ fn server(args: &[&str]) -> (Running, SocketAddr) {
 
 fn connect(addr: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(addr).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
     stream
 }
 

@@ -8,7 +8,7 @@ use super::session::{Session, admit};
 use crate::agent::Agent;
 use crate::base::error::{Context, Result};
 use crate::model::key::Key;
-use crate::net::connection_limiter::Door;
+use crate::net::connection_limiter::ConnectionLimiter;
 use crate::net::link::channel::{self, Channel, ChannelReader, ChannelWriter, NoChannel};
 use crate::net::link::protocol::handshake;
 use crate::net::link::protocol::{Hello, Open};
@@ -16,7 +16,12 @@ use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Serves a manager that has connected, until its session ends. Logs the beginning and the end.
-pub fn serve(agent: &Arc<Agent>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr) {
+pub fn serve(
+    agent: &Arc<Agent>,
+    door: &Arc<ConnectionLimiter>,
+    stream: TcpStream,
+    peer: SocketAddr,
+) {
     let stream = Arc::new(stream);
     let Some(pass) = door.admit(&stream, peer) else {
         return;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::json::Field;
-use crate::model::Why;
+use crate::model::FailureKind;
 use crate::model::alert::Form;
 
 type Span = std::ops::Range<u64>;
@@ -66,7 +66,7 @@ fn an_agent_is_online_while_a_target_elsewhere_answers() {
     // Nothing connects to these: only their addresses are compared with this host's.
     let (own, other, third) = ("127.0.0.1:80", "192.0.2.7:80", "192.0.2.8:80");
     let here = Way::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body: Form::Json };
-    let target = |(address, at, why): &(&str, u64, Option<Why>)| TargetNow {
+    let target = |(address, at, why): &(&str, u64, Option<FailureKind>)| TargetNow {
         target: "t".parse().unwrap(),
         address: address.parse().unwrap(),
         ok: why.is_none(),
@@ -75,7 +75,7 @@ fn an_agent_is_online_while_a_target_elsewhere_answers() {
         since: Wall(0),
         failure: why.map(|why| (why, String::new())),
     };
-    let (lost, refused) = (Some(Why::Timeout), Some(Why::Refused));
+    let (lost, refused) = (Some(FailureKind::Timeout), Some(FailureKind::Refused));
     for (targets, expected) in [
         (&[] as &[_], true),
         (&[(own, 9, None)], true),

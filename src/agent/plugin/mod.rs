@@ -16,7 +16,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use crate::base::text;
-use crate::model::{Wall, Why};
+use crate::model::{FailureKind, Wall};
 use crate::sys::cli;
 use crate::sys::clock;
 pub use arguments::PROGRAM;
@@ -59,9 +59,9 @@ fn report(check: &Check, result: &Probed, now: Wall) -> (String, PluginState) {
     let (state, message) = match &result.failure {
         Some(failure) => {
             let state = match failure.why {
-                Why::Unsupported | Why::Local => PluginState::Unknown,
-                Why::Refused => check.refused,
-                Why::Mismatch if latency_state != PluginState::Critical => check.mismatch,
+                FailureKind::Unsupported | FailureKind::Local => PluginState::Unknown,
+                FailureKind::Refused => check.refused,
+                FailureKind::Mismatch if latency_state != PluginState::Critical => check.mismatch,
                 _ => PluginState::Critical,
             };
             (state, failure.text.clone())
@@ -83,7 +83,8 @@ fn report(check: &Check, result: &Probed, now: Wall) -> (String, PluginState) {
     // A `|` in the peer's response would be taken as the start of the performance data.
     let message = text::escape(&message).replace('|', "/");
     // Without a response there is no performance data, or graphs would show a fast response.
-    let has_response = result.failure.as_ref().is_none_or(|failure| failure.why == Why::Mismatch);
+    let has_response =
+        result.failure.as_ref().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     let data = if has_response { performance_data(check, elapsed_s) } else { String::new() };
     (format!("{} {state} - {message}{data}\n{}", check.service, result.steps), state)
 }

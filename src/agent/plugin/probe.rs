@@ -10,7 +10,7 @@ use super::arguments::{Check, PluginState};
 use crate::base::text::cut;
 use crate::base::units::{HostPort, duration_text};
 use crate::model::script::KEPT_BYTES_MAX;
-use crate::model::{Certificate, Failure, Flaw, Mono, Tls, Wall, Why};
+use crate::model::{Certificate, Failure, FailureKind, Flaw, Mono, Tls, Wall};
 use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::quoted;
 use crate::probe::tcp::{Call, broken};
@@ -33,7 +33,7 @@ pub struct Probed {
     pub tls: Option<Tls>,
     /// An address that was tried first but did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// `None` on success. `--refuse` applies to [`Why::Refused`], and `--mismatch` to [`Why::Mismatch`].
+    /// `None` on success. `--refuse` applies to [`FailureKind::Refused`], and `--mismatch` to [`FailureKind::Mismatch`].
     pub failure: Option<Failure>,
     /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
@@ -110,7 +110,10 @@ fn connect(check: &Check, until: Mono) -> Result<Call, Failure> {
     }
     let port = u16::try_from(check.port).ok().filter(|port| *port > 0).ok_or_else(|| {
         let cause = if check.port == 0 { "-p PORT is missing" } else { "there is no such port" };
-        Failure { why: Why::Refused, text: format!("connect to {}: {cause}", endpoint_text(check)) }
+        Failure {
+            why: FailureKind::Refused,
+            text: format!("connect to {}: {cause}", endpoint_text(check)),
+        }
     })?;
     Call::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
@@ -146,13 +149,14 @@ fn exchange(
         call.paused += check.delay;
         steps.add(format_args!("waited"));
         if clock::mono() >= until {
-            return Err(Failure { why: Why::Timeout, text: timeout_message(check) });
+            return Err(Failure { why: FailureKind::Timeout, text: timeout_message(check) });
         }
     }
 
     let outcome =
         if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, steps) };
-    let may_quit = outcome.as_ref().err().is_none_or(|failure| failure.why == Why::Mismatch);
+    let may_quit =
+        outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
         // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
         if may_quit && !call.line.leave.knows_better() {
@@ -178,8 +182,8 @@ fn should_exchange(
         is_bad || has_certificate && check.send.is_none() && check.wanted.texts.is_empty();
     match failure {
         // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
-        Some(failure) if failure.why != Why::Unsupported => {
-            Err(Failure { why: Why::Closed, ..failure })
+        Some(failure) if failure.why != FailureKind::Unsupported => {
+            Err(Failure { why: FailureKind::Closed, ..failure })
         }
         Some(failure) if !is_enough => Err(failure),
         failure => Ok(failure.is_none() && !is_bad),
@@ -222,7 +226,7 @@ fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Re
                     steps.add(format_args!("that is enough"));
                     return Ok(());
                 }
-                Some(false) => return Err(unexpected(check, &response, Why::Mismatch, "")),
+                Some(false) => return Err(unexpected(check, &response, FailureKind::Mismatch, "")),
                 None => {}
             }
         }
@@ -232,9 +236,11 @@ fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Re
 /// Returns the failure for a response that ended without a match. `error` is `None` at EOF.
 fn end_of_response(check: &Check, response: &[u8], error: Option<io::Error>) -> Failure {
     let (why, cause) = match error.map(|error| broken("read", &error)) {
-        None => (Why::Closed, "the connection closed".to_string()),
-        Some(failure) if failure.why == Why::Timeout => (Why::Timeout, timeout_message(check)),
-        Some(failure) => (Why::Closed, failure.text),
+        None => (FailureKind::Closed, "the connection closed".to_string()),
+        Some(failure) if failure.why == FailureKind::Timeout => {
+            (FailureKind::Timeout, timeout_message(check))
+        }
+        Some(failure) => (FailureKind::Closed, failure.text),
     };
     unexpected(check, response, why, &cause)
 }
@@ -244,14 +250,14 @@ fn timeout_message(check: &Check) -> String {
 }
 
 /// Returns a mismatch or, if nothing was received, a failure with the given reason and cause.
-fn unexpected(check: &Check, response: &[u8], why: Why, cause: &str) -> Failure {
+fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> Failure {
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();
     let wanted = texts.join(if check.wanted.all { " and " } else { " or " });
     let (why, found) = match (response, check.is_jailed) {
         ([], _) => (why, cause.to_string()),
-        (_, true) => (Why::Mismatch, "got another answer".to_string()),
-        _ => (Why::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX))),
+        (_, true) => (FailureKind::Mismatch, "got another answer".to_string()),
+        _ => (FailureKind::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX))),
     };
     Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }

@@ -21,7 +21,7 @@ fn check(line: &str) -> Result<Check, String> {
 }
 
 /// Returns the result of a probe that took 250 ms, with a certificate that expires in `days` days.
-fn seen(failure: Option<Why>, days: u32) -> Probed {
+fn seen(failure: Option<FailureKind>, days: u32) -> Probed {
     let until = NOW.after(DAY * days);
     let certificate =
         Some(Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None });
@@ -50,14 +50,14 @@ fn each_result_becomes_a_plugin_line_with_its_state() {
         ("-D 10,5 -c 0", None, format!("TCP WARNING - {fine}, its")),
         ("-D 30,14 -w 0.1", None, format!("TCP CRITICAL - {fine}, its")),
         ("-D 5,30", None, format!("TCP OK - {fine}, its")),
-        ("", Some(Why::Refused), "TCP CRITICAL - got \"a/b\"\n".to_string()),
-        ("-r ok", Some(Why::Refused), "TCP OK - got \"a/b\"\n".to_string()),
-        ("-r ok", Some(Why::Timeout), "TCP CRITICAL - got \"a/b\"\n".to_string()),
-        ("", Some(Why::Mismatch), "TCP WARNING - got \"a/b\"|time=0.25".to_string()),
-        ("-M crit -E", Some(Why::Mismatch), "TCP CRITICAL - got".to_string()),
-        ("-M ok -w 0", Some(Why::Mismatch), "TCP OK - got".to_string()),
-        ("-M ok -c 0", Some(Why::Mismatch), "TCP CRITICAL - got".to_string()),
-        ("", Some(Why::Unsupported), "TCP UNKNOWN - got".to_string()),
+        ("", Some(FailureKind::Refused), "TCP CRITICAL - got \"a/b\"\n".to_string()),
+        ("-r ok", Some(FailureKind::Refused), "TCP OK - got \"a/b\"\n".to_string()),
+        ("-r ok", Some(FailureKind::Timeout), "TCP CRITICAL - got \"a/b\"\n".to_string()),
+        ("", Some(FailureKind::Mismatch), "TCP WARNING - got \"a/b\"|time=0.25".to_string()),
+        ("-M crit -E", Some(FailureKind::Mismatch), "TCP CRITICAL - got".to_string()),
+        ("-M ok -w 0", Some(FailureKind::Mismatch), "TCP OK - got".to_string()),
+        ("-M ok -c 0", Some(FailureKind::Mismatch), "TCP CRITICAL - got".to_string()),
+        ("", Some(FailureKind::Unsupported), "TCP UNKNOWN - got".to_string()),
     ] {
         let check = check(format!("-H ::1 -p 25 {line}").trim_end()).unwrap();
         let (output, state) = report(&check, &seen(failure, 10), NOW);

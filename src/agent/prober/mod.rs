@@ -13,7 +13,7 @@ use std::time::Duration;
 use super::recorder::Recorder;
 use crate::base::error::Result;
 use crate::base::units::{Distance, Reach};
-use crate::model::record::{Body, SkipWhy};
+use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
 use crate::model::{Mono, Sample, Target, micros};
 use crate::net::resolve::Resolver;
@@ -186,7 +186,7 @@ impl Prober {
             return None;
         }
         // Why a probe comes too late, if it does: all workers had one, or this one overslept.
-        let mut why = SkipWhy::Workers;
+        let mut why = SkipReason::Workers;
         loop {
             let now = clock::mono();
             if pool.let_others_finish(now) {
@@ -200,7 +200,7 @@ impl Prober {
                 self.hand_over(pool, now);
                 return Some(job);
             }
-            why = SkipWhy::Stall;
+            why = SkipReason::Stall;
             // Two workers wake in time: while one takes the next tick, the other is there for the one after it.
             let wakes = pool.unattended(2).unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes);

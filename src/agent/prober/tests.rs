@@ -6,7 +6,7 @@ use std::path::Path;
 use super::super::simulated::sample;
 use super::super::spool::{self, Spool};
 use super::*;
-use crate::model::{Id, Terms, Why};
+use crate::model::{FailureKind, Id, ProbeSettings};
 use crate::sys::clock::simulated;
 
 impl Prober {
@@ -18,7 +18,7 @@ impl Prober {
     /// Takes the next probe, if it is due.
     pub fn take(&self) -> Option<Job> {
         let mut pool = lock(&self.pool);
-        let job = pool.schedule.take(clock::mono(), SkipWhy::Workers);
+        let job = pool.schedule.take(clock::mono(), SkipReason::Workers);
         self.record(&mut pool);
         job
     }
@@ -26,7 +26,7 @@ impl Prober {
 
 /// A target with this interval, at a port where nobody listens.
 fn every(name: &str, interval: Duration) -> Target {
-    let terms = Terms::every(interval, Duration::from_millis(100));
+    let terms = ProbeSettings::every(interval, Duration::from_millis(100));
     let nobody = "127.0.0.1:1".parse().unwrap();
     Target::new(name.parse().unwrap(), nobody, terms)
 }
@@ -78,7 +78,7 @@ fn a_result_that_waits_outlives_the_agent() {
     prober.replace(vec![target("db", "10.0.0.1:80"), target("nas", "10.0.0.2:80")], false);
     simulated::set_mono(prober.next_at().unwrap());
     let job = prober.take().unwrap();
-    let silent = Some(Why::Timeout);
+    let silent = Some(FailureKind::Timeout);
     let sample = sample(&job.target.name, Duration::from_secs(3), silent, Duration::ZERO);
     let before = recorder.spool.last();
     prober.done(&job, sample);

@@ -9,7 +9,7 @@ use crate::agent::recorder::up;
 use crate::base::text::cut;
 use crate::base::units::Distance;
 use crate::model::record::{Body, Record};
-use crate::model::{Mono, Sample, TEXT_LEN_MAX, Target, Wall, Why};
+use crate::model::{FailureKind, Mono, Sample, TEXT_LEN_MAX, Target, Wall};
 use crate::net::link::protocol::Up;
 use crate::net::listen;
 use crate::probe::network_state::{NetworkState, Silence, host_no};
@@ -112,7 +112,7 @@ impl Prober {
             sample.network = is_silent.then_some(worked);
             if let Some(failure) = sample.failure.as_mut().filter(|_| is_silent && !worked) {
                 // Earlier managers take this as no failure of the target, too.
-                failure.why = Why::Local;
+                failure.why = FailureKind::Local;
                 let text = format!("no network: {}", failure.text);
                 failure.text = cut(&text, TEXT_LEN_MAX).to_string();
             }
@@ -159,7 +159,7 @@ impl Prober {
 pub(super) fn note_port(pool: &mut Probing, job: &Job, sample: &mut Sample, now: Mono) {
     let outcome = match &sample.failure {
         Some(failure) if sample.phases.connect.is_none() => match failure.why {
-            Why::Refused => ConnectOutcome::Refused,
+            FailureKind::Refused => ConnectOutcome::Refused,
             _ => ConnectOutcome::Failed,
         },
         _ => ConnectOutcome::Accepted,

@@ -26,14 +26,14 @@ use size_limit::Room;
 
 use super::run_log::OwnRuns;
 use crate::base::error::{Error, Result};
-use crate::model::record::{Body, GapWhy};
+use crate::model::record::{Body, GapReason};
 use crate::model::{Epoch, Id, Mono, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::{Appender, Base, Depth, Follower, Index, SyncJob, UnderWay, gap_of};
 use crate::sys::log;
-use crate::sys::notifier::Bell;
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Default for the maximum delay between creating a record and writing it.
@@ -73,7 +73,7 @@ pub struct Spool {
     room: Mutex<Room>,
     /// Notifies the senders of new records. The agent also uses it for anything else that is to be
     /// sent.
-    pub bell: Arc<Bell>,
+    pub bell: Arc<Notifier>,
     /// The data directory.
     pub data: PathBuf,
     /// The epoch of the current run.
@@ -214,7 +214,7 @@ impl Spool {
         if follower.next <= durable {
             // If other segments of the run remain, another program has removed a file.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
-            let why = if has_segments { GapWhy::Vanished } else { GapWhy::Deleted };
+            let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
         } else {
             let queue = lock(&self.queue);

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::RETRY_EVERY;
-use crate::model::record::{self, Body, GapWhy, SeqSpan};
+use crate::model::record::{self, Body, GapReason, SeqSpan};
 use crate::model::{Mono, Wall};
 use crate::sys::clock;
 use crate::sys::journal::gap_line;
@@ -162,7 +162,7 @@ impl Queue {
     /// Adds a gap for the records that were dropped while the queue was full.
     fn end_overflow(&mut self) {
         if let Some((span, at)) = self.overflow.take() {
-            self.write(span, at, &Body::Gap { first: span.first, why: GapWhy::Disk });
+            self.write(span, at, &Body::Gap { first: span.first, why: GapReason::Disk });
         }
     }
 }
@@ -178,7 +178,7 @@ pub fn following(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {
         let span = SeqSpan { first: last + 1, seq: first - 1 };
-        return gap_line(span, clock::wall(), GapWhy::Deleted) + lines;
+        return gap_line(span, clock::wall(), GapReason::Deleted) + lines;
     }
     lines.to_string()
 }

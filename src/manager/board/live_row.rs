@@ -11,7 +11,7 @@ use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::maintenance::Span;
 use crate::model::stats::Brief;
-use crate::model::{Certificate, Name, Sample, Target, Wall, Watched, Why, millis};
+use crate::model::{Certificate, FailureKind, Name, Sample, Target, Wall, Watched, millis};
 
 /// Changes kept of a row: enough for the outages in a night's backlog.
 const CHANGES_MAX: usize = 60;
@@ -35,12 +35,12 @@ pub(super) struct Finding {
     pub at: Wall,
     pub us: u64,
     /// Why it failed; `None` when it was answered.
-    pub why: Option<Why>,
+    pub why: Option<FailureKind>,
     pub text: Box<str>,
 }
 
 impl Finding {
-    pub fn new(at: Wall, us: u64, failure: Option<(Why, &str)>) -> Finding {
+    pub fn new(at: Wall, us: u64, failure: Option<(FailureKind, &str)>) -> Finding {
         let (why, text) = failure.unzip();
         Finding { at, us, why, text: text.unwrap_or_default().into() }
     }

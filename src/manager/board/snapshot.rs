@@ -12,7 +12,7 @@ use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::silences::Cause;
 use crate::model::stats::{Brief, Latest, Share};
-use crate::model::{Certificate, Name, Wall, Why};
+use crate::model::{Certificate, FailureKind, Name, Wall};
 use crate::probe::schedule::FIRST_WITHIN;
 
 /// An agent that is away for a shorter time may only have started again.
@@ -39,7 +39,7 @@ pub struct RowStatus {
     /// How long it took, answered or not.
     pub us: Option<u64>,
     /// Why it failed; `None` when it was answered.
-    pub why: Option<Why>,
+    pub why: Option<FailureKind>,
     /// Why it failed, for people; from outside, not escaped.
     pub text: Box<str>,
     /// In how many of the latest connections a packet was repeated.
@@ -106,7 +106,7 @@ pub struct TargetStatus<'a> {
     /// The latest of the agents that agree.
     pub last_us: Option<u64>,
     /// Why that one failed; `None` where the target answers.
-    pub why: Option<Why>,
+    pub why: Option<FailureKind>,
     pub text: &'a str,
     /// The one that matters most, if its agents see several.
     pub certificate: Option<&'a Certificate>,

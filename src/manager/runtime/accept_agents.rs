@@ -12,7 +12,7 @@ use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::model::config::{Contact, KeyRule};
 use crate::model::key::Key;
-use crate::net::connection_limiter::{self, Door};
+use crate::net::connection_limiter::{self, ConnectionLimiter};
 use crate::net::link::channel::{self, NoChannel};
 use crate::net::link::protocol::Open;
 use crate::net::link::protocol::handshake::Refusal;
@@ -23,7 +23,7 @@ use crate::sys::clock;
 pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     let joined = Arc::clone(core);
     let notifier = Arc::clone(core);
-    let door = Door::of_links(move |line| notifier.notice(line));
+    let door = ConnectionLimiter::of_links(move |line| notifier.notice(line));
     // Once an agent is authenticated, its link takes over.
     let greet = move |stream, peer| greet(&joined, &door, stream, peer);
     let bound = listen::start(addr, "join", connection_limiter::THREADS_MAX, greet)?;
@@ -31,7 +31,7 @@ pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     Ok(bound)
 }
 
-fn greet(core: &Arc<Core>, door: &Arc<Door>, stream: TcpStream, peer: SocketAddr) {
+fn greet(core: &Arc<Core>, door: &Arc<ConnectionLimiter>, stream: TcpStream, peer: SocketAddr) {
     let stream = Arc::new(stream);
     let Some(pass) = door.admit(&stream, peer) else {
         return;

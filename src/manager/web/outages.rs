@@ -109,7 +109,7 @@ fn xml(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Failure, Why};
+    use crate::model::{Failure, FailureKind};
 
     const FROM: u64 = 1_796_162_400_000;
 
@@ -120,7 +120,7 @@ mod tests {
             until: long_ms.map(|ms| Wall(FROM + ms)),
             ms: long_ms.unwrap_or(5_000),
             cause: Some(Failure {
-                why: Why::Mismatch,
+                why: FailureKind::Mismatch,
                 text: "expected \"<b>&\u{1b}\u{ffff}\"".into(),
             }),
             agents: vec!["attic".parse().unwrap(), "cellar".parse().unwrap()],

@@ -11,7 +11,7 @@ use crate::base::json::object_fields;
 use crate::base::keyword::{expected, words};
 use crate::base::units::{HostPort, HttpUrl};
 use crate::model::maintenance::Pattern;
-use crate::model::{Name, Wall, Why};
+use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
 mod message;
@@ -251,7 +251,7 @@ pub struct AgentView {
     pub name: Name,
     /// `up`, `down`, `unknown`, …
     pub state: String,
-    pub why: Option<Why>,
+    pub why: Option<FailureKind>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -269,7 +269,7 @@ object_fields!(Change: on, subject, was, is);
 pub struct AlertEvent {
     pub change: Change,
     pub address: Option<HostPort>,
-    pub why: Option<Why>,
+    pub why: Option<FailureKind>,
     /// The event in one line. It may contain text from outside: escape it.
     pub text: String,
     /// Each agent's view; empty for events of agents.

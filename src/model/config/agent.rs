@@ -5,12 +5,12 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::parse_context::{Problem, Problems, Spot, parse};
+use super::parse_context::{ParseContext, Problem, Problems, parse};
 use super::schema::{Entry, Keys, compact};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
 use crate::base::units::{Reach, duration_text};
-use crate::model::{RESULTS_MAX, Recheck, Target, TermsSeen};
+use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 impl Entry for Target {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
@@ -28,7 +28,7 @@ impl Entry for Target {
         keys.number("rechecks", times, 1..=RESULTS_MAX - 1);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_port(&self.address, self.family, self.want, object);
         if self.timeout > self.interval {
             let timeout = duration_text(self.timeout);
@@ -68,7 +68,7 @@ pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec
 }
 
 /// Reads the `targets` list, interning each target's settings right away to limit peak memory use.
-fn read_targets(config: &mut Spot<'_, '_>) -> Vec<Target> {
+fn read_targets(config: &mut ParseContext<'_, '_>) -> Vec<Target> {
     let mut key_count = 0;
     config.value.each_member(|_| key_count += 1);
     let (Some(list), 1) = (config.value.get("targets"), key_count) else {
@@ -76,7 +76,7 @@ fn read_targets(config: &mut Spot<'_, '_>) -> Vec<Target> {
         return Vec::new();
     };
 
-    let mut interner = TermsSeen::default();
+    let mut interner = SettingsInterner::default();
     let targets = config.below("targets", list).list(TARGETS_MAX, |cx| {
         let mut target = cx.entry();
         interner.share(&mut target);

@@ -105,13 +105,13 @@ impl fmt::Display for KeyPath<'_> {
 }
 
 /// A JSON value that is being parsed, together with its path and the collector for problems.
-pub struct Spot<'s, 'v> {
+pub struct ParseContext<'s, 'v> {
     pub value: Value<'v>,
     pub path: KeyPath<'s>,
     pub problems: &'s mut Problems,
 }
 
-impl<'v> Spot<'_, 'v> {
+impl<'v> ParseContext<'_, 'v> {
     /// Reports a problem with this value.
     pub fn problem(&mut self, text: impl Into<String>) {
         self.problems.add(self.value.at, self.path, || text.into());
@@ -137,7 +137,7 @@ impl<'v> Spot<'_, 'v> {
     pub fn list<T>(
         &mut self,
         len_max: usize,
-        mut read_item: impl FnMut(&mut Spot<'_, 'v>) -> Option<T>,
+        mut read_item: impl FnMut(&mut ParseContext<'_, 'v>) -> Option<T>,
     ) -> Option<Vec<T>> {
         if self.value.kind() != Kind::Array {
             self.unexpected("expected a list");
@@ -154,7 +154,7 @@ impl<'v> Spot<'_, 'v> {
         let mut index = 0;
         self.value.each_item(|value| {
             let path = KeyPath::Index(&self.path, index);
-            let item = read_item(&mut Spot { value, path, problems: self.problems });
+            let item = read_item(&mut ParseContext { value, path, problems: self.problems });
             if index < len_max {
                 list.extend(item);
             }
@@ -165,8 +165,8 @@ impl<'v> Spot<'_, 'v> {
     }
 
     /// Returns the context for `value`, which is this object's member `key`.
-    pub fn below<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> Spot<'c, 'v> {
-        Spot { value, path: KeyPath::Key(&self.path, key), problems: self.problems }
+    pub fn below<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> ParseContext<'c, 'v> {
+        ParseContext { value, path: KeyPath::Key(&self.path, key), problems: self.problems }
     }
 
     /// Reads this value as a string and converts it with `parse`, reporting any failure.
@@ -203,12 +203,16 @@ impl<'v> Spot<'_, 'v> {
 ///
 /// Returns the problems that `read` reported, as listed by [`Problems::listed`]. A JSON syntax
 /// error is returned as the only problem.
-pub fn parse<T>(text: &[u8], read: impl FnOnce(&mut Spot<'_, '_>) -> T) -> Result<T, Vec<Problem>> {
+pub fn parse<T>(
+    text: &[u8],
+    read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
+) -> Result<T, Vec<Problem>> {
     let text = encoding::json(text);
     let mut problems = Problems::default();
     match json::parse(&text) {
         Ok(value) => {
-            let item = read(&mut Spot { value, path: KeyPath::Root, problems: &mut problems });
+            let item =
+                read(&mut ParseContext { value, path: KeyPath::Root, problems: &mut problems });
             if problems.is_empty() {
                 return Ok(item);
             }

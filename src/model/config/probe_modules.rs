@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::TIMEOUT_MIN;
-use super::parse_context::{Problem, Spot, parse};
+use super::parse_context::{ParseContext, Problem, parse};
 use super::schema::{Entry, Keys};
 use super::script::{Exchange, check_port, port_keys};
 use crate::base::units::{Family, HostPort};
@@ -40,7 +40,7 @@ impl Entry for ProbeModule {
         self.exchange.keys(keys);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_port(&HostPort::default(), self.family, self.want, object);
         self.exchange.check(object);
     }

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::parse_context::{KeyPath, Spot, parse, quoted};
+use super::parse_context::{KeyPath, ParseContext, parse, quoted};
 use super::{Problem, duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::text::nearest;
@@ -28,12 +28,12 @@ pub trait Entry: Clone + Default {
 
     /// Parses a shorthand form of the object, such as a plain string. Returns `false` if the value
     /// is not a shorthand and should be parsed as an object.
-    fn short(&mut self, _cx: &mut Spot<'_, '_>) -> bool {
+    fn short(&mut self, _cx: &mut ParseContext<'_, '_>) -> bool {
         false
     }
 
     /// Reports invalid combinations of keys. Called after all keys have been read.
-    fn check(&self, _object: &mut Spot<'_, '_>) {}
+    fn check(&self, _object: &mut ParseContext<'_, '_>) {}
 }
 
 /// A struct field that stores the value of a key, as either `T` or `Option<T>`.
@@ -79,7 +79,7 @@ pub struct Keys<'s, 'v> {
     /// Keys that are serialized even if they have their default value.
     always: &'static [&'static str],
     /// The object being parsed, or `None` when serializing.
-    object: Option<Spot<'s, 'v>>,
+    object: Option<ParseContext<'s, 'v>>,
     /// The first [`MEMBERS_MAX`] members of `object`.
     members: Vec<json::Member<'v>>,
     /// The output when serializing.
@@ -139,7 +139,7 @@ impl<'v> Keys<'_, 'v> {
         &mut self,
         name: &'static str,
         slot: &mut S,
-        read: impl FnOnce(&mut Spot<'_, '_>) -> Option<T>,
+        read: impl FnOnce(&mut ParseContext<'_, '_>) -> Option<T>,
         write: impl FnOnce(&T) -> String,
     ) {
         self.names.push(name);
@@ -276,7 +276,7 @@ impl<'v> Keys<'_, 'v> {
     }
 }
 
-fn read_url(cx: &mut Spot<'_, '_>) -> Option<HttpUrl> {
+fn read_url(cx: &mut ParseContext<'_, '_>) -> Option<HttpUrl> {
     let Some(text) = cx.value.str() else {
         cx.unexpected("expected a URL in quotes");
         return None;
@@ -284,7 +284,7 @@ fn read_url(cx: &mut Spot<'_, '_>) -> Option<HttpUrl> {
     text.parse().map_err(|expected: String| cx.problem(expected)).ok()
 }
 
-fn read_millis(cx: &mut Spot<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
+fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
     let duration = match cx.value.u64() {
         Some(millis) => duration_in_range(Duration::from_millis(millis), range),
         None => Err("expected whole milliseconds".to_string()),
@@ -292,7 +292,7 @@ fn read_millis(cx: &mut Spot<'_, '_>, range: RangeInclusive<Duration>) -> Option
     cx.or_report(duration)
 }
 
-fn read_entries<T: Entry>(cx: &mut Spot<'_, '_>, len_max: usize) -> Option<Vec<T>> {
+fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
     cx.list(len_max, |item| {
         let entry = item.entry();
         // One problem rejects the whole configuration, so further entries need not be stored.
@@ -315,7 +315,7 @@ fn quoted_text(value: &impl Display) -> String {
     quote(&value.to_string())
 }
 
-impl<'v> Spot<'_, 'v> {
+impl<'v> ParseContext<'_, 'v> {
     /// Parses this value as a `T`. If any problem is reported, the result may contain placeholders.
     pub fn entry<T: Entry>(&mut self) -> T {
         let mut item = T::default();
@@ -333,7 +333,7 @@ impl<'v> Spot<'_, 'v> {
                 members.push(member);
             }
         });
-        let object = Spot { value: self.value, path: self.path, problems: self.problems };
+        let object = ParseContext { value: self.value, path: self.path, problems: self.problems };
         let mut keys = Keys { object: Some(object), members, ..Keys::default() };
         item.keys(&mut keys);
 

@@ -3,7 +3,7 @@
 //! An agent always receives an explicit list of steps. The fleet file can name a preset instead, and
 //! has separate keys for TLS; [`Exchange::expand`] converts one form to the other.
 
-use super::parse_context::Spot;
+use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, compact, line};
 use crate::base::json::{Kind, quote};
 use crate::base::text::nearest;
@@ -56,7 +56,7 @@ impl Exchange {
         keys.key("script", &mut self.script, read_fleet_script, FleetScript::json);
     }
 
-    pub fn check(&self, object: &mut Spot<'_, '_>) {
+    pub fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.begins().is_none() {
             for key in ["server_name", "cert"] {
                 object.problem_of(key, "it is for TLS; add \"tls\": true");
@@ -117,7 +117,7 @@ fn supports_starttls(preset: &Preset) -> bool {
     preset.starttls(&HostPort::default(), StartTls::default()).is_some()
 }
 
-fn read_tls(cx: &mut Spot<'_, '_>) -> Option<Begin> {
+fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<Begin> {
     match (cx.value.bool(), cx.value.str().as_deref()) {
         (Some(is_on), _) => is_on.then_some(Begin::AtOnce),
         (_, Some("starttls")) => Some(Begin::StartTls),
@@ -150,7 +150,8 @@ impl FleetScript {
 impl Entry for Preset {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["preset"]);
-        let read = |cx: &mut Spot<'_, '_>| cx.string("a preset's name in quotes", preset_name);
+        let read =
+            |cx: &mut ParseContext<'_, '_>| cx.string("a preset's name in quotes", preset_name);
         keys.key("preset", &mut self.name, read, |name| quote(name));
         keys.checked("path", &mut self.path, "a path in quotes", path);
         keys.number("status", &mut self.status, 100..=599);
@@ -159,7 +160,7 @@ impl Entry for Preset {
         keys.comment(&mut self.comment);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         if !self.is_http() {
             for key in ["path", "status", "body"] {
                 object.problem_of(key, "it is for the presets \"http\" and \"https\"");
@@ -204,7 +205,7 @@ fn bounded(bytes: Vec<u8>) -> Result<Vec<u8>, String> {
     fits.then_some(bytes).ok_or_else(expected)
 }
 
-fn read_fleet_script(cx: &mut Spot<'_, '_>) -> Option<FleetScript> {
+fn read_fleet_script(cx: &mut ParseContext<'_, '_>) -> Option<FleetScript> {
     if cx.value.kind() == Kind::Array {
         return read_steps(cx).map(FleetScript::Steps);
     }
@@ -229,7 +230,7 @@ pub struct Draft {
 
 impl Entry for Draft {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let read = |cx: &mut Spot<'_, '_>| cx.string("a text in quotes", text);
+        let read = |cx: &mut ParseContext<'_, '_>| cx.string("a text in quotes", text);
         keys.means("the text to send; no line end is added");
         keys.key("send", &mut self.send, read, |bytes| quote(&escape(bytes)));
         keys.means("one of these texts must arrive after the last `send`");
@@ -245,7 +246,7 @@ impl Entry for Draft {
         keys.comment(&mut self.comment);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.step().is_none() {
             object.problem("a step sends, expects, or begins TLS: one of the three");
         }
@@ -268,7 +269,7 @@ impl Draft {
 
 /// Visits a key whose value is either one string or a list of strings.
 fn texts(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
-    let read = |cx: &mut Spot<'_, '_>| {
+    let read = |cx: &mut ParseContext<'_, '_>| {
         if cx.value.kind() == Kind::Array {
             return cx.list(PATTERNS_MAX, |cx| cx.string("a text in quotes", text));
         }
@@ -290,11 +291,11 @@ fn text(text: &str) -> Result<Vec<u8>, String> {
     bounded(unescape(text)?)
 }
 
-pub fn read_script(cx: &mut Spot<'_, '_>) -> Option<Script> {
+pub fn read_script(cx: &mut ParseContext<'_, '_>) -> Option<Script> {
     Some(Script { steps: read_steps(cx)?.iter().filter_map(Draft::step).collect() })
 }
 
-fn read_steps(cx: &mut Spot<'_, '_>) -> Option<Vec<Draft>> {
+fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
     // The limit allows one extra step for starting TLS.
     let mut begins = 0;
     let steps = cx.list(STEPS_MAX + 1, |cx| {
@@ -318,7 +319,12 @@ pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) 
 
 /// Reports an IP address that contradicts `family`, and TLS or a script on a port that is expected to
 /// be closed.
-pub fn check_port(address: &HostPort, family: Family, want: Want, object: &mut Spot<'_, '_>) {
+pub fn check_port(
+    address: &HostPort,
+    family: Family,
+    want: Want,
+    object: &mut ParseContext<'_, '_>,
+) {
     if address.literal().is_some_and(|addr| !family.has(addr.ip())) {
         object.problem_of("family", &format!("{} is not an IPv{family} address", address.host));
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::schema::line;
 use super::*;
 use crate::base::units::Reach;
-use crate::model::{Target, Terms};
+use crate::model::{ProbeSettings, Target};
 
 /// Loads the cases in a file under `tests/data/fleet` as (name, fleet file, expected output).
 pub fn cases(file: &str) -> Vec<(String, String, String)> {
@@ -277,9 +277,9 @@ fn targets(count: usize) -> Vec<Target> {
         Target::new(
             format!("target-{i}").parse().unwrap(),
             format!("[2001:db8::{:x}]:443", i % 0xffff).parse().unwrap(),
-            Terms {
+            ProbeSettings {
                 retries: 2,
-                ..Terms::every(Duration::from_millis(1_500), Duration::from_millis(250))
+                ..ProbeSettings::every(Duration::from_millis(1_500), Duration::from_millis(250))
             },
         )
     };

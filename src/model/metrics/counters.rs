@@ -2,8 +2,8 @@
 
 use super::{Exposition, Metric, one, seconds};
 use crate::base::json::object_fields;
-use crate::model::record::{SkipWhy, Sums, phase_keys};
-use crate::model::{Certificate, Sample, Tls, Trust, Why};
+use crate::model::record::{SkipReason, Sums, phase_keys};
+use crate::model::{Certificate, FailureKind, Sample, Tls, Trust};
 
 /// Upper bounds of the histogram buckets in microseconds. They range from LAN latencies to the
 /// longest common timeouts, with two or three per decade.
@@ -20,14 +20,14 @@ pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match
 pub struct Tally {
     /// Successful probes per latency bucket. The last bucket has no upper bound.
     answers: [u64; BOUNDS_US.len() + 1],
-    failures: [u64; Why::ALL.len()],
+    failures: [u64; FailureKind::ALL.len()],
     answers_us: u64,
     /// The number of probes that went through each phase.
     phases: [u64; PHASES.len()],
     phases_us: [u64; PHASES.len()],
     late_us: u64,
     retransmits: u64,
-    skipped: [u64; SkipWhy::ALL.len()],
+    skipped: [u64; SkipReason::ALL.len()],
     last_ms: u64,
     /// The most recent TLS parameters and certificate.
     tls: Option<Box<Tls>>,
@@ -68,7 +68,7 @@ impl Tally {
     }
 
     /// Counts skipped probes.
-    pub fn skip(&mut self, count: u64, why: SkipWhy) {
+    pub fn skip(&mut self, count: u64, why: SkipReason) {
         let skipped = &mut self.skipped[why as usize];
         *skipped = skipped.saturating_add(count);
     }
@@ -79,8 +79,9 @@ impl Tally {
 
     fn metrics(&self) -> Vec<Metric<'_>> {
         let sample = |(why, count)| (Some(("reason", why)), count as f64);
-        let failures = Why::ALL.iter().map(|why| why.as_str()).zip(self.failures).map(sample);
-        let skipped = SkipWhy::ALL.iter().map(|why| why.as_str()).zip(self.skipped).map(sample);
+        let failures =
+            FailureKind::ALL.iter().map(|why| why.as_str()).zip(self.failures).map(sample);
+        let skipped = SkipReason::ALL.iter().map(|why| why.as_str()).zip(self.skipped).map(sample);
         let skipped = skipped.filter(|(_, count)| *count > 0.0);
         let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
         let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, as when a SYN is lost.";
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
     use crate::model::{Failure, Phases, Wall};
 
-    fn sample(us: u64, why: Option<Why>) -> Sample {
+    fn sample(us: u64, why: Option<FailureKind>) -> Sample {
         Sample {
             target: "web".parse().unwrap(),
             at: Wall(us),
@@ -183,8 +184,8 @@ mod tests {
             trust: None,
         };
         let tls = Some(Box::new(Tls { version, cipher, certificate: Some(certificate) }));
-        tally.add(&Sample { tls, ..sample(3_000_000, Some(Why::Timeout)) });
-        tally.skip(3, SkipWhy::Workers);
+        tally.add(&Sample { tls, ..sample(3_000_000, Some(FailureKind::Timeout)) });
+        tally.skip(3, SkipReason::Workers);
         let mut out = Exposition::default();
         write_rows(&mut out, &[([("target", "web"), ("agent", "a")], &tally)]);
         let text = out.finish();

@@ -70,9 +70,9 @@ pub enum Body {
         address: HostPort,
     },
     /// Scheduled probes of a target were skipped.
-    Skip { target: Name, count: u64, why: SkipWhy },
+    Skip { target: Name, count: u64, why: SkipReason },
     /// Replaces records `first..=seq`, which no longer exist.
-    Gap { first: u64, why: GapWhy },
+    Gap { first: u64, why: GapReason },
     /// Replaces the plain results `first..=seq` with statistics, to save space. If a period needs
     /// several summaries, the first ones hold the statistics for all, and `of` is empty in the
     /// rest.
@@ -81,7 +81,7 @@ pub enum Body {
 
 words! {
     /// The reason why a scheduled probe was skipped.
-    pub enum SkipWhy {
+    pub enum SkipReason {
         /// The previous probe was still running.
         Busy = "busy",
         /// All workers were busy.
@@ -95,7 +95,7 @@ words! {
 
 words! {
     /// The reason why a range of records no longer exists.
-    pub enum GapWhy {
+    pub enum GapReason {
         /// The spool was full, or every manager known to the agent had already received the
         /// records.
         Deleted = "deleted",
@@ -165,10 +165,10 @@ impl Body {
 
     /// Returns the reason why the replaced records are gone, or `None` if this is not a gap or
     /// summary.
-    pub fn gap_why(&self) -> Option<GapWhy> {
+    pub fn gap_why(&self) -> Option<GapReason> {
         match self {
             Body::Gap { why, .. } => Some(*why),
-            Body::Summary { .. } => Some(GapWhy::Summarised),
+            Body::Summary { .. } => Some(GapReason::Summarised),
             _ => None,
         }
     }

@@ -1,7 +1,7 @@
 //! Records: reading back what was written, damaged and invalid lines, and limits.
 
 use super::*;
-use crate::model::{Certificate, Flaw, Trust, Why};
+use crate::model::{Certificate, FailureKind, Flaw, Trust};
 
 fn name(text: &str) -> Name {
     text.parse().unwrap()
@@ -63,7 +63,7 @@ fn every_body() -> Vec<Body> {
             }),
         })),
         ..sample(Some(Failure {
-            why: Why::Timeout,
+            why: FailureKind::Timeout,
             text: "connect to \"x\": timed out\u{1b}".into(),
         }))
     };
@@ -88,12 +88,16 @@ fn every_body() -> Vec<Body> {
         Body::Summary { first: 7, of: vec![sums("web"), sums("db")] },
         Body::Summary { first: 7, of: Vec::new() },
     ];
-    for why in [SkipWhy::Busy, SkipWhy::Workers, SkipWhy::Stall] {
+    for why in [SkipReason::Busy, SkipReason::Workers, SkipReason::Stall] {
         bodies.push(Body::Skip { target: name("web"), count: 3, why });
     }
-    for why in
-        [GapWhy::Deleted, GapWhy::Damaged, GapWhy::Disk, GapWhy::Summarised, GapWhy::Vanished]
-    {
+    for why in [
+        GapReason::Deleted,
+        GapReason::Damaged,
+        GapReason::Disk,
+        GapReason::Summarised,
+        GapReason::Vanished,
+    ] {
         bodies.push(Body::Gap { first: 2, why });
     }
     bodies

@@ -10,7 +10,7 @@ use crate::base::keyword::words;
 /// The timeout of a probe with a script where none is given. A lost packet costs up to two seconds, and each
 /// round trip may lose one. Postfix greets after six seconds (`postscreen_greet_wait`), as senders of spam do
 /// not wait for that.
-pub const PATIENCE: Duration = Duration::from_secs(9);
+pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(9);
 pub const STEPS_MAX: usize = 32;
 /// Most texts that one step expects, and most that it rejects.
 pub const PATTERNS_MAX: usize = 16;

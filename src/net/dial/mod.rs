@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::base::error::plain;
 use crate::base::units::{Family, HostPort, Reach, duration_text};
-use crate::model::{Failure, Mono, Why};
+use crate::model::{Failure, FailureKind, Mono};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
@@ -49,7 +49,7 @@ pub struct Dialled {
 
 impl Dialled {
     /// Returns a result for which no connection was attempted.
-    fn failed(why: Why, text: String) -> Dialled {
+    fn failed(why: FailureKind, text: String) -> Dialled {
         Dialled {
             outcome: Err(Failure { why, text }),
             addr: None,
@@ -66,14 +66,14 @@ impl Dialled {
     /// Prepares the outcome for a check that expects the port to be closed.
     ///
     /// An error such as `EPERM` makes a target unreachable, but the attempt may never have left
-    /// this host. Such a failure becomes [`Why::Local`], so that the check neither passes nor
+    /// this host. Such a failure becomes [`FailureKind::Local`], so that the check neither passes nor
     /// fails.
     pub fn require_proof_of_closed_port(&mut self) {
         if !self.inconclusive {
             return;
         }
         if let Err(failure) = &mut self.outcome {
-            failure.why = Why::Local;
+            failure.why = FailureKind::Local;
             failure.text.push_str("; this does not prove that the port is closed");
         }
     }
@@ -125,10 +125,10 @@ pub fn dial(
     addrs.retain(|addr| family.has(addr.ip()));
     if addrs.is_empty() {
         let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
-        return Dialled::failed(Why::Dns, text);
+        return Dialled::failed(FailureKind::Dns, text);
     }
 
-    let mut dialled = Dialled::failed(Why::Local, String::new());
+    let mut dialled = Dialled::failed(FailureKind::Local, String::new());
     if address.literal().is_none() {
         dialled.dns = Some(clock::mono().since(start));
     }
@@ -137,7 +137,7 @@ pub fn dial(
     addrs.retain(|addr| reach.refusal(addr.ip()).is_none());
     if addrs.is_empty() {
         let text = format!("connect to {address}: {}", refusals.join(", "));
-        dialled.outcome = Err(Failure { why: Why::Local, text });
+        dialled.outcome = Err(Failure { why: FailureKind::Local, text });
         return dialled;
     }
 
@@ -161,7 +161,7 @@ pub fn dial(
 
     if dialled.addr.is_none() {
         // A slow name server is not the target's fault.
-        let why = if dialled.dns.is_some() { Why::Local } else { Why::Timeout };
+        let why = if dialled.dns.is_some() { FailureKind::Local } else { FailureKind::Timeout };
         let text = format!("connect to {address}: no time left after name resolution");
         dialled.outcome = Err(Failure { why, text });
     }
@@ -292,19 +292,19 @@ fn connect_failure(
 }
 
 /// Returns the failure kind of an error on an established connection.
-pub fn why_of(error: &io::Error) -> Why {
+pub fn why_of(error: &io::Error) -> FailureKind {
     use io::ErrorKind::*;
     match error.kind() {
         // A read that times out fails with `EAGAIN` on Unix.
-        TimedOut | WouldBlock => Why::Timeout,
+        TimedOut | WouldBlock => FailureKind::Timeout,
         _ if error.raw_os_error().is_some() => ErrorClass::of(error).failure_kind(),
-        ConnectionRefused => Why::Refused,
-        HostUnreachable | NetworkUnreachable | NetworkDown => Why::Unreachable,
-        ConnectionReset | ConnectionAborted | BrokenPipe => Why::Reset,
-        UnexpectedEof => Why::Closed,
-        InvalidData => Why::Mismatch,
-        Unsupported => Why::Unsupported,
-        _ => Why::Local,
+        ConnectionRefused => FailureKind::Refused,
+        HostUnreachable | NetworkUnreachable | NetworkDown => FailureKind::Unreachable,
+        ConnectionReset | ConnectionAborted | BrokenPipe => FailureKind::Reset,
+        UnexpectedEof => FailureKind::Closed,
+        InvalidData => FailureKind::Mismatch,
+        Unsupported => FailureKind::Unsupported,
+        _ => FailureKind::Local,
     }
 }
 

@@ -28,21 +28,33 @@ fn an_error_counts_against_the_target_unless_it_is_certainly_local() {
     let address: HostPort = "[2001:db8::7]:22".parse().unwrap();
     let addr = address.literal().unwrap();
     for (name, code, if_open, if_closed, cause) in [
-        ("EACCES", 13, Why::Unreachable, Why::Unreachable, "prohibited by a firewall"),
-        ("EINVAL", 22, Why::Unreachable, Why::Unreachable, "no usable route"),
-        ("EPERM", 1, Why::Unreachable, Why::Local, "does not prove that the port is closed"),
-        ("EAFNOSUPPORT", 97, Why::Unreachable, Why::Local, "does not prove"),
-        ("EOPNOTSUPP", 95, Why::Unreachable, Why::Local, "does not prove"),
-        ("EADDRNOTAVAIL", 99, Why::Local, Why::Local, "no free local port"),
+        (
+            "EACCES",
+            13,
+            FailureKind::Unreachable,
+            FailureKind::Unreachable,
+            "prohibited by a firewall",
+        ),
+        ("EINVAL", 22, FailureKind::Unreachable, FailureKind::Unreachable, "no usable route"),
+        (
+            "EPERM",
+            1,
+            FailureKind::Unreachable,
+            FailureKind::Local,
+            "does not prove that the port is closed",
+        ),
+        ("EAFNOSUPPORT", 97, FailureKind::Unreachable, FailureKind::Local, "does not prove"),
+        ("EOPNOTSUPP", 95, FailureKind::Unreachable, FailureKind::Local, "does not prove"),
+        ("EADDRNOTAVAIL", 99, FailureKind::Local, FailureKind::Local, "no free local port"),
     ] {
         let error = io::Error::from_raw_os_error(code);
         assert_eq!(why_of(&error), if_open, "{name} on an established connection");
 
-        let mut dialled = Dialled::failed(Why::Local, String::new());
+        let mut dialled = Dialled::failed(FailureKind::Local, String::new());
         let attempt = Attempt { addr, took: Duration::ZERO, result: Err(error) };
         dialled.record_attempt(attempt, &address, soon(), Duration::ZERO);
         assert_eq!(dialled.outcome.as_ref().unwrap_err().why, if_open, "{name}");
-        assert_eq!(dialled.exhausted, if_open == Why::Local, "{name}");
+        assert_eq!(dialled.exhausted, if_open == FailureKind::Local, "{name}");
 
         dialled.require_proof_of_closed_port();
         let failure = dialled.outcome.unwrap_err();
@@ -68,7 +80,7 @@ fn a_refused_connection_is_retried_and_reported() {
     let address: HostPort = format!("127.0.0.1:{port}").parse().unwrap();
     let dialled = dial_any(&resolver(&[]), &address, soon(), 1);
     let failure = dialled.outcome.unwrap_err();
-    assert_eq!(failure.why, Why::Refused);
+    assert_eq!(failure.why, FailureKind::Refused);
     assert_eq!(failure.text, format!("connect to 127.0.0.1:{port}: refused"));
     assert_eq!(dialled.tries, 2);
 }
@@ -77,7 +89,7 @@ fn a_refused_connection_is_retried_and_reported() {
 fn after_the_deadline_it_times_out_without_connecting() {
     let address: HostPort = "127.0.0.1:1".parse().unwrap();
     let dialled = dial_any(&resolver(&[]), &address, clock::mono(), 3);
-    assert_eq!(dialled.outcome.unwrap_err().why, Why::Timeout);
+    assert_eq!(dialled.outcome.unwrap_err().why, FailureKind::Timeout);
     assert_eq!(dialled.tries, 0);
 }
 
@@ -85,8 +97,8 @@ fn after_the_deadline_it_times_out_without_connecting() {
 fn only_a_name_that_is_known_to_lead_nowhere_is_a_dns_failure() {
     let address: HostPort = "nowhere.example:80".parse().unwrap();
     for (error, why, text) in [
-        ("Name or service not known", Why::Dns, "there is no such name"),
-        ("Try again", Why::Local, "no name server gave an answer: try again"),
+        ("Name or service not known", FailureKind::Dns, "there is no such name"),
+        ("Try again", FailureKind::Local, "no name server gave an answer: try again"),
     ] {
         let resolver = Resolver::with(move |_| Err(io::Error::other(error)));
         let failure = dial_any(&resolver, &address, soon(), 1).outcome.unwrap_err();
@@ -107,7 +119,7 @@ fn it_connects_only_to_addresses_of_the_chosen_family() {
     assert!(dialled.outcome.is_ok());
     assert_eq!(dialled.tries, 1);
     let failure = of(&resolver(&["127.0.0.1"]), Family::V6).outcome.unwrap_err();
-    assert_eq!(failure.why, Why::Dns);
+    assert_eq!(failure.why, FailureKind::Dns);
     assert_eq!(failure.text, "resolve both.example: no IPv6 address");
 }
 
@@ -123,10 +135,16 @@ fn denied_addresses_are_skipped_and_reported() {
     let all = "127.0.0.2 is within --deny 127.0.0.0/8, 127.0.0.3 is within --deny 127.0.0.0/8";
     let one = "127.0.0.2 is within --deny 127.0.0.2/32";
     for (text, deny, why, tries, expected) in [
-        (&name, "127.0.0.0/8", Why::Local, 0, format!(": {all}")),
-        (&literal, "127.0.0.2", Why::Local, 0, format!(": {one}")),
-        (&mapped, "127.0.0.2", Why::Local, 0, format!(": {one}")),
-        (&name, "127.0.0.2", Why::Refused, 2, format!(" (127.0.0.3): refused; skipped: {one}")),
+        (&name, "127.0.0.0/8", FailureKind::Local, 0, format!(": {all}")),
+        (&literal, "127.0.0.2", FailureKind::Local, 0, format!(": {one}")),
+        (&mapped, "127.0.0.2", FailureKind::Local, 0, format!(": {one}")),
+        (
+            &name,
+            "127.0.0.2",
+            FailureKind::Refused,
+            2,
+            format!(" (127.0.0.3): refused; skipped: {one}"),
+        ),
     ] {
         let address = text.parse().unwrap();
         let any = (&address, Family::Any);

@@ -1,11 +1,11 @@
 //! Ends a session the way the server's own clients do.
 //!
 //! Many servers log a client that connects and then just closes, and some eventually block its host.
-//! [`Leave`] watches the traffic of a connection, recognizes the protocol, and works out what to send
+//! [`GracefulClose`] watches the traffic of a connection, recognizes the protocol, and works out what to send
 //! before closing.
 //!
 //! This module does no I/O. The caller reports everything that it sends and receives, and then follows
-//! the steps from [`Leave::go_on`].
+//! the steps from [`GracefulClose::go_on`].
 
 use crate::model::script::preset::{
     POSTGRES_GSS_REQUEST, POSTGRES_READY, POSTGRES_SSL_REQUEST, POSTGRES_VERSION, mysql_login,
@@ -29,7 +29,7 @@ const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
 
 /// What the caller has to do next.
 #[derive(Debug, PartialEq, Eq)]
-pub enum LeaveStep {
+pub enum CloseStep {
     /// Send these bytes.
     Say(Vec<u8>),
     /// Read, and report what arrived.
@@ -66,7 +66,7 @@ const LINE_PROTOCOLS: [LineProtocol; 4] = [
 
 /// Tracks a connection's protocol in order to close it gracefully.
 #[derive(Debug, Default)]
-pub struct Leave {
+pub struct GracefulClose {
     protocol: Protocol,
     /// The server's first bytes, and later its reply to the last request.
     received: Vec<u8>,
@@ -91,7 +91,7 @@ enum Protocol {
     Other,
 }
 
-impl Leave {
+impl GracefulClose {
     /// Records bytes received from the server.
     pub fn heard(&mut self, bytes: &[u8]) {
         match &mut self.protocol {
@@ -191,27 +191,27 @@ impl Leave {
     }
 
     /// Advances the graceful close, and returns what the caller has to do next.
-    pub fn go_on(&mut self) -> LeaveStep {
+    pub fn go_on(&mut self) -> CloseStep {
         let goodbye = match &self.protocol {
             Protocol::MySql(server) => match server.answer() {
-                MySqlAnswer::Wait => return LeaveStep::Listen,
-                MySqlAnswer::Continue(packet) => return LeaveStep::Say(packet),
+                MySqlAnswer::Wait => return CloseStep::Listen,
+                MySqlAnswer::Continue(packet) => return CloseStep::Say(packet),
                 MySqlAnswer::Quit => Some(mysql_packet(0, &[1])),
                 MySqlAnswer::Close => None,
             },
-            Protocol::Lines(_) if !is_complete_reply(&self.received) => return LeaveStep::Listen,
+            Protocol::Lines(_) if !is_complete_reply(&self.received) => return CloseStep::Listen,
             Protocol::Lines(lines) => Some(lines.goodbye.into()),
             // PostgreSQL logs nothing if a client closes instead of sending a password, but it logs
             // a Terminate message at that point as an error.
             Protocol::Postgres if !self.received.starts_with(POSTGRES_AUTHENTICATED) => None,
-            Protocol::Postgres if !is_postgres_ready(&self.received) => return LeaveStep::Listen,
+            Protocol::Postgres if !is_postgres_ready(&self.received) => return CloseStep::Listen,
             Protocol::Postgres => Some(POSTGRES_TERMINATE.to_vec()),
-            Protocol::AwaitingClose => return LeaveStep::Listen,
-            Protocol::Undecided if !self.received.is_empty() => return LeaveStep::Listen,
-            Protocol::Undecided | Protocol::Banner | Protocol::Other => return LeaveStep::Close,
+            Protocol::AwaitingClose => return CloseStep::Listen,
+            Protocol::Undecided if !self.received.is_empty() => return CloseStep::Listen,
+            Protocol::Undecided | Protocol::Banner | Protocol::Other => return CloseStep::Close,
         };
         self.protocol = Protocol::Other;
-        goodbye.map_or(LeaveStep::Close, LeaveStep::Say)
+        goodbye.map_or(CloseStep::Close, CloseStep::Say)
     }
 }
 

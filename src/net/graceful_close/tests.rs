@@ -1,4 +1,4 @@
-//! Servers' words played against [`Leave`]: what is said to each on the way out.
+//! Servers' words played against [`GracefulClose`]: what is said to each on the way out.
 
 use super::*;
 use crate::model::script::escape;
@@ -9,7 +9,7 @@ type Said<'t> = (char, &'t [u8]);
 
 /// What is said after that. The server gives the `answers` in turn.
 fn last_words(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
-    let (mut leave, mut answers) = (Leave::default(), answers.iter());
+    let (mut leave, mut answers) = (GracefulClose::default(), answers.iter());
     for (who, bytes) in said {
         match who {
             '<' => leave.heard(bytes),
@@ -19,18 +19,18 @@ fn last_words(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
     let mut words = Vec::new();
     loop {
         match leave.go_on() {
-            LeaveStep::Say(bytes) => {
+            CloseStep::Say(bytes) => {
                 leave.said(&bytes);
                 words.push(escape(&bytes));
             }
-            LeaveStep::Listen => match answers.next() {
+            CloseStep::Listen => match answers.next() {
                 Some(answer) => leave.heard(answer),
                 None => {
                     words.push("<listens>".to_string());
                     return words;
                 }
             },
-            LeaveStep::Close => return words,
+            CloseStep::Close => return words,
         }
     }
 }
@@ -86,7 +86,7 @@ fn nothing_more_is_said_to_a_server_that_closes_by_itself() {
     for (said, may_speak) in
         [("EHLO x\r\n", true), ("GET / HTTP/1.1\r\nConnection: close\r\n\r\n", false)]
     {
-        let mut leave = Leave::default();
+        let mut leave = GracefulClose::default();
         leave.said(said.as_bytes());
         assert_eq!(leave.may_speak(), may_speak, "{said:?}");
     }
@@ -135,7 +135,7 @@ fn a_mysql_server_gets_a_whole_handshake() {
 fn a_mysql_server_without_tls_is_not_asked_for_it() {
     for (abilities, expected) in [(0x08, None), (0xf7, Some("the server does not offer TLS"))] {
         let payload = [&b"\x0a5.5.5-10.11\0numb12345678\0\xfe"[..], &[abilities, 33]].concat();
-        let mut leave = Leave::default();
+        let mut leave = GracefulClose::default();
         leave.heard(&mysql_packet(0, &payload));
         assert_eq!(leave.objection(&mysql_starttls()), expected);
         assert_eq!(leave.objection(b"QUIT\r\n"), None);

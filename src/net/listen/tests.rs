@@ -7,7 +7,7 @@ use std::thread;
 use super::*;
 
 /// How long a test waits before it fails.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn echoed(mut stream: &TcpStream, byte: u8) -> bool {
     let mut answer = [0];
@@ -36,13 +36,13 @@ fn excess_connections_wait_and_a_stop_keeps_open_ones() {
         });
     });
     let mut streams: Vec<_> = (0..3).map(|_| TcpStream::connect(addr).unwrap()).collect();
-    let first_two = [0, 1].map(|_| served.recv_timeout(PATIENCE).unwrap());
+    let first_two = [0, 1].map(|_| served.recv_timeout(SCRIPT_TIMEOUT).unwrap());
     let third = streams.iter().position(|s| !first_two.contains(&s.local_addr().unwrap())).unwrap();
     assert!(served.try_recv().is_err());
     let third = streams.remove(third);
     assert!(echoed(&streams[0], b'x'));
     drop(streams.remove(0));
-    assert_eq!(served.recv_timeout(PATIENCE).unwrap(), third.local_addr().unwrap());
+    assert_eq!(served.recv_timeout(SCRIPT_TIMEOUT).unwrap(), third.local_addr().unwrap());
     drop(streams);
     stop(&is_over, addr);
     accepting.join().unwrap();

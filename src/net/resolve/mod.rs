@@ -83,8 +83,8 @@ impl Resolver {
     ///
     /// # Errors
     ///
-    /// Fails with [`Why::Dns`](crate::model::Why::Dns) if a name server says that the name has no
-    /// address, and with [`Why::Local`](crate::model::Why::Local) if no name server answers and no
+    /// Fails with [`FailureKind::Dns`](crate::model::FailureKind::Dns) if a name server says that the name has no
+    /// address, and with [`FailureKind::Local`](crate::model::FailureKind::Local) if no name server answers and no
     /// addresses are cached.
     pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
         let host = match &address.host {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use crate::model::Why;
+use crate::model::FailureKind;
 
 fn address() -> HostPort {
     "web.example:80".parse().unwrap()
@@ -56,7 +56,7 @@ fn a_lookup_that_hangs_says_nothing_of_the_name() {
         Ok(vec![])
     });
     let failure = resolver.resolve(&address(), within(20)).unwrap_err();
-    assert_eq!(failure.why, Why::Local);
+    assert_eq!(failure.why, FailureKind::Local);
     assert_eq!(failure.text, "resolve web.example: no name server gave an answer");
 }
 

@@ -19,7 +19,7 @@ use std::time::Duration;
 use crate::base::crypto::sha256;
 use crate::base::units::Distance;
 use crate::model::key::first_64_bits;
-use crate::model::record::{Body, SkipWhy};
+use crate::model::record::{Body, SkipReason};
 use crate::model::{INTERVAL_MAX, Mono, Name, Target, Want, micros};
 use crate::probe::network_state::host_no;
 pub(crate) use rate_limit::ConnectOutcome;
@@ -187,7 +187,7 @@ impl Schedule {
     }
 
     /// Takes the next probe, if one is due. Ticks that are too late are skipped, for the given reason.
-    pub fn take(&mut self, now: Mono, reason: SkipWhy) -> Option<Job> {
+    pub fn take(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
         while self.next_at().is_some_and(|due| due <= now) {
             let Reverse((due, index)) = self.due.pop()?;
             let slot = match &mut self.slots[index] {
@@ -197,7 +197,7 @@ impl Schedule {
             slot.due = None;
 
             if let Some(until) = slot.port.and_then(|port| self.ports.paused_until(port, now)) {
-                self.skip(index, due, until, SkipWhy::Busy);
+                self.skip(index, due, until, SkipReason::Busy);
             } else if now > slot.latest_start(due) {
                 self.skip(index, due, now, reason);
             } else if let Some(until) = slot.wait_for_port(&mut self.ports, now) {
@@ -285,7 +285,7 @@ impl Schedule {
             }
         }
         if now > slot.latest_start(tick) {
-            self.skip(index, tick, now, SkipWhy::Busy);
+            self.skip(index, tick, now, SkipReason::Busy);
         } else {
             self.set_due(index, tick);
         }
@@ -293,7 +293,7 @@ impl Schedule {
 
     /// Ends a job that this host could not carry out. Its tick counts as skipped.
     pub fn missed(&mut self, job: &Job, now: Mono) {
-        self.skip(job.place, job.due, now, SkipWhy::Host);
+        self.skip(job.place, job.due, now, SkipReason::Host);
     }
 
     fn set_due(&mut self, index: usize, due: Mono) {
@@ -304,7 +304,7 @@ impl Schedule {
     }
 
     /// Skips `due`, and all later ticks that are too late at `now`.
-    fn skip(&mut self, index: usize, due: Mono, now: Mono, why: SkipWhy) {
+    fn skip(&mut self, index: usize, due: Mono, now: Mono, why: SkipReason) {
         let Some(slot) = &mut self.slots[index] else {
             return;
         };

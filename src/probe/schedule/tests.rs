@@ -2,7 +2,7 @@
 
 use super::extra_probes::OTHERS_WITHIN;
 use super::*;
-use crate::model::{Recheck, Terms};
+use crate::model::{ProbeSettings, Recheck};
 
 const MS: u64 = 1000;
 const S: u64 = 1000 * MS;
@@ -10,7 +10,7 @@ const S: u64 = 1000 * MS;
 fn target(name: &str, interval_ms: u64) -> Target {
     let interval = Duration::from_millis(interval_ms);
     let (name, address) = (name.parse().unwrap(), "127.0.0.1:80".parse().unwrap());
-    Target::new(name, address, Terms::every(interval, interval))
+    Target::new(name, address, ProbeSettings::every(interval, interval))
 }
 
 fn schedule(targets: Vec<Target>) -> Schedule {
@@ -37,11 +37,11 @@ fn slot<'s>(schedule: &'s Schedule, name: &str) -> &'s Slot {
 /// Starts the next probe when it is due.
 fn take(schedule: &mut Schedule) -> Job {
     let due = schedule.next_at().unwrap();
-    schedule.take(due, SkipWhy::Workers).unwrap()
+    schedule.take(due, SkipReason::Workers).unwrap()
 }
 
 /// How many ticks were skipped, and why.
-fn skipped(schedule: &mut Schedule) -> Option<(u64, SkipWhy)> {
+fn skipped(schedule: &mut Schedule) -> Option<(u64, SkipReason)> {
     match &schedule.events()[..] {
         [] => None,
         [Body::Skip { count, why, .. }] => Some((*count, *why)),
@@ -111,7 +111,7 @@ fn ticks_missed_during_a_long_probe_are_skipped_and_counted() {
         let mut schedule = on_grid(vec![target("web", 1000)]);
         let job = take(&mut schedule);
         schedule.finish(&job, true, Mono(job.due.0 + took * MS));
-        let expected = (count > 0).then_some((count, SkipWhy::Busy));
+        let expected = (count > 0).then_some((count, SkipReason::Busy));
         assert_eq!(skipped(&mut schedule), expected, "took {took} ms");
         assert_eq!(take(&mut schedule).due.0, job.due.0 + distance * S, "took {took} ms");
     }
@@ -121,11 +121,11 @@ fn ticks_missed_during_a_long_probe_are_skipped_and_counted() {
 fn a_probe_that_is_too_late_waits_for_the_next_tick() {
     let mut schedule = on_grid(vec![target("web", 1000)]);
     let due = schedule.next_at().unwrap().0;
-    assert_eq!(schedule.take(Mono(due - 1), SkipWhy::Workers), None);
-    assert_eq!(schedule.take(Mono(due + 3700 * MS), SkipWhy::Stall), None);
-    assert_eq!(skipped(&mut schedule), Some((4, SkipWhy::Stall)));
+    assert_eq!(schedule.take(Mono(due - 1), SkipReason::Workers), None);
+    assert_eq!(schedule.take(Mono(due + 3700 * MS), SkipReason::Stall), None);
+    assert_eq!(skipped(&mut schedule), Some((4, SkipReason::Stall)));
     assert_eq!(schedule.next_at(), Some(Mono(due + 4 * S)));
-    assert!(schedule.take(Mono(due + 4 * S + 400 * MS), SkipWhy::Workers).is_some());
+    assert!(schedule.take(Mono(due + 4 * S + 400 * MS), SkipReason::Workers).is_some());
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_probe_that_the_host_cannot_make_counts_as_skipped() {
     let mut schedule = on_grid(vec![target("web", 1000)]);
     let job = take(&mut schedule);
     schedule.missed(&job, job.due);
-    assert_eq!(skipped(&mut schedule), Some((1, SkipWhy::Host)));
+    assert_eq!(skipped(&mut schedule), Some((1, SkipReason::Host)));
     assert_eq!(take(&mut schedule).due.0, job.due.0 + S);
 }
 
@@ -251,7 +251,7 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     let mut ticks = Vec::new();
     while ticks.len() < 20 {
         let due = schedule.next_at().unwrap();
-        if let Some(job) = schedule.take(due, SkipWhy::Workers) {
+        if let Some(job) = schedule.take(due, SkipReason::Workers) {
             schedule.finish(&job, true, job.due);
             ticks.push((due.0 / S, job.target.name.clone()));
         }
@@ -269,7 +269,7 @@ fn limited(targets: &[Target], away_s: u64, has_limit: bool) -> (Vec<String>, us
     let (mut connected, mut most) = (Vec::<Mono>::new(), 0);
     let mut out = vec![String::new(); targets.len()];
     while let Some(at) = schedule.next_at().filter(|at| at.0 < 600 * S) {
-        let Some(job) = schedule.take(at, SkipWhy::Workers) else { continue };
+        let Some(job) = schedule.take(at, SkipReason::Workers) else { continue };
         let is_away = (60 * S..(60 + away_s) * S).contains(&at.0);
         let mut tries = 0;
         let accepted = loop {
@@ -361,7 +361,7 @@ fn probe_port(targets: &[Target], mut accepts: impl FnMut(Mono) -> bool) -> Vec<
     let mut last_probes = vec![Mono(0); targets.len()];
     let mut results = Vec::new();
     while let Some(at) = schedule.next_at().filter(|at| at.0 < 600 * S) {
-        let Some(job) = schedule.take(at, SkipWhy::Workers) else { continue };
+        let Some(job) = schedule.take(at, SkipReason::Workers) else { continue };
         let gap = at.since(std::mem::replace(&mut last_probes[job.place], at));
         assert!(gap < intervals[job.place] * 3, "{} is stale at {at:?}", job.target.name);
 

@@ -5,10 +5,10 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use super::open_connection::{self, Visit};
+use super::open_connection::{self, OpenConnection};
 use crate::base::error::plain;
 use crate::base::units::{Family, HostPort, Reach};
-use crate::model::{Failure, Mono, Why};
+use crate::model::{Failure, FailureKind, Mono};
 use crate::net::connection::Connection;
 use crate::net::dial::dial;
 use crate::net::resolve::Resolver;
@@ -25,19 +25,19 @@ pub struct Call {
 }
 
 impl Call {
-    /// Connects once, until then at the latest. Errors: [`Why::Dns`] if there is no address,
-    /// [`Why::Timeout`], [`Why::Local`] if this host had no descriptors or memory for it, and
-    /// [`Why::Refused`] for whatever else the system says.
+    /// Connects once, until then at the latest. Errors: [`FailureKind::Dns`] if there is no address,
+    /// [`FailureKind::Timeout`], [`FailureKind::Local`] if this host had no descriptors or memory for it, and
+    /// [`FailureKind::Refused`] for whatever else the system says.
     pub fn connect(address: &HostPort, family: Family, until: Mono) -> Result<Call, Failure> {
         let (resolver, reach) = (Resolver::default(), Reach::default());
         let dialled = dial(&resolver, &reach, (address, family), until, 0, open_connection::lose);
         let (tried, exhausted) = (dialled.addr.is_some(), dialled.exhausted);
         let stream = dialled.outcome.map_err(|failure| {
             let why = match failure.why {
-                Why::Timeout => Why::Timeout,
-                _ if exhausted => Why::Local,
-                _ if tried => Why::Refused,
-                _ => Why::Dns,
+                FailureKind::Timeout => FailureKind::Timeout,
+                _ if exhausted => FailureKind::Local,
+                _ if tried => FailureKind::Refused,
+                _ => FailureKind::Dns,
             };
             Failure { why, ..failure }
         })?;
@@ -49,9 +49,9 @@ impl Call {
     pub fn connect_local(path: &str, until: Mono) -> Result<Call, Failure> {
         let stream = local::connect(path, until).map_err(|error| {
             let why = match error.kind() {
-                io::ErrorKind::TimedOut => Why::Timeout,
-                io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported => Why::Local,
-                _ => Why::Refused,
+                io::ErrorKind::TimedOut => FailureKind::Timeout,
+                io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported => FailureKind::Local,
+                _ => FailureKind::Refused,
             };
             let cause = plain(&error.to_string());
             Failure { why, text: format!("connect to {path}: {cause}") }
@@ -64,7 +64,7 @@ impl Call {
     pub fn leave_within(mut self, most: Duration) {
         match self.peer {
             Some((addr, connect)) => {
-                Visit::new(self.line, addr, connect).as_stranger().leave_within(most);
+                OpenConnection::new(self.line, addr, connect).as_stranger().leave_within(most);
             }
             // Whether it arrives changes nothing.
             None => drop(self.line.end()),

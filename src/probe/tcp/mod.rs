@@ -13,19 +13,19 @@ use std::time::Duration;
 
 pub use crate::net::connection::Connection;
 pub use interactive::Call;
-pub use open_connection::Visit;
+pub use open_connection::OpenConnection;
 
 use crate::base::text::cut;
 use crate::base::units::Reach;
-use crate::model::script::{CertRule, PATIENCE, StartTls};
+use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls};
 use crate::model::{
-    Failure, Mono, Phases, Sample, TEXT_LEN_MAX, Target, Tls, Trust, Want, Why, micros,
+    Failure, FailureKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, Tls, Trust, Want, micros,
 };
 use crate::net::dial::{dial, why_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::net::tls::Offer;
-use crate::probe::tcp::script_runner::{Talk, TalkStep};
+use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner};
 use crate::sys::clock;
 
 /// The part of the default script timeout that connecting may take, so that a host that is switched
@@ -48,7 +48,7 @@ pub fn tcp(
     target: &Target,
     retries: u32,
     due: Mono,
-) -> Result<(Sample, Option<Visit>), String> {
+) -> Result<(Sample, Option<OpenConnection>), String> {
     let started = clock::mono();
     let (sample, visit) = once(resolver, reach, target, retries, due)?;
     if sample.tries == 0 {
@@ -81,7 +81,7 @@ pub fn once(
     target: &Target,
     retries: u32,
     due: Mono,
-) -> Result<(Sample, Option<Visit>), String> {
+) -> Result<(Sample, Option<OpenConnection>), String> {
     let probe = Probe { resolver, reach, target, due, started: clock::mono() };
     let offer = legacy_tls::first_offer(target);
     let (mut sample, mut visit) = probe.attempt(retries, offer)?;
@@ -121,7 +121,11 @@ struct Probe<'a> {
 
 impl Probe<'_> {
     /// Connects and runs the target's script, in which TLS starts with `offer`.
-    fn attempt(&self, retries: u32, offer: Offer) -> Result<(Sample, Option<Visit>), String> {
+    fn attempt(
+        &self,
+        retries: u32,
+        offer: Offer,
+    ) -> Result<(Sample, Option<OpenConnection>), String> {
         let target = self.target;
         let at = clock::wall();
         let began = clock::mono();
@@ -172,12 +176,16 @@ impl Probe<'_> {
         let (Some(connection), Some(addr)) = (connection, dialled.addr) else {
             return Ok((sample, None));
         };
-        Ok((sample, Some(Visit::new(connection, addr, dialled.connect.unwrap_or_default()))))
+        Ok((
+            sample,
+            Some(OpenConnection::new(connection, addr, dialled.connect.unwrap_or_default())),
+        ))
     }
 }
 
 fn connect_timeout(target: &Target) -> Duration {
-    let has_default_script_timeout = !target.script.steps.is_empty() && target.timeout == PATIENCE;
+    let has_default_script_timeout =
+        !target.script.steps.is_empty() && target.timeout == SCRIPT_TIMEOUT;
     if has_default_script_timeout { CONNECT_TIMEOUT } else { target.timeout }
 }
 
@@ -208,18 +216,24 @@ fn check(
         },
         want => {
             let text = format!("connect to {address}: open, expected {want}");
-            Some(Failure { why: Why::Mismatch, text })
+            Some(Failure { why: FailureKind::Mismatch, text })
         }
     };
     (Some(connection), failure)
 }
 
 /// Returns whether this failure to connect is what a target that wants a shut port hopes for.
-fn is_expected(want: Want, why: Why) -> bool {
+fn is_expected(want: Want, why: FailureKind) -> bool {
     match want {
         Want::Open => false,
-        Want::Refused => why == Why::Refused,
-        Want::Closed => matches!(why, Why::Refused | Why::Timeout | Why::Unreachable | Why::Reset),
+        Want::Refused => why == FailureKind::Refused,
+        Want::Closed => matches!(
+            why,
+            FailureKind::Refused
+                | FailureKind::Timeout
+                | FailureKind::Unreachable
+                | FailureKind::Reset
+        ),
     }
 }
 
@@ -232,14 +246,14 @@ fn run_script(
 ) -> Result<(), Failure> {
     // The end of connecting, or of the TLS handshake. Later phases are measured from here.
     let mut established = clock::mono();
-    let mut runner = Talk::new(&target.script, established, deadline);
+    let mut runner = ScriptRunner::new(&target.script, established, deadline);
     connection.stream.deadline = deadline;
     loop {
         match runner.next(clock::mono())? {
-            TalkStep::Done => break,
-            TalkStep::Send(_) if connection.leave.knows_better() && runner.is_leaving() => break,
-            TalkStep::Send(bytes) => send(connection, &mut runner, bytes)?,
-            TalkStep::Tls(step) => {
+            RunnerStep::Done => break,
+            RunnerStep::Send(_) if connection.leave.knows_better() && runner.is_leaving() => break,
+            RunnerStep::Send(bytes) => send(connection, &mut runner, bytes)?,
+            RunnerStep::Tls(step) => {
                 let began = clock::mono();
                 let wants_proof = step.cert == CertRule::Trusted;
                 let (details, handshake) = connection.begin(&tls_host(target, step), wants_proof);
@@ -248,10 +262,10 @@ fn run_script(
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
-                let is_last = runner.next(established) == Ok(TalkStep::Done);
+                let is_last = runner.next(established) == Ok(RunnerStep::Done);
                 judge_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
             }
-            TalkStep::Read { until } => {
+            RunnerStep::Read { until } => {
                 connection.stream.deadline = until;
                 let has_received = receive(connection, &mut runner)?;
                 if has_received && sample.phases.first_byte.is_none() {
@@ -275,9 +289,13 @@ fn tls_host(target: &Target, step: &StartTls) -> String {
 }
 
 /// Carries out a `send` step.
-fn send(connection: &mut Connection, runner: &mut Talk<'_>, bytes: &[u8]) -> Result<(), Failure> {
+fn send(
+    connection: &mut Connection,
+    runner: &mut ScriptRunner<'_>,
+    bytes: &[u8],
+) -> Result<(), Failure> {
     if let Some(text) = connection.leave.objection(bytes) {
-        return Err(Failure { why: Why::Mismatch, text: text.to_string() });
+        return Err(Failure { why: FailureKind::Mismatch, text: text.to_string() });
     }
     let sent = connection.send(bytes);
     runner.step_done(clock::mono());
@@ -297,7 +315,7 @@ fn send(connection: &mut Connection, runner: &mut Talk<'_>, bytes: &[u8]) -> Res
 }
 
 /// Reads once and passes the outcome to the runner. Returns whether any data arrived.
-fn receive(connection: &mut Connection, runner: &mut Talk<'_>) -> Result<bool, Failure> {
+fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result<bool, Failure> {
     match connection.hear() {
         Ok(bytes) if bytes.is_empty() => {
             runner.closed();
@@ -308,12 +326,12 @@ fn receive(connection: &mut Connection, runner: &mut Talk<'_>) -> Result<bool, F
             Ok(true)
         }
         // The runner reports timeouts, since it knows what was expected.
-        Err(error) if why_of(&error) == Why::Timeout => Ok(false),
+        Err(error) if why_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.closed();
             // An unexpected reply says more than the way in which the connection ended.
             match runner.next(clock::mono()) {
-                Err(failure) if failure.why == Why::Mismatch => Err(failure),
+                Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
                 _ => Err(broken("read", &error)),
             }
         }
@@ -332,8 +350,11 @@ pub(crate) fn judge_tls(
     let trust = certificate.and_then(|certificate| certificate.trust);
     let trust = trust.filter(|trust| rule == CertRule::Trusted && *trust != Trust::Trusted);
     let flaw = certificate.and_then(|certificate| certificate.flaw);
-    let flaw = flaw.filter(|_| rule != CertRule::Warn).map(|flaw| (Why::Mismatch, flaw.about()));
-    let why = |trust: Trust| if trust.is_unclear() { Why::Unsupported } else { Why::Mismatch };
+    let flaw =
+        flaw.filter(|_| rule != CertRule::Warn).map(|flaw| (FailureKind::Mismatch, flaw.about()));
+    let why = |trust: Trust| {
+        if trust.is_unclear() { FailureKind::Unsupported } else { FailureKind::Mismatch }
+    };
     match (handshake, flaw.or(trust.map(|trust| (why(trust), trust.about())))) {
         (_, Some((why, about))) => Err(Failure { why, text: format!("its certificate {about}") }),
         (Err(error), _) => {
@@ -341,8 +362,8 @@ pub(crate) fn judge_tls(
             match certificate {
                 // Whoever just repeats a certificate gets as far.
                 _ if rule == CertRule::Trusted => Err(failure),
-                Some(_) if failure.why == Why::Unsupported && is_last => Ok(()),
-                Some(_) if failure.why == Why::Unsupported => {
+                Some(_) if failure.why == FailureKind::Unsupported && is_last => Ok(()),
+                Some(_) if failure.why == FailureKind::Unsupported => {
                     let text =
                         format!("{}; without a script its certificate is checked", failure.text);
                     Err(Failure { text, ..failure })
@@ -352,7 +373,7 @@ pub(crate) fn judge_tls(
         }
         (Ok(()), _) if rule != CertRule::Warn && certificate.is_none() => {
             let text = "its certificate can't be read".to_string();
-            Err(Failure { why: Why::Unsupported, text })
+            Err(Failure { why: FailureKind::Unsupported, text })
         }
         (Ok(()), _) => Ok(()),
     }
@@ -362,7 +383,7 @@ pub(crate) fn judge_tls(
 pub fn broken(doing: &str, error: &io::Error) -> Failure {
     let why = why_of(error);
     let cause = match why {
-        Why::Timeout => "timed out".to_string(),
+        FailureKind::Timeout => "timed out".to_string(),
         _ => crate::base::error::plain(&error.to_string()),
     };
     Failure { why, text: format!("{doing}: {cause}") }
@@ -372,7 +393,7 @@ pub fn broken(doing: &str, error: &io::Error) -> Failure {
 mod tests {
     use super::*;
     use crate::model::script::Step;
-    use crate::model::{Certificate, Flaw, Terms, Trust, Wall};
+    use crate::model::{Certificate, Flaw, ProbeSettings, Trust, Wall};
     use crate::net::dial::RETRY_PAUSE;
     use std::io::{ErrorKind, Read, Write};
     use std::net::TcpListener;
@@ -381,7 +402,7 @@ mod tests {
         Target::new(
             "t".parse().unwrap(),
             format!("127.0.0.1:{port}").parse().unwrap(),
-            Terms::every(Duration::from_secs(10), Duration::from_secs(3)),
+            ProbeSettings::every(Duration::from_secs(10), Duration::from_secs(3)),
         )
     }
 
@@ -410,9 +431,9 @@ mod tests {
         let port = listener.local_addr().unwrap().port();
         for (before, now, why) in [
             ("127.0.0.3", Ok("127.0.0.2"), None),
-            ("127.0.0.3", Err("Try again"), Some(Why::Refused)),
+            ("127.0.0.3", Err("Try again"), Some(FailureKind::Refused)),
             ("127.0.0.2", Err("Try again"), None),
-            ("127.0.0.3", Err("Name does not resolve"), Some(Why::Dns)),
+            ("127.0.0.3", Err("Name does not resolve"), Some(FailureKind::Dns)),
         ] {
             let answers = std::sync::Mutex::new(vec![now, Ok(before)]);
             let resolver = Resolver::with(move |_| {
@@ -440,22 +461,22 @@ mod tests {
         for (kind, certificate, rule, is_last, why) in [
             (None, good, warn, false, None),
             (None, bad, warn, false, None),
-            (None, bad, required, false, Some(Why::Mismatch)),
+            (None, bad, required, false, Some(FailureKind::Mismatch)),
             (None, none, warn, false, None),
-            (None, none, required, false, Some(Why::Unsupported)),
+            (None, none, required, false, Some(FailureKind::Unsupported)),
             (lacks, good, required, true, None),
-            (lacks, good, warn, false, Some(Why::Unsupported)),
-            (lacks, bad, required, true, Some(Why::Mismatch)),
-            (lacks, none, warn, true, Some(Why::Unsupported)),
-            (broken, good, warn, true, Some(Why::Mismatch)),
+            (lacks, good, warn, false, Some(FailureKind::Unsupported)),
+            (lacks, bad, required, true, Some(FailureKind::Mismatch)),
+            (lacks, none, warn, true, Some(FailureKind::Unsupported)),
+            (broken, good, warn, true, Some(FailureKind::Mismatch)),
             (None, own, required, false, None),
-            (None, own, trusted, false, Some(Why::Mismatch)),
-            (None, alone, trusted, false, Some(Why::Unsupported)),
-            (None, bad, trusted, false, Some(Why::Mismatch)),
+            (None, own, trusted, false, Some(FailureKind::Mismatch)),
+            (None, alone, trusted, false, Some(FailureKind::Unsupported)),
+            (None, bad, trusted, false, Some(FailureKind::Mismatch)),
             (None, good, trusted, false, None),
-            (None, none, trusted, false, Some(Why::Unsupported)),
+            (None, none, trusted, false, Some(FailureKind::Unsupported)),
             // The server did not prove that its certificate is its own.
-            (lacks, good, trusted, true, Some(Why::Unsupported)),
+            (lacks, good, trusted, true, Some(FailureKind::Unsupported)),
         ] {
             let certificate = certificate.map(|(flaw, trust)| Certificate {
                 until: Wall(0),
@@ -500,11 +521,11 @@ mod tests {
         let mut target = target(listener.local_addr().unwrap().port());
         target.script.steps.push(Step::Tls(StartTls::default()));
         for (has_certificate, offers, why) in [
-            (false, &[false, true][..], Some(Why::Mismatch)),
+            (false, &[false, true][..], Some(FailureKind::Mismatch)),
             (true, &[false, true], None),
             // The server is now known to need the full offer, until a probe fails.
             (true, &[true], None),
-            (false, &[true], Some(Why::Mismatch)),
+            (false, &[true], Some(FailureKind::Mismatch)),
             (true, &[false, true], None),
         ] {
             let sample = std::thread::scope(|scope| {
@@ -530,7 +551,7 @@ mod tests {
         let (sample, visit) =
             tcp(&Resolver::default(), &Reach::default(), &target, target.retries, clock::mono())
                 .unwrap();
-        assert_eq!(sample.failure.unwrap().why, Why::Refused);
+        assert_eq!(sample.failure.unwrap().why, FailureKind::Refused);
         assert!(visit.is_none());
         // The time does not include the pause between the two tries.
         assert_eq!(sample.tries, 2);

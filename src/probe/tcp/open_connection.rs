@@ -1,4 +1,4 @@
-//! A connection after its probe's verdict: leaves the server as [`Leave`](crate::net::graceful_close::Leave)
+//! A connection after its probe's verdict: leaves the server as [`GracefulClose`](crate::net::graceful_close::GracefulClose)
 //! says, closes, and waits until the other side has closed, too. What takes longer than a moment goes
 //! on on a thread of its own, so that it holds up no probe.
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::model::Mono;
 use crate::net::connection::Connection;
-use crate::net::graceful_close::LeaveStep;
+use crate::net::graceful_close::CloseStep;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
@@ -36,21 +36,21 @@ static GREETERS: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 static LEAVING: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 
 #[derive(Debug)]
-pub struct Visit {
+pub struct OpenConnection {
     pub line: Connection,
     addr: SocketAddr,
     connect: Duration,
     /// Until when the server may begin to greet.
     listens_until: Mono,
-    stage: VisitStage,
+    stage: CloseStage,
     drained: usize,
 }
 
 /// How far it has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum VisitStage {
+enum CloseStage {
     /// Something may be said.
-    Talk,
+    ScriptRunner,
     /// What still comes is ignored, until the other side closes.
     Drain,
     Over,
@@ -59,16 +59,23 @@ enum VisitStage {
 /// Leaves a server that was reached at another address before.
 pub(crate) fn lose(stream: TcpStream, addr: SocketAddr, connect: Duration) {
     let line = Connection::new(TimedStream::new(stream, clock::mono()));
-    Visit::new(line, addr, connect).as_stranger().leave(4 * MOMENT);
+    OpenConnection::new(line, addr, connect).as_stranger().leave(4 * MOMENT);
 }
 
-impl Visit {
-    pub(crate) fn new(line: Connection, addr: SocketAddr, connect: Duration) -> Visit {
-        Visit { line, addr, connect, listens_until: Mono(0), stage: VisitStage::Talk, drained: 0 }
+impl OpenConnection {
+    pub(crate) fn new(line: Connection, addr: SocketAddr, connect: Duration) -> OpenConnection {
+        OpenConnection {
+            line,
+            addr,
+            connect,
+            listens_until: Mono(0),
+            stage: CloseStage::ScriptRunner,
+            drained: 0,
+        }
     }
 
     /// It may be the first one to this server, which then gets time to greet.
-    pub fn as_stranger(mut self) -> Visit {
+    pub fn as_stranger(mut self) -> OpenConnection {
         let is_greeter = GREETING_PORTS.contains(&self.addr.port());
         let patience = if is_greeter { LEAVE_WITHIN } else { FIRST_LISTEN + 2 * self.connect };
         self.listens_until = clock::mono().after(patience);
@@ -81,7 +88,7 @@ impl Visit {
         if self.line.leave.is_silent() && lock(&GREETERS).binary_search(&self.addr).is_ok() {
             self.listens_until = began.after(LEAVE_WITHIN);
         }
-        if !self.go_on(began.after(MOMENT.min(interval / 4)), VisitStage::Drain) {
+        if !self.go_on(began.after(MOMENT.min(interval / 4)), CloseStage::Drain) {
             self.leave_later(began.after(LEAVE_WITHIN));
         }
         clock::mono().since(began)
@@ -90,8 +97,8 @@ impl Visit {
     /// The same for a program that ends afterwards: says what is to be said within this time, and then
     /// waits a moment.
     pub fn leave_within(mut self, most: Duration) {
-        if self.go_on(clock::mono().after(most), VisitStage::Talk) {
-            self.go_on(clock::mono().after(MOMENT), VisitStage::Drain);
+        if self.go_on(clock::mono().after(most), CloseStage::ScriptRunner) {
+            self.go_on(clock::mono().after(MOMENT), CloseStage::Drain);
         }
     }
 
@@ -100,13 +107,13 @@ impl Visit {
         let mut visits = lock(&LEAVING);
         let here = visits.iter().filter(|other| **other == addr).count();
         // Half of the threads are for those to whom something is to be said.
-        let may_speak = self.stage == VisitStage::Talk && self.line.leave.may_speak();
+        let may_speak = self.stage == CloseStage::ScriptRunner && self.line.leave.may_speak();
         let most = if may_speak { LEAVING_MAX } else { LEAVING_MAX / 2 };
         if here >= LEAVING_ONE_MAX || visits.len() >= most {
             return;
         }
         let work = move || {
-            self.go_on(until, VisitStage::Drain);
+            self.go_on(until, CloseStage::Drain);
             note_left(addr);
         };
         visits.push(addr);
@@ -117,14 +124,14 @@ impl Visit {
     }
 
     /// Goes on to the end of this stage, until then at the latest. Returns whether it has ended.
-    fn go_on(&mut self, until: Mono, last: VisitStage) -> bool {
+    fn go_on(&mut self, until: Mono, last: CloseStage) -> bool {
         let has_ended = loop {
             if self.stage > last {
                 break true;
             }
             match self.step(until) {
                 Err(error) if error.kind() != io::ErrorKind::TimedOut => {
-                    self.stage = VisitStage::Over
+                    self.stage = CloseStage::Over
                 }
                 Err(_) if clock::mono() >= until => break false,
                 _ => {}
@@ -137,7 +144,7 @@ impl Visit {
     fn step(&mut self, until: Mono) -> io::Result<()> {
         let Connection { stream, leave, .. } = &mut self.line;
         stream.deadline = until;
-        if self.stage == VisitStage::Drain {
+        if self.stage == CloseStage::Drain {
             return self.ignore_more();
         }
         let is_listening = leave.is_silent() && clock::mono() < self.listens_until;
@@ -145,16 +152,16 @@ impl Visit {
             stream.deadline = until.min(self.listens_until);
         }
         match leave.go_on() {
-            LeaveStep::Say(words) => {
+            CloseStep::Say(words) => {
                 // The time may be up since the server spoke, but nobody says these words again.
                 stream.deadline = clock::mono().after(MOMENT);
                 self.line.send(&words)?;
             }
-            LeaveStep::Close if !is_listening => {
-                self.stage = VisitStage::Drain;
+            CloseStep::Close if !is_listening => {
+                self.stage = CloseStage::Drain;
                 self.line.end()?;
             }
-            LeaveStep::Listen | LeaveStep::Close => self.ignore_more()?,
+            CloseStep::Listen | CloseStep::Close => self.ignore_more()?,
         }
         Ok(())
     }
@@ -164,7 +171,7 @@ impl Visit {
         let count = self.line.hear()?.len();
         self.drained += count;
         if count == 0 || self.drained >= DRAIN_BYTES_MAX {
-            self.stage = VisitStage::Over;
+            self.stage = CloseStage::Over;
         }
         Ok(())
     }
@@ -205,8 +212,8 @@ mod tests {
         let stream = TcpStream::connect(addr).unwrap();
         let mut line = Connection::new(TimedStream::new(stream, clock::mono()));
         line.leave.heard(b"SSH-2.0-OpenSSH_10.0\r\n");
-        let mut visit = Visit::new(line, addr, Duration::ZERO);
-        visit.go_on(clock::mono(), VisitStage::Drain);
+        let mut visit = OpenConnection::new(line, addr, Duration::ZERO);
+        visit.go_on(clock::mono(), CloseStage::Drain);
         drop(visit);
         let mut heard = String::new();
         server.accept().unwrap().0.read_to_string(&mut heard).unwrap();

@@ -113,10 +113,10 @@ impl Fleet {
             let agent = &self.truth.agents[a];
             // A manager with little room summarises results, too.
             let was_full = agent.was_full || self.room < u64::MAX;
-            let was_full = was_full && why == GapWhy::Summarised;
+            let was_full = was_full && why == GapReason::Summarised;
             let lossy = agent.lossy || self.truth.little_room || was_full;
             let is_forgotten =
-                why == GapWhy::Vanished && self.truth.forgotten.contains(&(m, epoch));
+                why == GapReason::Vanished && self.truth.forgotten.contains(&(m, epoch));
             let lost = lossy || is_forgotten || self.truth.managers[m].rolled_back;
             return if lost {
                 Ok(())

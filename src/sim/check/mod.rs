@@ -40,7 +40,7 @@ use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::model::alert::{AlertEvent, Condition, Notification as Alert, Subject};
 use crate::model::config::{self, KeyRule};
-use crate::model::record::{self, Body, GapWhy, Record};
+use crate::model::record::{self, Body, GapReason, Record};
 use crate::model::{ContentHash, Epoch, Mono, Name, Sample, Wall};
 use crate::net::link::protocol::{self, EpochRange, Message};
 use crate::sys::clock;
@@ -221,7 +221,8 @@ impl Truth {
                 let record::SeqSpan { first, seq } = record.span();
                 // During a run, an agent knows what it has sent, unless it was put back. So each
                 // manager gets all of a summary or nothing.
-                let is_cut = matches!(record.body, Body::Gap { .. }) && why == GapWhy::Summarised;
+                let is_cut =
+                    matches!(record.body, Body::Gap { .. }) && why == GapReason::Summarised;
                 let is_known =
                     self.agents[a].current == Some(epoch) && !self.forgotten.contains(&(m, epoch));
                 if is_cut && is_known && !self.managers[m].rolled_back {
@@ -231,7 +232,7 @@ impl Truth {
                 }
                 // What a manager had acknowledged may be gone with a broken disk.
                 let acked = self.acked_ever.get(&(m, epoch)).is_some_and(|acked| *acked >= seq);
-                if why == GapWhy::Vanished && acked {
+                if why == GapReason::Vanished && acked {
                     continue;
                 }
                 self.gap_is_due(a, why)
@@ -262,15 +263,15 @@ impl Truth {
     }
 
     /// Whether agent `a` may send a gap with this reason.
-    fn gap_is_due(&self, a: usize, why: GapWhy) -> Found {
+    fn gap_is_due(&self, a: usize, why: GapReason) -> Found {
         let agent = &self.agents[a];
         let fine = match why {
             // All other managers have them, this one had them before a restore, or room was short.
-            GapWhy::Deleted => true,
-            GapWhy::Disk => false,
-            GapWhy::Damaged => agent.robbed,
-            GapWhy::Summarised => self.little_room || agent.was_full,
-            GapWhy::Vanished => agent.lossy,
+            GapReason::Deleted => true,
+            GapReason::Disk => false,
+            GapReason::Damaged => agent.robbed,
+            GapReason::Summarised => self.little_room || agent.was_full,
+            GapReason::Vanished => agent.lossy,
         };
         if fine { Ok(()) } else { Err(format!("no fault explains the reason {}", why.as_str())) }
     }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use crate::base::error::{Context, Error, Result};
-use crate::model::record::{GapWhy, SeqSpan};
+use crate::model::record::{GapReason, SeqSpan};
 use crate::sys::files::disk::{self, File};
 use crate::sys::journal::index::Segment;
 use crate::sys::journal::segment::Base;
@@ -137,7 +137,7 @@ impl Appender {
     }
 
     /// Buffers a line that covers `span`. `gap` is the reason if the line is a gap or summary.
-    pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapWhy>) {
+    pub fn add(&mut self, line: &str, span: SeqSpan, gap: Option<GapReason>) {
         self.lines.push_str(line);
         self.taken.last = span.seq;
         self.taken.totals.add(span, gap);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 
 use crate::base::error::Result;
-use crate::model::record::{self, GapWhy, Record, SeqSpan};
+use crate::model::record::{self, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Wall};
 use crate::sys::files;
 use crate::sys::journal::index::Index;
@@ -55,7 +55,7 @@ impl Follower {
                 }
                 Ok(Item::Hole(span)) => {
                     let part = SeqSpan { seq: span.seq.min(until), ..span };
-                    out.extend(gap_line(part, now, GapWhy::Damaged).bytes());
+                    out.extend(gap_line(part, now, GapReason::Damaged).bytes());
                     self.next = part.seq + 1;
                     if part != span {
                         self.open = None;
@@ -108,7 +108,7 @@ impl Follower {
                 continue;
             }
             if span.first > self.next {
-                self.give_up(span.first - 1, GapWhy::Deleted, now, out);
+                self.give_up(span.first - 1, GapReason::Deleted, now, out);
             }
             push_from(out, span, line, self.next, now);
             self.next = span.seq + 1;
@@ -116,7 +116,7 @@ impl Follower {
     }
 
     /// Advances the cursor past `through`, and appends a gap record for the skipped range.
-    pub fn give_up(&mut self, through: u64, why: GapWhy, now: Wall, out: &mut Vec<u8>) {
+    pub fn give_up(&mut self, through: u64, why: GapReason, now: Wall, out: &mut Vec<u8>) {
         if self.next <= through {
             let span = SeqSpan { first: self.next, seq: through };
             out.extend(gap_line(span, now, why).bytes());
@@ -155,7 +155,7 @@ impl Follower {
         };
         let oldest = lock.epoch(self.epoch).is_some_and(|e| e.first() == before + 1);
         drop(lock);
-        let why = if oldest { GapWhy::Deleted } else { GapWhy::Damaged };
+        let why = if oldest { GapReason::Deleted } else { GapReason::Damaged };
         self.give_up(before.min(until), why, now, out);
         self.open = (before <= until).then_some((path, scanner, self.next));
         Ok(self.open.is_some())
@@ -172,8 +172,8 @@ fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall
             out.push(b'\n');
             return;
         }
-        Some(Record { at, body, .. }) => (at, body.gap_why().unwrap_or(GapWhy::Damaged)),
-        None => (now, GapWhy::Damaged),
+        Some(Record { at, body, .. }) => (at, body.gap_why().unwrap_or(GapReason::Damaged)),
+        None => (now, GapReason::Damaged),
     };
     let first = span.first.max(next);
     out.extend(gap_line(SeqSpan { first, ..span }, at, why).bytes());

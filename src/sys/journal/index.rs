@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::{Context, Result};
-use crate::model::record::{self, GapWhy, LINE_BYTES_MAX, Record, SeqSpan};
+use crate::model::record::{self, GapReason, LINE_BYTES_MAX, Record, SeqSpan};
 use crate::model::{Epoch, Id};
 use crate::sys::files::{disk, read_bounded, remove, replace};
 use crate::sys::journal::segment::{Base, Item, Scanner, Totals};
@@ -409,7 +409,7 @@ fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
     loop {
         match scanner.item()? {
             Item::Line(span, line) => totals.add(span, gap_of(span, line)),
-            Item::Hole(span) => totals.add(span, Some(GapWhy::Damaged)),
+            Item::Hole(span) => totals.add(span, Some(GapReason::Damaged)),
             Item::End => break,
         }
     }
@@ -417,7 +417,7 @@ fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
 }
 
 /// Returns the gap reason if `line` is a gap or summary. Other lines are ruled out without parsing.
-pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapWhy> {
+pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
     let prefix = format!("{{\"seq\":{},\"first\":", span.seq);
     if !line.starts_with(prefix.as_bytes()) {
         return None;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field, object_fields};
-use crate::model::record::{self, Body, GapWhy, LINE_BYTES_MAX, SeqSpan};
+use crate::model::record::{self, Body, GapReason, LINE_BYTES_MAX, SeqSpan};
 use crate::model::{Epoch, Id, Wall};
 use crate::sys::files::disk::{self, File};
 use crate::sys::line_reader::{LineEnd, LineReader};
@@ -31,10 +31,10 @@ impl Totals {
     }
 
     /// Counts a line that covers `span`.
-    pub fn add(&mut self, span: SeqSpan, gap: Option<GapWhy>) {
+    pub fn add(&mut self, span: SeqSpan, gap: Option<GapReason>) {
         let sum = match gap {
             None => &mut self.stored,
-            Some(GapWhy::Summarised) => &mut self.summarised,
+            Some(GapReason::Summarised) => &mut self.summarised,
             Some(_) => &mut self.dropped,
         };
         *sum = sum.saturating_add(span.count());
@@ -136,7 +136,7 @@ pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
 }
 
 /// Serializes a gap record that covers `span`, including the trailing newline.
-pub fn gap_line(span: SeqSpan, at: Wall, why: GapWhy) -> String {
+pub fn gap_line(span: SeqSpan, at: Wall, why: GapReason) -> String {
     let mut line = String::new();
     record::write_line(&mut line, span, at, &Body::Gap { first: span.first, why });
     line

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use super::*;
-use crate::model::record::{self, Body, GapWhy, Record, SeqSpan};
+use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, Wall};
 use crate::sys::clock::simulated::Dice;
 use crate::sys::files::{self, simulated};
@@ -73,7 +73,7 @@ fn appender(dir: &Path, segment_bytes: u64) -> Appender {
 }
 
 /// What a reader gets from number `next` on, as spans and gap reasons.
-fn follow(index: &Mutex<Index>, next: u64, until: u64) -> Vec<(u64, u64, Option<GapWhy>)> {
+fn follow(index: &Mutex<Index>, next: u64, until: u64) -> Vec<(u64, u64, Option<GapReason>)> {
     let mut out = Vec::new();
     let mut follower = Follower::new(EPOCH, next);
     follower.read(index, until, usize::MAX / 2, NOW, &mut out).unwrap();
@@ -87,7 +87,7 @@ fn follow(index: &Mutex<Index>, next: u64, until: u64) -> Vec<(u64, u64, Option<
         .collect()
 }
 
-fn whole(from: u64, to: u64) -> Vec<(u64, u64, Option<GapWhy>)> {
+fn whole(from: u64, to: u64) -> Vec<(u64, u64, Option<GapReason>)> {
     (from..=to).map(|n| (n, n, None)).collect()
 }
 
@@ -194,7 +194,7 @@ fn a_damaged_byte_causes_a_gap_or_shortens_the_segment() {
         let mut next = 1;
         for (first, seq, why) in got {
             assert_eq!(first, next, "byte {at}");
-            assert!(why.is_none() || why == Some(GapWhy::Damaged));
+            assert!(why.is_none() || why == Some(GapReason::Damaged));
             next = seq + 1;
         }
         assert_eq!(next, last + 1, "byte {at}");
@@ -219,8 +219,8 @@ fn a_missing_segment_and_a_damaged_end_become_gaps() {
     assert_eq!(
         gaps,
         [
-            &(hole.base.last + 1, hole.last, Some(GapWhy::Damaged)),
-            &(torn.last, torn.last, Some(GapWhy::Damaged)),
+            &(hole.base.last + 1, hole.last, Some(GapReason::Damaged)),
+            &(torn.last, torn.last, Some(GapReason::Damaged)),
         ]
     );
     assert_eq!(got.iter().map(|(first, seq, _)| seq - first + 1).sum::<u64>(), 12);
@@ -369,7 +369,7 @@ fn records_of_dropped_segments_become_one_gap() {
     while drop_oldest().is_some() {
         let got = follow(&index, 1, 30);
         let (first, last, why) = got[0];
-        assert_eq!((first, why), (1, Some(GapWhy::Deleted)));
+        assert_eq!((first, why), (1, Some(GapReason::Deleted)));
         assert_eq!(got[1..], whole(last + 1, 30));
         let (again, _) = Index::open(dir.path(), Depth::Everything).unwrap();
         assert_eq!(follow(&Mutex::new(again), 1, 30), got);
@@ -402,7 +402,7 @@ fn acknowledged_segments_are_deleted_except_the_current_one() {
     assert_eq!(lock.epochs().next().unwrap().first(), second.last + 1);
     drop(lock);
     let got = follow(&index, 1, 30);
-    assert_eq!(got[0], (1, second.last, Some(GapWhy::Deleted)));
+    assert_eq!(got[0], (1, second.last, Some(GapReason::Deleted)));
     let mut lock = index.lock().unwrap();
     lock.remove_through(EPOCH, 30, Some(EPOCH)).unwrap();
     assert_eq!(lock.epochs().next().unwrap().segments.len(), 1);
@@ -548,7 +548,7 @@ fn an_invalid_record_with_a_correct_checksum_is_read_as_a_gap() {
         write(&mut appender, &index).unwrap();
     }
     append(&mut appender, &index, 4).unwrap();
-    let damaged = (3, 3, Some(GapWhy::Damaged));
+    let damaged = (3, 3, Some(GapReason::Damaged));
     assert_eq!(follow(&index, 1, 4), [whole(1, 2), vec![damaged], whole(4, 4)].concat());
 }
 
@@ -563,7 +563,7 @@ fn a_reader_stops_within_missing_records_and_goes_on_from_there() {
     let text = fs::read_to_string(&files[4]).unwrap();
     fs::write(&files[4], text.replace("ended", "xxxxx")).unwrap();
     let index = empty_index(dir.path());
-    let gaps = |found: Vec<(u64, u64, Option<GapWhy>)>| -> u64 {
+    let gaps = |found: Vec<(u64, u64, Option<GapReason>)>| -> u64 {
         found
             .iter()
             .filter(|(.., why)| why.is_some())

@@ -8,7 +8,7 @@ use std::fs;
 use std::process::Command;
 
 use tcpmon::model::key::{Identity, parse_file};
-use tcpmon::model::record::{Body, Record, SkipWhy};
+use tcpmon::model::record::{Body, Record, SkipReason};
 use tcpmon::model::{Epoch, Id, Wall};
 use tcpmon::net::link::protocol::{EpochRange, Hello, Message, Role, Status};
 
@@ -57,7 +57,7 @@ fn stand_in(site: &Site, manager: std::net::SocketAddr) {
     let at = Record::parse(lines.last().unwrap().as_bytes()).unwrap().at;
     for seq in last + 1..=last + FORGOTTEN {
         let target = "alpha-0".parse().unwrap();
-        let body = Body::Skip { target, count: 1, why: SkipWhy::Busy };
+        let body = Body::Skip { target, count: 1, why: SkipReason::Busy };
         let mut line = String::new();
         Record { seq, at, body }.write(&mut line);
         peer.send(line.as_bytes());

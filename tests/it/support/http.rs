@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, channel};
 
-use super::PATIENCE;
+use super::SCRIPT_TIMEOUT;
 
 /// A whole answer.
 pub struct Answer {
@@ -73,7 +73,7 @@ pub fn ask(addr: SocketAddr, what: &str, headers: &[(&str, &str)], body: &str) -
         text += &format!("{name}: {value}\r\n");
     }
     let mut stream = TcpStream::connect(addr).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
     stream.write_all((text + "\r\n" + body).as_bytes()).unwrap();
     let mut got = String::new();
     stream.read_to_string(&mut got).unwrap();
@@ -92,7 +92,7 @@ impl Stream {
     /// Opens a stream.
     pub fn open(addr: SocketAddr, path: &str) -> Stream {
         let mut stream = TcpStream::connect(addr).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
         let text = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
         stream.write_all(text.as_bytes()).unwrap();
         Stream(BufReader::new(stream))
@@ -156,7 +156,7 @@ impl Sink {
 }
 
 fn take(stream: &mut TcpStream, is_http: bool) -> String {
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
     if !is_http {
         let mut text = String::new();
         stream.read_to_string(&mut text).unwrap();

@@ -41,7 +41,7 @@ pub use proxy::{Link, Proxy};
 pub use site::{Site, copy_dir, files_in, has_more_than_zero, secret_of, segments};
 
 /// After so long, nothing that a test waits for will come any more.
-pub const PATIENCE: Duration = Duration::from_secs(600);
+pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
 
 thread_local! {
     /// The programs that this test has started.
@@ -246,7 +246,7 @@ pub fn run(command: &mut Command) -> Finished {
     run_with(command, "")
 }
 
-/// Runs a program to its end with this input. Kills it after [`PATIENCE`].
+/// Runs a program to its end with this input. Kills it after [`SCRIPT_TIMEOUT`].
 pub fn run_with(command: &mut Command, input: &str) -> Finished {
     let described = describe(command);
     let mut whole = assert_cmd::Command::new(command.get_program());
@@ -260,7 +260,7 @@ pub fn run_with(command: &mut Command, input: &str) -> Finished {
     if let Some(dir) = command.get_current_dir() {
         whole.current_dir(dir);
     }
-    let output = whole.write_stdin(input).timeout(PATIENCE).output();
+    let output = whole.write_stdin(input).timeout(SCRIPT_TIMEOUT).output();
     let output = output.unwrap_or_else(|error| panic!("{described}: {error}"));
     Finished {
         described,
@@ -286,7 +286,7 @@ pub fn own_loopback() -> std::net::Ipv4Addr {
 /// of a file. Otherwise wait for a line.
 #[track_caller]
 pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + SCRIPT_TIMEOUT;
     loop {
         let began = Instant::now();
         // Look at the programs first: one may have done what the test waits for, and then ended.

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use super::{PATIENCE, failed_program};
+use super::{SCRIPT_TIMEOUT, failed_program};
 
 /// How often a test that waits for output looks whether its other programs still run.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -43,7 +43,7 @@ impl Output {
     /// Waits for the next whole line for which `fits` is true. Returns it without its newline.
     #[track_caller]
     pub fn line_where(&mut self, what: &str, fits: impl Fn(&str) -> bool) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + SCRIPT_TIMEOUT;
         loop {
             while let Some(len) = self.seen[self.at..].iter().position(|b| *b == b'\n') {
                 let line = lossy(&self.seen[self.at..self.at + len]);
@@ -59,7 +59,7 @@ impl Output {
     /// Waits for the text `what`. It needs no newline after it, so it may be a prompt.
     #[track_caller]
     pub fn text(&mut self, what: &str) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + SCRIPT_TIMEOUT;
         loop {
             let new = &self.seen[self.at..];
             let found = new.windows(what.len()).position(|w| w == what.as_bytes());
@@ -81,7 +81,7 @@ impl Output {
     #[track_caller]
     pub fn rest(&mut self) -> String {
         loop {
-            match self.chunks.recv_timeout(PATIENCE) {
+            match self.chunks.recv_timeout(SCRIPT_TIMEOUT) {
                 Ok(chunk) => self.seen.extend(chunk),
                 Err(RecvTimeoutError::Disconnected) => return lossy(&self.seen),
                 Err(RecvTimeoutError::Timeout) => panic!("{} does not end", self.name),

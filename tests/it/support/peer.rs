@@ -8,7 +8,7 @@ use tcpmon::model::{ContentHash, Id, Revision, Wall};
 use tcpmon::net::link::protocol::handshake::{Opening, Secrets, Side, read_opening};
 use tcpmon::net::link::protocol::{self, Hello, Message, Offer, Role, Status};
 
-use super::PATIENCE;
+use super::SCRIPT_TIMEOUT;
 
 /// One connection to a real program.
 pub struct Peer {
@@ -23,8 +23,8 @@ impl Peer {
     /// Connects, and sends nothing yet.
     pub fn connect(addr: SocketAddr) -> Peer {
         let stream = TcpStream::connect(addr).expect("connect to the agent");
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
+        stream.set_write_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
         Peer { reader: BufReader::new(stream), secrets: None, status: Status::default() }
     }
 

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tcpmon::model::key::{Key, parse_file};
-use tcpmon::model::record::{Body, GapWhy, Record, SEQ_MAX, SkipWhy, Sums};
+use tcpmon::model::record::{Body, GapReason, Record, SEQ_MAX, SkipReason, Sums};
 use tcpmon::model::{ContentHash, Epoch, Id, Phases, Revision, Sample, Wall};
 use tcpmon::net::link::protocol::{EpochRange, Hello, Message, Offer, Role, Status, TargetNow};
 
@@ -57,7 +57,7 @@ const TRICKS: [Trick; 9] = [
         Message::Now { epoch: epoch(run), seq: 0, targets }.line()
     }),
     ("runs of one record", |run, n| {
-        let why = GapWhy::Damaged;
+        let why = GapReason::Damaged;
         let gap = record(SEQ_MAX - 1, Body::Gap { first: 1, why });
         let start = Body::Start { version: "9".to_string() };
         Message::Epoch(epoch(run + n)).line() + &gap + &record(SEQ_MAX, start)
@@ -103,7 +103,7 @@ const TRICKS: [Trick; 9] = [
         let skip = Body::Skip {
             target: "t0".parse().unwrap(),
             count: u64::from(u32::MAX),
-            why: SkipWhy::Busy,
+            why: SkipReason::Busy,
         };
         record(n + 1, skip)
     }),

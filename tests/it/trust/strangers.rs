@@ -9,7 +9,7 @@ use tcpmon::net::link::channel::{self, Me};
 use tcpmon::net::link::protocol::{Hello, Message, Role};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
-use crate::support::{PATIENCE, Peer, Running, Site, manager, program, run, until};
+use crate::support::{Peer, Running, SCRIPT_TIMEOUT, Site, manager, program, run, until};
 
 /// Clears the screen, reverses the reading direction, and forges a line.
 const HOSTILE: &str = "\u{1b}[2J\u{202e}olleh\r\nforged";
@@ -74,7 +74,7 @@ impl Dialled {
 
     fn next(&self) -> TcpStream {
         let (stream, _) = self.listener.accept().unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
         stream
     }
 

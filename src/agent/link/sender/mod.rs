@@ -12,7 +12,7 @@ use super::session::Session;
 use crate::agent::known_managers::Managers;
 use crate::agent::lock;
 use crate::agent::spool::FLUSH_DEFAULT;
-use crate::model::record::GapWhy;
+use crate::model::record::GapReason;
 use crate::model::{Epoch, Mono};
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::probe::network_state::NetworkState;
@@ -238,7 +238,7 @@ impl Sender {
         let known = self.follower.take().filter(goes_on);
         let follower = self.follower.insert(known.unwrap_or_else(|| Follower::new(run, sent + 1)));
         // An older manager does not know that the epoch begins later.
-        follower.give_up(after, GapWhy::Deleted, clock::wall(), &mut batch);
+        follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {
             log::line(format_args!("spool: {error}"));

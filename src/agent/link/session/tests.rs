@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::agent::simulated::{SimAgent, SimSession};
 use crate::model::config::agent_config_json;
 use crate::model::record::{Body, Record, SEQ_MAX};
-use crate::model::{Epoch, Id, Mono, Name, Revision, Target, Terms, Wall, Why};
+use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, Target, Wall};
 use crate::net::link::protocol::{
     self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
 };
@@ -72,7 +72,7 @@ fn greeted() -> (SimAgent, SimSession) {
 fn configure(session: &mut SimSession, targets: usize) {
     let targets: Vec<Target> = (0..targets)
         .map(|n| {
-            let terms = Terms::every(Duration::from_secs(5), Duration::from_secs(1));
+            let terms = ProbeSettings::every(Duration::from_secs(5), Duration::from_secs(1));
             Target::new(format!("t{n}").parse().unwrap(), "192.0.2.1:80".parse().unwrap(), terms)
         })
         .collect();
@@ -110,7 +110,7 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
         }
         agent.turn(|target| {
             let is_down = down.get(&target.name).copied().unwrap_or(false);
-            (Duration::from_millis(1), is_down.then_some(Why::Refused))
+            (Duration::from_millis(1), is_down.then_some(FailureKind::Refused))
         });
         if ms == 30_000 {
             let cursors = agent.ranges().into_iter().map(|range| (range.epoch, 0).into());

@@ -63,7 +63,7 @@ fn lost_when_joined(seed: u64) -> Vec<String> {
     let mut wrong = Vec::new();
     for records in [read(&rig.spool, run, 0), records_in(&got)] {
         let whys = records.iter().filter_map(|record| record.body.gap_why());
-        let holes = whys.filter(|why| *why != GapWhy::Summarised).count();
+        let holes = whys.filter(|why| *why != GapReason::Summarised).count();
         if holes > 0 || total(&records) != run.last || failures(&records) != failed {
             wrong.push(format!("{holes} holes, {} of {}", total(&records), run.last));
         }

@@ -7,7 +7,7 @@ use super::*;
 use crate::agent::run_log::SAVE_EVERY;
 use crate::model::record::Record;
 use crate::model::record::{self, SeqSpan};
-use crate::model::{Failure, Name, Phases, Sample, Why};
+use crate::model::{Failure, FailureKind, Name, Phases, Sample};
 use crate::sim::setting;
 use crate::sys::clock::simulated as time;
 use crate::sys::files::simulated::{self as disk, Failing, Simulated};
@@ -259,7 +259,7 @@ fn sample(target: &Name, at: Wall, fails: bool) -> Sample {
         us: 1_000 + at.0 % 700,
         phases: Phases::default(),
         failure: fails.then(|| Failure {
-            why: Why::Timeout,
+            why: FailureKind::Timeout,
             text: "connect to 10.0.0.7:5432: timed out after 3s".into(),
         }),
         tries: 1,
@@ -289,8 +289,8 @@ fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
     let rig = Rig::new(limit);
     let failed = probe(&rig, 0..hours * 3600, 10);
     let records = rig.read();
-    let whys: Vec<GapWhy> = records.iter().filter_map(|r| r.body.gap_why()).collect();
-    assert!(whys.len() > 100 && whys.iter().all(|why| *why == GapWhy::Summarised));
+    let whys: Vec<GapReason> = records.iter().filter_map(|r| r.body.gap_why()).collect();
+    assert!(whys.len() > 100 && whys.iter().all(|why| *why == GapReason::Summarised));
     assert_eq!(failures(&records), failed);
     assert_eq!(total(&records), hours * 36_000);
     let bytes = rig.spool.bytes();
@@ -332,7 +332,7 @@ fn on_a_full_disk_what_is_stored_stays_and_failures_are_kept() {
         assert_eq!(rig.spool.trouble().is_none(), is_small, "{case}");
         assert!(files_of(&rig).starts_with(&stored), "{case}");
         let whys = records.iter().filter_map(|r| r.body.gap_why());
-        let dropped: Vec<GapWhy> = whys.filter(|why| *why != GapWhy::Summarised).collect();
+        let dropped: Vec<GapReason> = whys.filter(|why| *why != GapReason::Summarised).collect();
         assert!(dropped.is_empty(), "{case}: {dropped:?}");
         assert_eq!((failures(&records), total(&records)), (failed, parts * PART_S * 10), "{case}");
     }
@@ -425,7 +425,7 @@ fn when_sums_are_not_enough_the_oldest_records_are_dropped() {
     let failed = probe(&rig, 0..28_000, 10);
     let records = rig.read();
     let why = records[0].body.gap_why();
-    assert_eq!(why, Some(GapWhy::Deleted));
+    assert_eq!(why, Some(GapReason::Deleted));
     let dropped = records[0].seq;
     let kept = failed.into_iter().filter(|seq| *seq > dropped);
     assert_eq!(failures(&records), kept.collect::<Vec<_>>());
@@ -442,7 +442,7 @@ fn beyond_its_limit_the_oldest_records_become_a_gap() {
         assert_eq!(rig.written(), round * 1000);
     }
     let records = rig.read();
-    assert!(matches!(records[0].body, Body::Gap { first: 1, why: GapWhy::Deleted }));
+    assert!(matches!(records[0].body, Body::Gap { first: 1, why: GapReason::Deleted }));
     assert_eq!(records.iter().map(|r| r.span().count()).sum::<u64>(), 10_000);
     let bytes = rig.spool.bytes();
     assert!(bytes <= LIMIT_MIN + 2 * SEGMENT_BYTES_MIN + 100_000, "{bytes}");
@@ -481,7 +481,7 @@ fn short_runs_cost_disk_space_and_have_no_other_limit() {
     let got = read(&rig.spool, *dropped[0], 0);
     assert_eq!(got.len(), 1);
     let why = got[0].body.gap_why();
-    assert_eq!((got[0].span().count(), why), (2, Some(GapWhy::Deleted)));
+    assert_eq!((got[0].span().count(), why), (2, Some(GapReason::Deleted)));
 }
 
 /// A disk that fails, fills up or is slow now and then, without a flush time, while managers fetch and
@@ -598,7 +598,7 @@ fn records_that_cannot_be_written_are_still_sent() {
     let records = rig.read();
     assert_eq!(total(&records), last + 1);
     let why = records.iter().filter_map(|r| r.body.gap_why());
-    assert_eq!(why.collect::<Vec<_>>(), [GapWhy::Deleted, GapWhy::Disk]);
+    assert_eq!(why.collect::<Vec<_>>(), [GapReason::Deleted, GapReason::Disk]);
 }
 
 #[test]
@@ -636,8 +636,8 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
     let bytes = files::read_bounded(&file, 1 << 20).unwrap();
     for (kept, expected) in [
         (&bytes[..], vec![]),
-        (&bytes[..bytes.len() / 2], vec![GapWhy::Vanished]),
-        (&[], vec![GapWhy::Deleted]),
+        (&bytes[..bytes.len() / 2], vec![GapReason::Vanished]),
+        (&[], vec![GapReason::Deleted]),
     ] {
         files::remove(&file).unwrap();
         if !kept.is_empty() {

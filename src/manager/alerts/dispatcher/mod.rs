@@ -21,7 +21,7 @@ use crate::net::delivery::deliver;
 use crate::net::http::Failed;
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::notifier::Bell;
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Longest pause of a thread that has nothing to deliver.
@@ -34,7 +34,7 @@ pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
 struct Running {
     path: PathBuf,
     receiver: Mutex<Receiver>,
-    bell: Bell,
+    bell: Notifier,
     /// Locked while the file is written or removed.
     stopped: Mutex<bool>,
 }

@@ -74,7 +74,7 @@ fn a_tls_version_that_the_agent_lacks_is_no_outage() {
         let mut record =
             record(play.seq, second, "web", 1_000, Some("the server does not support TLS 1.2"));
         if let Body::Result(Sample { failure: Some(failure), .. }) = &mut record.body {
-            failure.why = Why::Unsupported;
+            failure.why = FailureKind::Unsupported;
         }
         play.board.record(&name("a"), E, &record, |at| at, at(second));
         play.settle(second);

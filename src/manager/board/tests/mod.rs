@@ -14,7 +14,7 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, On};
 use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::model::maintenance::Pattern;
-use crate::model::{Failure, Phases, Sample, Watched, Why};
+use crate::model::{Failure, FailureKind, Phases, Sample, Watched};
 
 pub fn name(text: &str) -> Name {
     text.parse().unwrap()
@@ -196,7 +196,7 @@ impl Board {
 
 pub fn record(seq: u64, second: u64, target: &str, us: u64, text: Option<&str>) -> Record {
     let has_network = text.is_none_or(|text| !text.starts_with("no network"));
-    let why = if has_network { Why::Timeout } else { Why::Local };
+    let why = if has_network { FailureKind::Timeout } else { FailureKind::Local };
     let failure = |text: &str| Failure { why, text: text.trim_end().to_string() };
     let is_told = text.is_some_and(|text| !text.ends_with(' '));
     Record {

@@ -34,7 +34,7 @@ impl Play {
             at: at(last),
             us: 5_000,
             since: at(since),
-            failure: (!ok).then(|| (Why::Refused, "refused".to_string())),
+            failure: (!ok).then(|| (FailureKind::Refused, "refused".to_string())),
         };
         self.board.now_message(&name("a"), E, seq, &[entry], at(second));
         self.settle(second);
@@ -51,7 +51,7 @@ fn a_row_has_the_figures_of_its_latest_results() {
     let mut play = web();
     play.play(10, "+xxx");
     let row = play.row(41, "a", "web");
-    assert_eq!((row.us, row.why), (Some(1_000), Some(Why::Timeout)));
+    assert_eq!((row.us, row.why), (Some(1_000), Some(FailureKind::Timeout)));
     assert_eq!((Latest::of(&row.recent).failed, row.recent.len()), (Share(3, 4), 4));
     assert_eq!(row.recent[..2], [NonZeroU32::new(1_000), None]);
 }

@@ -32,7 +32,7 @@ use crate::net::link::protocol::handshake::{self, Refusal};
 use crate::net::link::protocol::{self, Hello, Message, Open, SILENCE_MAX_S};
 use crate::sys::clock;
 use crate::sys::files::KeyFile;
-use crate::sys::notifier::Bell;
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, Lane, STACK_BYTES, lock};
 
 /// Records are made durable and acknowledged within this time, if there are many.
@@ -109,7 +109,7 @@ pub struct Link {
     saving: Mutex<()>,
     /// Does what may have to wait for the disk.
     lane: Arc<Lane>,
-    bell: Bell,
+    bell: Notifier,
     stopped: AtomicBool,
 }
 
@@ -131,7 +131,7 @@ impl Link {
             inner: Mutex::new(Inner { state, shown, unsaved: true, ..Inner::default() }),
             saving: Mutex::default(),
             lane: Lane::new(&manager.syncers),
-            bell: Bell::default(),
+            bell: Notifier::default(),
             stopped: AtomicBool::new(false),
         });
         let running = Arc::clone(&link);

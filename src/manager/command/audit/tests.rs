@@ -5,7 +5,7 @@ use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{
     self, NOW, ONE_SEGMENT, called, ended, files, name, resumed, save,
 };
-use crate::model::record::GapWhy;
+use crate::model::record::GapReason;
 
 const ID: Id = Id(7);
 const E: Epoch = Epoch(0xe);
@@ -56,9 +56,9 @@ fn dropped_and_deleted_records_are_not_missing() {
             |d| {
                 let mut e = epoch(d, ONE_SEGMENT);
                 e.fill(2);
-                e.gap(10, GapWhy::Deleted);
+                e.gap(10, GapReason::Deleted);
                 e.fill(1);
-                e.gap(1, GapWhy::Disk);
+                e.gap(1, GapReason::Disk);
             },
             [14, 3, 11, 0, 0, 0, 0],
         ),
@@ -67,7 +67,7 @@ fn dropped_and_deleted_records_are_not_missing() {
             |d| {
                 let mut e = epoch(d, 1);
                 e.fill(3);
-                e.gap(4, GapWhy::Deleted);
+                e.gap(4, GapReason::Deleted);
                 e.fill(3);
                 for path in &files(&e.dir)[..5] {
                     std::fs::remove_file(path).unwrap();
@@ -296,7 +296,7 @@ fn damage_is_reported_with_its_file() {
 
 #[test]
 fn a_gap_from_summarising_counts_as_summarised() {
-    let (_, audit) = account(|data| epoch(data, 1).gap(5, GapWhy::Summarised));
+    let (_, audit) = account(|data| epoch(data, 1).gap(5, GapReason::Summarised));
     assert_eq!(audit.agents[0].epochs[0].totals.summarised, 5);
 }
 
@@ -310,7 +310,7 @@ fn fleet(data: &Path) -> Audit {
     for path in &files(&e.dir)[..1_000] {
         std::fs::remove_file(path).unwrap();
     }
-    e.gap(70, GapWhy::Vanished);
+    e.gap(70, GapReason::Vanished);
     save(data, "attic", &AgentState { id: Some(new), ..AgentState::default() });
     made::epoch(data, ID, 1, E, ONE_SEGMENT).fill(5);
     made::announced(data, "cellar", ID, &[(E, 1, 2_005), (Epoch(0xf), 1, 9)]);

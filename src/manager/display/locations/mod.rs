@@ -9,7 +9,7 @@ use crate::base::text::listed;
 use crate::base::units::duration_text;
 use crate::manager::board::{AgentStatus, Overall, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::about;
-use crate::model::{Name, Trust, Wall, Why};
+use crate::model::{FailureKind, Name, Trust, Wall};
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
@@ -163,16 +163,16 @@ fn since(target: &TargetStatus<'_>) -> Option<Wall> {
 }
 
 /// Returns a short label for a failure kind.
-pub fn reason(why: Why) -> &'static str {
+pub fn reason(why: FailureKind) -> &'static str {
     match why {
-        Why::Refused => "refused",
-        Why::Timeout => "no answer",
-        Why::Unreachable => "no route",
-        Why::Reset | Why::Closed => "hangs up",
-        Why::Dns => "name unknown",
-        Why::Mismatch => "wrong answer",
-        Why::Local => "can't probe",
-        Why::Unsupported => "other TLS",
+        FailureKind::Refused => "refused",
+        FailureKind::Timeout => "no answer",
+        FailureKind::Unreachable => "no route",
+        FailureKind::Reset | FailureKind::Closed => "hangs up",
+        FailureKind::Dns => "name unknown",
+        FailureKind::Mismatch => "wrong answer",
+        FailureKind::Local => "can't probe",
+        FailureKind::Unsupported => "other TLS",
     }
 }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Muted;
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Failure, Phases, Sample, Target, Terms, Watched};
+use crate::model::{Epoch, Failure, Phases, ProbeSettings, Sample, Target, Watched};
 
 const NOW: Wall = Wall(1_795_550_462_000);
 
@@ -14,7 +14,7 @@ const NOW: Wall = Wall(1_795_550_462_000);
 /// each place, or `.` where that does not look. A `-` behind a place's name: it is away.
 fn seen(places: &str, targets: &[&str]) -> Vec<String> {
     let names: Vec<&str> = places.split(' ').map(|place| place.trim_end_matches('-')).collect();
-    let terms = Terms::every(Duration::from_secs(10), Duration::from_secs(3));
+    let terms = ProbeSettings::every(Duration::from_secs(10), Duration::from_secs(3));
     let target = |no: usize| {
         Target::new(format!("t{no:02}").parse().unwrap(), "h:1".parse().unwrap(), terms.clone())
     };
@@ -42,7 +42,7 @@ fn seen(places: &str, targets: &[&str]) -> Vec<String> {
                 target: target(no).name,
                 at: NOW.before(Duration::from_millis((500 - seq) * 20)),
                 us: 7_000,
-                failure: is_down.then_some(Failure { why: Why::Refused, text }),
+                failure: is_down.then_some(Failure { why: FailureKind::Refused, text }),
                 tries: 1,
                 late_us: 0,
                 network: Some(true),

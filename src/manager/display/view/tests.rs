@@ -11,7 +11,8 @@ use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
 use crate::model::{
-    Certificate, Epoch, Failure, Name, Phases, Sample, Target, Terms, Tls, Watched, Why,
+    Certificate, Epoch, Failure, FailureKind, Name, Phases, ProbeSettings, Sample, Target, Tls,
+    Watched,
 };
 use crate::net::link::protocol::TargetNow;
 
@@ -31,7 +32,10 @@ fn target(name_text: &str, address: &str) -> Target {
     Target::new(
         name(name_text),
         address.parse().unwrap(),
-        Terms { retries: 1, ..Terms::every(Duration::from_secs(10), Duration::from_secs(3)) },
+        ProbeSettings {
+            retries: 1,
+            ..ProbeSettings::every(Duration::from_secs(10), Duration::from_secs(3))
+        },
     )
 }
 
@@ -52,7 +56,7 @@ fn link() -> LinkState {
 
 fn failure(target: &Target) -> Failure {
     Failure {
-        why: Why::Timeout,
+        why: FailureKind::Timeout,
         text: format!("connect to {}: timed out after 3s", target.address),
     }
 }
@@ -223,7 +227,7 @@ fn long_names() -> Board {
         us: 1_234,
         since: ago(4_000_000),
         failure: Some((
-            Why::Mismatch,
+            FailureKind::Mismatch,
             "expected \u{1b}[31m220\u{1b}[0m, found 漢字かな\u{202e}gnihton\r\n".to_string(),
         )),
     }];
@@ -246,7 +250,7 @@ fn many() -> Board {
         us: 400 + 37 * i as u64,
         since: ago(100_000),
         failure: (i % 17 == 3)
-            .then(|| (Why::Refused, format!("connect to {}: refused", t.address))),
+            .then(|| (FailureKind::Refused, format!("connect to {}: refused", t.address))),
     });
     let entries: Vec<TargetNow> = entries.collect();
     board.now_message(&name("local"), Epoch(1), 5, &entries, ago(2));

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::base::error::{Error, Result};
 use crate::manager::store::agent_state;
 use crate::manager::store::run_log::{self, Mark, Runs};
-use crate::model::record::{self, Body, GapWhy, Record, SeqSpan};
+use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::files;
@@ -184,7 +184,7 @@ impl History {
     }
 
     /// Appends a gap for the records up to `through` that are not stored and will never arrive.
-    pub fn give_up(&mut self, epoch: Epoch, through: u64, why: GapWhy, now: Wall) -> Result<()> {
+    pub fn give_up(&mut self, epoch: Epoch, through: u64, why: GapReason, now: Wall) -> Result<()> {
         if through <= self.cursor(epoch) {
             return Ok(());
         }

@@ -11,7 +11,7 @@ fn line(first: u64, seq: u64) -> Vec<u8> {
     let body = if first == seq {
         Body::Ended { target: "x".repeat(100).parse().unwrap(), address: "h:1".parse().unwrap() }
     } else {
-        Body::Gap { first, why: GapWhy::Deleted }
+        Body::Gap { first, why: GapReason::Deleted }
     };
     record::write_line(&mut line, SeqSpan { first, seq }, Wall(1), &body);
     line.trim_end().into()
@@ -56,7 +56,7 @@ fn every_epoch_written_since_the_last_sync_is_acknowledged() {
     assert_eq!(history.sync().unwrap(), [(E, 2), (F, 1)]);
     assert_eq!(history.sync().unwrap(), [(F, 1)]);
     // Numbers that the agent never sent are not acknowledged: that would end the session.
-    history.give_up(E, 9, GapWhy::Vanished, Wall(1)).unwrap();
+    history.give_up(E, 9, GapReason::Vanished, Wall(1)).unwrap();
     history.store().unwrap();
     assert_eq!(history.sync().unwrap(), [(F, 1)]);
 }
@@ -114,7 +114,7 @@ fn records_before_a_gap_survive_a_power_cut() {
         history.write().unwrap();
         drop(history);
         let mut history = open(dir);
-        let gap = history.give_up(E, 9, GapWhy::Vanished, Wall(5));
+        let gap = history.give_up(E, 9, GapReason::Vanished, Wall(5));
         gap.and_then(|()| history.store()).unwrap();
         drop(history);
         files::simulated::with(|disk| disk.cut_power(dir, &mut Dice::new(seed)));
@@ -137,8 +137,8 @@ fn lost_records_are_stored_as_one_gap() {
     let dir = tempfile::tempdir().unwrap();
     let mut history = open(dir.path());
     store(&mut history, E, 1, 2);
-    history.give_up(E, 9, GapWhy::Vanished, Wall(5)).unwrap();
-    history.give_up(E, 9, GapWhy::Vanished, Wall(5)).unwrap();
+    history.give_up(E, 9, GapReason::Vanished, Wall(5)).unwrap();
+    history.give_up(E, 9, GapReason::Vanished, Wall(5)).unwrap();
     history.store().unwrap();
     drop(history);
     let history = open(dir.path());

@@ -5,7 +5,7 @@ use std::fs;
 
 use super::*;
 use crate::model::Sample;
-use crate::model::record::{Body, GapWhy, SeqSpan};
+use crate::model::record::{Body, GapReason, SeqSpan};
 use crate::sys::clock::simulated as time;
 use crate::sys::journal::Walked;
 use made::{NOW, ONE_SEGMENT, ago, ended, epoch, files, name, resumed};
@@ -175,7 +175,7 @@ fn holes_repeats_and_damage_are_counted() {
     e.fill(2);
     e.put_as(5, NOW, ended("x"));
     e.put_as(5, NOW, ended("x"));
-    e.gap(3, GapWhy::Disk);
+    e.gap(3, GapReason::Disk);
     e.put_as(7, NOW, ended("x"));
     e.fill(5);
     assert_eq!(shown(&e.dir), "1 2 3-4? 5 6-8 9 10 11 12");
@@ -246,8 +246,8 @@ pub(in crate::manager) mod made {
     use super::super::{histories, replay};
     use crate::manager::store::agent_state::{self, AgentState};
     use crate::manager::store::clock_correction::Clocks;
-    use crate::model::record::{Body, GapWhy, Record};
-    use crate::model::{Epoch, Failure, Id, Name, Phases, Sample, Wall, Why};
+    use crate::model::record::{Body, GapReason, Record};
+    use crate::model::{Epoch, Failure, FailureKind, Id, Name, Phases, Sample, Wall};
     use crate::net::link::protocol::EpochRange;
     use crate::sys::journal::{Appender, Base, Totals, list_segments};
 
@@ -272,7 +272,7 @@ pub(in crate::manager) mod made {
             at,
             us: 1_000,
             failure: (!ok).then(|| Failure {
-                why: Why::Refused,
+                why: FailureKind::Refused,
                 text: "connect to 10.0.0.7:5432: connection refused".into(),
             }),
             tries: 1,
@@ -352,7 +352,7 @@ pub(in crate::manager) mod made {
         }
 
         /// Writes a gap over the next `count` numbers.
-        pub fn gap(&mut self, count: u64, why: GapWhy) {
+        pub fn gap(&mut self, count: u64, why: GapReason) {
             let first = self.seq + 1;
             self.put_as(self.seq + count, NOW, Body::Gap { first, why });
         }

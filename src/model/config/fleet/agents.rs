@@ -5,7 +5,7 @@
 use crate::base::units::HostPort;
 use crate::model::Name;
 use crate::model::config::NAMES_MAX;
-use crate::model::config::parse_context::Spot;
+use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 
 /// The name of the agent that is built into the manager.
@@ -99,7 +99,7 @@ impl Entry for FleetAgent {
         keys.comment(&mut self.comment);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         // The built-in agent needs no connection. It is only listed in order to set its anchors.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;

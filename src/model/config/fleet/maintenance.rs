@@ -3,7 +3,7 @@
 use crate::base::json::quote;
 use crate::base::units::{parse_utc, utc_text};
 use crate::model::Wall;
-use crate::model::config::parse_context::Spot;
+use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
 use crate::model::maintenance::{Maintenance, Span, Weekly, Zone};
@@ -60,7 +60,7 @@ impl Entry for Maintenance {
         keys.comment(&mut self.comment);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         let [has_weekly, has_from, has_to] =
             ["weekly", "from", "to"].map(|key| object.value.get(key).is_some());
         let is_weekly = has_weekly && !has_from && !has_to;
@@ -76,7 +76,7 @@ impl Entry for Maintenance {
 
 /// Reads a timestamp. If `is_local`, it must have no `Z` suffix, and is stored as if it were UTC;
 /// the window's time zone is applied when the window is evaluated.
-fn read_time(cx: &mut Spot<'_, '_>, is_local: bool) -> Option<Wall> {
+fn read_time(cx: &mut ParseContext<'_, '_>, is_local: bool) -> Option<Wall> {
     cx.string("a time in UTC such as \"2026-12-01T22:00Z\"", |text| {
         if !is_local {
             return parse_utc(text);

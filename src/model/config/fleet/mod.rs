@@ -16,8 +16,8 @@ use super::{
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
-use crate::model::script::PATIENCE;
-use crate::model::{CheckKind, Name, Target, Terms, TermsSeen, Want};
+use crate::model::script::SCRIPT_TIMEOUT;
+use crate::model::{CheckKind, Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
 mod diff;
@@ -233,12 +233,13 @@ impl Fleet {
         let settings = self.settings_of(target);
         let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
         let script = target.exchange.expand(&target.address);
-        let default_timeout = if script.steps.is_empty() { TIMEOUT_DEFAULT } else { PATIENCE };
+        let default_timeout =
+            if script.steps.is_empty() { TIMEOUT_DEFAULT } else { SCRIPT_TIMEOUT };
         let timeout = settings.timeout.unwrap_or(default_timeout);
         Target::new(
             target.name.clone(),
             target.address.clone(),
-            Terms {
+            ProbeSettings {
                 kind: CheckKind::Tcp,
                 interval,
                 timeout: timeout.min(interval),
@@ -257,7 +258,7 @@ impl Fleet {
 
     /// Returns the resolved targets that make up the configuration of `agent`.
     pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
-        let mut interner = TermsSeen::default();
+        let mut interner = SettingsInterner::default();
         let mut targets = Vec::new();
         for entry in self.probed_by(agent) {
             let mut target = self.resolved(entry);

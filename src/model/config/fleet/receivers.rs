@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::model::Name;
 use crate::model::alert::{AlertRule, Form, On, Way};
-use crate::model::config::parse_context::Spot;
+use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
 use crate::model::influx::ExportRule;
@@ -77,7 +77,7 @@ impl Entry for AlertRule {
         keys.comment(&mut self.comment);
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         let ways = ["run", "webhook", "webhook_file"];
         if ways.iter().filter(|way| object.value.get(way).is_some()).count() != 1 {
             object.problem("an alert has one of \"run\", \"webhook\" and \"webhook_file\"");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::json::quote;
 use crate::model::DownWhen;
-use crate::model::config::parse_context::Spot;
+use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{
     AGENTS_MAX, CERT_DAYS, INTERVAL, PATTERNS_MAX, RESULTS, RETRIES, SLOW, TARGETS_EXPECTED,
@@ -132,7 +132,7 @@ fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {
     Ok(text.to_string())
 }
 
-fn read_down_when(cx: &mut Spot<'_, '_>) -> Option<DownWhen> {
+fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
     let value = cx.value;
     match (value.str().as_deref(), value.u64()) {
         (Some("all"), _) => Some(DownWhen::All),

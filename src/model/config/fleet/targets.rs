@@ -3,7 +3,7 @@
 use super::settings::Settings;
 use super::target_address::name_of;
 use crate::base::units::{Family, HostPort};
-use crate::model::config::parse_context::Spot;
+use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::script::{Exchange, check_port, port_keys};
 use crate::model::config::{AGENTS_MAX, NAMES_MAX};
@@ -67,7 +67,7 @@ impl Entry for FleetTarget {
         keys.comment(&mut self.comment);
     }
 
-    fn short(&mut self, cx: &mut Spot<'_, '_>) -> bool {
+    fn short(&mut self, cx: &mut ParseContext<'_, '_>) -> bool {
         let Some(text) = cx.value.str() else {
             return false;
         };
@@ -77,7 +77,7 @@ impl Entry for FleetTarget {
         true
     }
 
-    fn check(&self, object: &mut Spot<'_, '_>) {
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_port(&self.address, self.family, self.want, object);
         self.exchange.check(object);
     }

@@ -7,7 +7,7 @@
 
 use std::io;
 
-use crate::model::Why;
+use crate::model::FailureKind;
 
 /// What a failed connection attempt shows.
 ///
@@ -106,13 +106,13 @@ impl ErrorClass {
     }
 
     /// Returns the failure kind that is recorded for this class.
-    pub(super) fn failure_kind(self) -> Why {
+    pub(super) fn failure_kind(self) -> FailureKind {
         match self {
-            Refused => Why::Refused,
-            Reset => Why::Reset,
-            Timeout => Why::Timeout,
-            Unreachable | Inconclusive => Why::Unreachable,
-            Exhausted => Why::Local,
+            Refused => FailureKind::Refused,
+            Reset => FailureKind::Reset,
+            Timeout => FailureKind::Timeout,
+            Unreachable | Inconclusive => FailureKind::Unreachable,
+            Exhausted => FailureKind::Local,
         }
     }
 }

@@ -14,7 +14,9 @@ fn only_a_lack_of_resources_is_attributed_to_this_host() {
         (Windows, &[8, 10024, 10048, 10055]),
     ] {
         let local: Vec<i32> = (0..12_000)
-            .filter(|code| ErrorClass::of_code(platform, *code).failure_kind() == Why::Local)
+            .filter(|code| {
+                ErrorClass::of_code(platform, *code).failure_kind() == FailureKind::Local
+            })
             .collect();
         assert_eq!(local, expected, "{platform:?}");
     }

@@ -14,7 +14,7 @@ use super::access::Access;
 use super::reply::{EVENTS, Reply};
 use super::request::{self, Method, Request};
 use crate::base::error::Result;
-use crate::net::connection_limiter::{Door, Pass};
+use crate::net::connection_limiter::{ConnectionLimiter, Pass};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
@@ -72,7 +72,7 @@ where
 {
     let (addr, access, served) = (access.listen, Arc::clone(access), Served::default());
     // Browsers close connections all the time: that is nothing for the log.
-    let door = Door::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
+    let door = ConnectionLimiter::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
     let threads_max = CONNECTIONS_MAX + slow + RESERVED_MAX + WAITING_MAX;
     listen::start(addr, "http", threads_max, move |stream, peer| {
         let stream = Arc::new(stream);

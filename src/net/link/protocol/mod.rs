@@ -17,7 +17,9 @@ use crate::base::text::cut;
 use crate::base::units::HostPort;
 use crate::model::key::first_64_bits;
 use crate::model::record::SEQ_MAX;
-use crate::model::{ContentHash, Epoch, Id, KeyId, Name, Revision, TEXT_LEN_MAX, Wall, Why};
+use crate::model::{
+    ContentHash, Epoch, FailureKind, Id, KeyId, Name, Revision, TEXT_LEN_MAX, Wall,
+};
 
 /// The protocol version, which must be the same on both sides.
 pub const VERSION: u64 = 1;
@@ -188,7 +190,7 @@ pub struct TargetNow {
     pub us: u64,
     /// The time at which this state began, as far as the agent's current run knows.
     pub since: Wall,
-    pub failure: Option<(Why, String)>,
+    pub failure: Option<(FailureKind, String)>,
 }
 
 /// A configuration that a manager offers to an agent, or one part of a long configuration.

@@ -46,7 +46,7 @@ fn every_message() -> Vec<Message> {
         verifies: true,
         version: None,
     };
-    let target = |failure: Option<(Why, String)>| TargetNow {
+    let target = |failure: Option<(FailureKind, String)>| TargetNow {
         target: "web".parse().unwrap(),
         address: "www.example.org:80".parse().unwrap(),
         ok: failure.is_none(),
@@ -72,7 +72,7 @@ fn every_message() -> Vec<Message> {
         Message::Now {
             epoch: Epoch(5),
             seq: 8,
-            targets: vec![target(None), target(Some((Why::Dns, "no\nsuch".into())))],
+            targets: vec![target(None), target(Some((FailureKind::Dns, "no\nsuch".into())))],
         },
         Message::Config(Offer {
             revision: revision(),
@@ -152,7 +152,7 @@ fn the_largest_lists_fit_a_line() {
         at: Wall(u64::MAX),
         us: u64::MAX,
         since: Wall(u64::MAX),
-        failure: Some((Why::Unreachable, "\"".repeat(crate::model::TEXT_LEN_MAX))),
+        failure: Some((FailureKind::Unreachable, "\"".repeat(crate::model::TEXT_LEN_MAX))),
     };
     let now =
         Message::Now { epoch: Epoch(1), seq: u64::MAX, targets: vec![target; NOW_TARGETS_MAX] };

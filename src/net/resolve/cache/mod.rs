@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::base::error::plain;
-use crate::model::{Mono, Why};
+use crate::model::{FailureKind, Mono};
 
 /// How long an answer is used before the name is looked up again.
 pub const FRESH_FOR: Duration = Duration::from_secs(20);
@@ -183,8 +183,8 @@ impl CachedName {
     ///
     /// # Errors
     ///
-    /// Fails with [`Why::Dns`] after a current negative answer, and otherwise with [`Why::Local`].
-    pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (Why, String)> {
+    /// Fails with [`FailureKind::Dns`] after a current negative answer, and otherwise with [`FailureKind::Local`].
+    pub fn addrs(&self, port: u16, since: Mono) -> Result<Vec<SocketAddr>, (FailureKind, String)> {
         match &self.answer {
             Some((DnsAnswer::Addrs(ips), _)) => {
                 let mut addrs: Vec<SocketAddr> =
@@ -197,9 +197,11 @@ impl CachedName {
             Some((DnsAnswer::Negative(text), first_given))
                 if self.is_negative_answer_current(*first_given, since) =>
             {
-                Err((Why::Dns, text.to_string()))
+                Err((FailureKind::Dns, text.to_string()))
             }
-            _ => Err((Why::Local, self.failure.as_deref().unwrap_or(NO_ANSWER).to_string())),
+            _ => {
+                Err((FailureKind::Local, self.failure.as_deref().unwrap_or(NO_ANSWER).to_string()))
+            }
         }
     }
 

@@ -169,10 +169,10 @@ fn a_slow_name_server_can_report_a_name_as_gone_by_repeating_it() {
     let mut entry = resolved_entry();
     let kind = |entry: &CachedName, second| entry.addrs(80, at(second)).unwrap_err().0;
     look_up(&mut entry, 20, 25, "Name does not resolve");
-    assert_eq!(kind(&entry, 30), Why::Local);
+    assert_eq!(kind(&entry, 30), FailureKind::Local);
     look_up(&mut entry, 30, 35, "Name does not resolve");
-    assert_eq!(kind(&entry, 40), Why::Dns);
-    assert_eq!(kind(&entry, 60), Why::Local);
+    assert_eq!(kind(&entry, 40), FailureKind::Dns);
+    assert_eq!(kind(&entry, 60), FailureKind::Local);
     look_up(&mut entry, 40, 45, "Try again");
-    assert_eq!(kind(&entry, 50), Why::Local);
+    assert_eq!(kind(&entry, 50), FailureKind::Local);
 }

@@ -1,13 +1,13 @@
 //! Plays a script: decides what to do next from what has arrived and from the time.
 //!
-//! Pure. The caller reads and writes the connection as [`Talk::next`] says.
+//! Pure. The caller reads and writes the connection as [`ScriptRunner::next`] says.
 
 pub(crate) mod http_framing;
 
 use crate::base::text::cut;
 use crate::base::units::duration_text;
 use crate::model::script::{Expect, KEPT_BYTES_MAX, Script, StartTls, Step, escape};
-use crate::model::{Failure, Mono, Why};
+use crate::model::{Failure, FailureKind, Mono};
 use http_framing::Answers;
 
 /// Most bytes of an unexpected answer that an error shows.
@@ -15,10 +15,10 @@ const SHOWN_BYTES_MAX: usize = 80;
 
 /// What the caller has to do.
 #[derive(Debug, PartialEq, Eq)]
-pub enum TalkStep<'s> {
-    /// Write all of this, then call [`Talk::step_done`].
+pub enum RunnerStep<'s> {
+    /// Write all of this, then call [`ScriptRunner::step_done`].
     Send(&'s [u8]),
-    /// Begin TLS, then call [`Talk::step_done`].
+    /// Begin TLS, then call [`ScriptRunner::step_done`].
     Tls(&'s StartTls),
     /// Read, until then at the latest, and pass on what came.
     Read {
@@ -28,7 +28,7 @@ pub enum TalkStep<'s> {
 }
 
 #[derive(Debug, Default)]
-pub struct Talk<'s> {
+pub struct ScriptRunner<'s> {
     steps: &'s [Step],
     /// When the whole script has to be finished.
     deadline: Mono,
@@ -46,25 +46,25 @@ pub struct Talk<'s> {
     closed: bool,
 }
 
-impl<'s> Talk<'s> {
+impl<'s> ScriptRunner<'s> {
     /// Begins a script at `now`. It has to be finished before `deadline`.
-    pub fn new(script: &'s Script, now: Mono, deadline: Mono) -> Talk<'s> {
-        Talk { steps: &script.steps, deadline, began: now, ..Talk::default() }
+    pub fn new(script: &'s Script, now: Mono, deadline: Mono) -> ScriptRunner<'s> {
+        ScriptRunner { steps: &script.steps, deadline, began: now, ..ScriptRunner::default() }
     }
 
     /// What to do now, or why the probe has failed.
-    pub fn next(&mut self, now: Mono) -> Result<TalkStep<'s>, Failure> {
+    pub fn next(&mut self, now: Mono) -> Result<RunnerStep<'s>, Failure> {
         loop {
             let Some((step, rest)) = self.steps.split_first() else {
-                return Ok(TalkStep::Done);
+                return Ok(RunnerStep::Done);
             };
             let waiting = match step {
-                Step::Send(bytes) => return Ok(TalkStep::Send(bytes)),
-                Step::Tls(tls) => return Ok(TalkStep::Tls(tls)),
+                Step::Send(bytes) => return Ok(RunnerStep::Send(bytes)),
+                Step::Tls(tls) => return Ok(RunnerStep::Tls(tls)),
                 Step::Expect(expect) => self.judge(expect, now)?,
             };
             if let Some(until) = waiting {
-                return Ok(TalkStep::Read { until });
+                return Ok(RunnerStep::Read { until });
             }
             self.steps = rest;
             self.begin(now);
@@ -133,7 +133,7 @@ impl<'s> Talk<'s> {
         let rejected = reject_at(&self.heard, looked, self.mid_line, &expect.reject);
         if let Some(at) = rejected.filter(|at| found.is_none_or(|end| *at < end)) {
             let text = format!("got {}, which is rejected", shown(&self.heard[at..]));
-            return Err(Failure { why: Why::Mismatch, text });
+            return Err(Failure { why: FailureKind::Mismatch, text });
         }
         if let Some(end @ 1..) = found {
             self.mid_line = self.heard[end - 1] != b'\n';
@@ -146,7 +146,7 @@ impl<'s> Talk<'s> {
     fn wait(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
         let fail = |why, what: &str| {
             let text = match describe_error_reply(expect, &self.heard) {
-                Some(text) if why == Why::Mismatch => text,
+                Some(text) if why == FailureKind::Mismatch => text,
                 _ => format!("expected {}, {what}", wanted(expect)),
             };
             Err(Failure { why, text })
@@ -156,18 +156,24 @@ impl<'s> Talk<'s> {
         let may_begin = expect.start.iter().any(|text| text.starts_with(&self.heard));
         let is_other = !self.heard.is_empty() && !may_begin && expect.anywhere.is_empty();
         if self.heard.len() >= KEPT_BYTES_MAX {
-            return fail(Why::Mismatch, &format!("got {KEPT_BYTES_MAX} bytes without it"));
+            return fail(FailureKind::Mismatch, &format!("got {KEPT_BYTES_MAX} bytes without it"));
         }
         if is_other && !self.http.may_be_interim() {
-            return fail(Why::Mismatch, &got());
+            return fail(FailureKind::Mismatch, &got());
         }
         let within = || duration_text(self.deadline.since(self.began));
         match (self.closed, self.heard.is_empty()) {
-            (true, true) => fail(Why::Closed, "the connection closed"),
-            (true, false) => fail(Why::Mismatch, &format!("{}, then the connection closed", got())),
+            (true, true) => fail(FailureKind::Closed, "the connection closed"),
+            (true, false) => {
+                fail(FailureKind::Mismatch, &format!("{}, then the connection closed", got()))
+            }
             _ if now < self.deadline => Ok(self.deadline),
-            (false, true) => fail(Why::Timeout, &format!("got nothing within {}", within())),
-            (false, false) => fail(Why::Mismatch, &format!("{} within {}", got(), within())),
+            (false, true) => {
+                fail(FailureKind::Timeout, &format!("got nothing within {}", within()))
+            }
+            (false, false) => {
+                fail(FailureKind::Mismatch, &format!("{} within {}", got(), within()))
+            }
         }
     }
 }

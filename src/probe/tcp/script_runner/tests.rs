@@ -25,20 +25,20 @@ pub(crate) fn send(text: &str) -> Step {
 /// `<end>` closes the connection. Returns everything that was sent, and the verdict.
 fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String, String) {
     let script = Script { steps };
-    let mut talk = Talk::new(&script, at(0), at(deadline_ms));
+    let mut talk = ScriptRunner::new(&script, at(0), at(deadline_ms));
     let (mut now, mut sent) = (at(0), String::new());
     let mut arrives = arrives.iter();
     loop {
         match talk.next(now) {
-            Ok(TalkStep::Send(bytes)) => {
+            Ok(RunnerStep::Send(bytes)) => {
                 sent.push_str(std::str::from_utf8(bytes).unwrap());
                 talk.step_done(now);
             }
-            Ok(TalkStep::Tls(tls)) => {
+            Ok(RunnerStep::Tls(tls)) => {
                 sent.push_str(&format!("<TLS {}>", tls.host));
                 talk.step_done(now);
             }
-            Ok(TalkStep::Read { until }) => match arrives.as_slice().first() {
+            Ok(RunnerStep::Read { until }) => match arrives.as_slice().first() {
                 Some((text, ms)) if at(*ms) <= until => {
                     arrives.next();
                     now = now.max(at(*ms));
@@ -49,7 +49,7 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
                 }
                 _ => now = until,
             },
-            Ok(TalkStep::Done) => return (sent, "done".to_string()),
+            Ok(RunnerStep::Done) => return (sent, "done".to_string()),
             Err(failure) => {
                 return (sent, format!("{}: {}", failure.why.as_str(), failure.text));
             }
@@ -181,15 +181,15 @@ fn received_bytes_are_limited_and_escaped_in_errors() {
 /// script waits, and closes after the last. Returns "up", or the text of the failure.
 fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
     let script = Script { steps: preset.steps(&"host:1".parse().unwrap()) };
-    let mut talk = Talk::new(&script, at(0), at(1000));
+    let mut talk = ScriptRunner::new(&script, at(0), at(1000));
     let mut replies = replies.iter();
     let mut unread: &[u8] = replies.next().unwrap();
     loop {
         match talk.next(at(0)) {
-            Ok(TalkStep::Done) => return "up".to_string(),
+            Ok(RunnerStep::Done) => return "up".to_string(),
             Err(failure) => return failure.text,
-            Ok(TalkStep::Read { .. }) if unread.is_empty() => talk.closed(),
-            Ok(TalkStep::Read { .. }) => {
+            Ok(RunnerStep::Read { .. }) if unread.is_empty() => talk.closed(),
+            Ok(RunnerStep::Read { .. }) => {
                 let (piece, rest) = unread.split_at(piece_len.min(unread.len()));
                 talk.heard(piece);
                 unread = rest;

@@ -16,7 +16,7 @@ use super::index::{Segment, UnderWay};
 use super::segment::{Base, Item, Scanner, gap_line};
 use crate::base::error::{Context, Result};
 use crate::model::record::{
-    self, Body, GapWhy, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums,
+    self, Body, GapReason, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums,
 };
 use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
@@ -64,7 +64,7 @@ fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result
         match scanner.item()? {
             Item::Line(span, line) => compactor.take(span, line),
             Item::Hole(span) => {
-                let gap = gap_line(span, Wall(0), GapWhy::Damaged);
+                let gap = gap_line(span, Wall(0), GapReason::Damaged);
                 compactor.take(span, gap.trim_end().as_bytes());
             }
             Item::End => break,

@@ -1,7 +1,7 @@
 //! Which results become summaries, and whether the summaries count all of them.
 
 use super::*;
-use crate::model::{Epoch, Failure, Id, Phases, Why};
+use crate::model::{Epoch, Failure, FailureKind, Id, Phases};
 use crate::sim::setting;
 use crate::sys::clock::simulated::Dice;
 use crate::sys::journal::{Appender, Base, Depth, Follower, Index, Totals};
@@ -23,7 +23,7 @@ fn result(target: &str, at: u64, ok: bool) -> Body {
         at: Wall(at),
         us: 1000 + at % 1000,
         phases: Phases::default(),
-        failure: (!ok).then(|| Failure { why: Why::Refused, text: "refused".into() }),
+        failure: (!ok).then(|| Failure { why: FailureKind::Refused, text: "refused".into() }),
         tries: 1,
         late_us: 0,
         network: None,

@@ -12,7 +12,7 @@ use crate::manager::store::replay;
 use crate::manager::store::tail::{Positions, Tail};
 use crate::model::key::{Key, Rights};
 use crate::model::record::{self, Body, SEQ_MAX, SeqSpan};
-use crate::model::{ContentHash, Failure, Id, Phases, Sample, Why};
+use crate::model::{ContentHash, Failure, FailureKind, Id, Phases, Sample};
 use crate::net::link::protocol::{Cursor, EPOCHS_MAX, EpochRange, Fork, Hello, Role};
 use crate::sys::clock::simulated as time;
 use crate::sys::files::{self, simulated as disk};
@@ -65,7 +65,7 @@ fn line(seq: u64) -> String {
 }
 
 fn result(at: Wall, fails: bool) -> Sample {
-    let failure = fails.then(|| Failure { why: Why::Refused, text: "refused".into() });
+    let failure = fails.then(|| Failure { why: FailureKind::Refused, text: "refused".into() });
     Sample {
         target: "web".parse().unwrap(),
         at,

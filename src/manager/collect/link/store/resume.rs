@@ -3,7 +3,7 @@
 use super::{Account, Store, lock};
 use crate::base::error::Result;
 use crate::model::Epoch;
-use crate::model::record::GapWhy;
+use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
@@ -38,7 +38,7 @@ impl Store {
                     }
                     None if status.more => unlisted.push(before),
                     _ => {
-                        history.give_up(before.epoch, before.last, GapWhy::Vanished, now)?;
+                        history.give_up(before.epoch, before.last, GapReason::Vanished, now)?;
                         history.store()?;
                         has_lost = true;
                     }

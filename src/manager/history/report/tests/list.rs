@@ -1,7 +1,7 @@
 //! The list of outages.
 
 use super::*;
-use crate::model::Why;
+use crate::model::FailureKind;
 
 fn listed(data: &Path, fleet: &Fleet) -> Vec<Outage> {
     made::note(data);
@@ -39,7 +39,7 @@ fn outages_are_listed_with_times_cause_and_agents() {
         assert_eq!(got, expected, "{what}");
         for outage in &list {
             let cause = outage.cause.as_ref().unwrap();
-            assert_eq!((outage.target.as_str(), cause.why), ("web", Why::Refused));
+            assert_eq!((outage.target.as_str(), cause.why), ("web", FailureKind::Refused));
             assert_eq!(cause.text, "connect to 10.0.0.7:5432: connection refused");
         }
         let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
@@ -54,11 +54,11 @@ fn the_cause_is_the_failure_that_decided_the_outage() {
     probe(&mut h, 1_000, 500, true);
     // By default the third failure decides.
     for (left, why) in [
-        (500, Why::Dns),
-        (490, Why::Dns),
-        (480, Why::Timeout),
-        (470, Why::Refused),
-        (460, Why::Refused),
+        (500, FailureKind::Dns),
+        (490, FailureKind::Dns),
+        (480, FailureKind::Timeout),
+        (470, FailureKind::Refused),
+        (460, FailureKind::Refused),
     ] {
         let mut body = result("web", ago(left * S), false);
         if let crate::model::record::Body::Result(sample) = &mut body {
@@ -70,7 +70,7 @@ fn the_cause_is_the_failure_that_decided_the_outage() {
     let list = listed(data.path(), &fleet());
     assert_eq!(
         list.iter().map(|o| o.cause.as_ref().unwrap().why).collect::<Vec<_>>(),
-        [Why::Timeout]
+        [FailureKind::Timeout]
     );
 }
 
@@ -93,8 +93,8 @@ fn after_a_lost_network_the_cause_is_what_was_wrong_with_the_target() {
         for name in names {
             // The network is gone for 200 s, and `web` is stopped meanwhile.
             let why = match left {
-                301..=500 => Some(Why::Unreachable),
-                101..=300 if name == "web" => Some(Why::Refused),
+                301..=500 => Some(FailureKind::Unreachable),
+                101..=300 if name == "web" => Some(FailureKind::Refused),
                 _ => None,
             };
             let mut body = result(name, ago(left * S), why.is_none());
@@ -107,7 +107,10 @@ fn after_a_lost_network_the_cause_is_what_was_wrong_with_the_target() {
     let list = listed(data.path(), &fleet);
     let brief = list.iter().map(|o| (o.target.as_str(), brief(o), o.cause.as_ref().unwrap().why));
     let attic = || "attic".to_string();
-    assert_eq!(brief.collect::<Vec<_>>(), [("web", (300, Some(100), 200, attic()), Why::Refused)]);
+    assert_eq!(
+        brief.collect::<Vec<_>>(),
+        [("web", (300, Some(100), 200, attic()), FailureKind::Refused)]
+    );
 }
 
 /// They were probed every minute, so one of them answered long after the others.
@@ -127,7 +130,7 @@ fn a_lost_network_stays_no_outage_when_targets_are_probed_more_often() {
                 let mut body = result(name, ago(left * S), !(300..=600).contains(&left));
                 if let crate::model::record::Body::Result(sample) = &mut body {
                     let failure = sample.failure.as_mut();
-                    failure.into_iter().for_each(|failure| failure.why = Why::Unreachable);
+                    failure.into_iter().for_each(|failure| failure.why = FailureKind::Unreachable);
                 }
                 h.put(ago(left * S), body);
             }
