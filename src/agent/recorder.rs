@@ -1,7 +1,7 @@
 //! Takes the results of probes: puts them into the spool and into the table of latest states. Both
 //! change under one lock, so the table always matches a record's number.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::spool::Spool;
 use crate::base::units::HostPort;
 use crate::model::record::Body;
 use crate::model::{Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
-use crate::net::link::protocol::{TargetNow, Up};
+use crate::net::link::protocol::{STALE_TARGETS_MAX, TargetNow, Up};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::lock;
@@ -47,6 +47,8 @@ struct LatestResults {
     rows: HashMap<Name, LatestResult>,
     /// The targets that can't be probed as no name server says where they are, and since when.
     unresolved: HashMap<Name, Mono>,
+    /// The targets that are probed at cached addresses because lookups keep failing.
+    stale: BTreeSet<Name>,
     /// Wall minus monotonic time, as last recorded, in microseconds.
     wall_offset: Option<i128>,
 }
@@ -67,6 +69,7 @@ impl Recorder {
             let mut table = lock(&self.table);
             table.rows.remove(target);
             table.unresolved.remove(target);
+            table.stale.remove(target);
         }
         self.spool.push(at, body);
     }
@@ -151,11 +154,32 @@ impl Recorder {
         (seq, states, others)
     }
 
-    /// How many targets can't be probed as no name server says where they are; 0 for the first moment.
+    /// Records whether the latest probe of `target` used stale addresses.
+    pub fn set_stale(&self, target: &Name, is_stale: bool) {
+        let mut table = lock(&self.table);
+        if is_stale {
+            table.stale.insert(target.clone());
+        } else {
+            table.stale.remove(target);
+        }
+    }
+
+    /// Returns whether any target is probed at stale addresses.
+    pub fn has_stale_targets(&self) -> bool {
+        !lock(&self.table).stale.is_empty()
+    }
+
+    /// Returns the targets that are probed at stale addresses, as many as fit in a status.
+    pub fn stale_targets(&self) -> Vec<Name> {
+        lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
+    }
+
+    /// Returns the number of targets whose names don't resolve. Brief failures are not counted.
     pub fn unresolved(&self, now: Mono) -> u64 {
         let table = lock(&self.table);
         let lasts = table.unresolved.values().any(|since| now.since(*since) >= UNRESOLVED_AFTER);
-        if lasts { table.unresolved.len() as u64 } else { 0 }
+        let without_address = if lasts { table.unresolved.len() } else { 0 };
+        (without_address + table.stale.len()) as u64
     }
 
     /// Whether a target with this address is probed.

@@ -265,9 +265,23 @@ impl Prober {
             note_port(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
             self.put(&mut pool, job, sample, now);
+            self.update_staleness(&pool, &job.target);
         }
         self.record(&mut pool);
         self.keep_waiting(pool);
+    }
+
+    /// Records whether `target` is being probed at addresses that lookups no longer confirm.
+    fn update_staleness(&self, pool: &Probing, target: &Target) {
+        if target.address.literal().is_some() {
+            return;
+        }
+        if pool.network.state().fails.is_some() {
+            // A lost network is reported in its own right, and must not cause a second alert about
+            // names when it comes back.
+            self.resolver.excuse_failures(&target.address);
+        }
+        self.recorder.set_stale(&target.name, self.resolver.is_stale(&target.address));
     }
 
     /// Records which targets began and ended, and how they were probed otherwise than planned.

@@ -1,11 +1,13 @@
 //! The state of the connection to an agent, and the agent's condition.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Condition, Fact, LiveAgent};
-use crate::base::text::with_cause;
+use super::{Condition, Fact, LiveAgent, NAMED_MAX};
+use crate::base::text::{listed, with_cause};
 use crate::base::units::counted;
-use crate::model::{Id, Wall};
+use crate::model::config::Limitations;
+use crate::model::{Id, Name, Wall};
 
 /// If an agent's clock is off by more than this, in milliseconds, that is shown and its times are
 /// corrected.
@@ -33,16 +35,18 @@ pub struct LinkState {
     /// A configuration waits to be applied.
     pub pending: bool,
     pub rejected: Option<String>,
-    /// It does not know all of its configuration.
-    pub is_outdated: bool,
+    /// The targets that the agent can't check as configured. `None` while it is disconnected.
+    pub limitations: Option<Arc<Limitations>>,
     /// The agent's own trouble with its spool; empty when there is none.
     pub spool: String,
     /// As in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
     /// Since when the manager can't store its results, and why.
     pub unstored: Option<String>,
-    /// How many targets it can't probe, because no name server gives it an answer.
+    /// The number of targets whose host names no name server resolves, including `stale` ones.
     pub unresolved: u64,
+    /// Unresolved targets that the agent still probes at cached addresses. The list may be cut off.
+    pub stale: Vec<Name>,
     /// The agent's version, if the manager has another one.
     pub version: Option<String>,
 }
@@ -61,14 +65,32 @@ impl LinkState {
         let unstored = self.unstored.as_ref().map(|cause| format!("keeps its results {cause}"));
         let rejected = self.rejected.as_deref();
         let rejected = rejected.map(|cause| with_cause("rejected its configuration", cause));
-        let unresolved = Some(self.unresolved).filter(|count| *count > 0);
-        let unresolved = unresolved.map(|count| {
-            let targets = counted(usize::try_from(count).unwrap_or(usize::MAX), "target");
-            format!("cannot resolve the names of {targets}: no name server gives an answer")
-        });
-        let outdated = "is of an earlier release, and takes \"cert\": \"trusted\" for \"required\"";
-        let outdated = self.is_outdated.then(|| outdated.to_string());
+        let unresolved = self.describe_unresolved();
+        let outdated = self.limitations.as_deref().and_then(Limitations::describe);
         spool.into_iter().chain(unstored).chain(rejected).chain(unresolved).chain(outdated)
+    }
+
+    fn describe_unresolved(&self) -> Option<String> {
+        if self.unresolved == 0 {
+            return None;
+        }
+        let targets = counted(usize::try_from(self.unresolved).unwrap_or(usize::MAX), "target");
+        let mut text =
+            format!("cannot resolve the names of {targets}: no name server gives an answer");
+        if !self.stale.is_empty() {
+            let names: Vec<&str> = self.stale.iter().map(Name::as_str).collect();
+            let names = listed(&names, NAMED_MAX);
+            text.push_str(&format!("; still probing the last known addresses of {names}"));
+        }
+        Some(text)
+    }
+
+    /// Describes why the agent's results for `target` fall short, to complete "agent NAME ...".
+    pub fn caveat_for(&self, target: &Name) -> Option<String> {
+        if self.connected && self.stale.contains(target) {
+            return Some("cannot resolve the name, and probes its last known address".to_string());
+        }
+        self.limitations.as_ref()?.describe_target(target)
     }
 }
 

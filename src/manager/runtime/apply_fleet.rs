@@ -12,7 +12,7 @@ use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::invitations;
 use crate::manager::store::{replay, run_log};
-use crate::model::config::{self, Contact, FLEET_BYTES_MAX, Fleet, FleetAgent};
+use crate::model::config::{Contact, FLEET_BYTES_MAX, Fleet, FleetAgent};
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::{self, Holder, KeyFile};
 
@@ -36,7 +36,7 @@ impl Core {
         let silences = self.silences();
         // The threads started below read the fleet, so it has to be set first.
         for (name, link) in &links {
-            link.want(&config::agent_config_json(&fleet.targets_for(name)));
+            link.want(fleet.targets_for(name));
         }
         let alerts = self.receivers.set_rules(self, &fleet);
         let exports = self.exports.set_rules(self, &fleet.export);

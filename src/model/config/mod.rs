@@ -16,6 +16,7 @@ use crate::base::units::duration_text;
 use crate::model::{RESULTS_MAX, RETRIES_MAX};
 
 mod agent;
+mod capability;
 mod fleet;
 mod parse_context;
 mod probe_modules;
@@ -23,6 +24,7 @@ mod schema;
 mod script;
 
 pub use agent::{agent_config_json, parse_agent_config};
+pub use capability::{Capabilities, Limitations};
 pub use fleet::{
     BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, Lack,
     NameHistory, PageSettings, Part, Service, Settings, key_needed, name_of, parse_fleet, rows,

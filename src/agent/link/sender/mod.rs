@@ -39,6 +39,8 @@ pub struct Sender {
     told_trouble: bool,
     /// What it said of the network.
     told_network: NetworkState,
+    /// Whether the last status listed stale targets.
+    reported_stale: bool,
     states: States,
     follower: Option<Follower>,
     /// The epoch of the last records that were sent.
@@ -58,6 +60,7 @@ impl Sender {
             looked_at: Mono(0),
             told_trouble: false,
             told_network: NetworkState::default(),
+            reported_stale: false,
             states: States::default(),
             follower: None,
             sent_epoch: None,
@@ -80,9 +83,12 @@ impl Sender {
         let asked = lock(&self.session.shared).asks.pop_front();
         let compare = asked.or_else(|| self.question(network.is_open));
         let compare = compare.or_else(|| self.window_probe(now));
-        let has_news = (in_trouble, network) != (self.told_trouble, self.told_network);
+        let has_stale = agent.recorder.has_stale_targets();
+        let has_news = (in_trouble, network) != (self.told_trouble, self.told_network)
+            || has_stale != self.reported_stale;
         if now >= self.beat_at || has_news || compare.is_some() {
             (self.told_trouble, self.told_network) = (in_trouble, network);
+            self.reported_stale = has_stale;
             self.beat_at = now.after(Duration::from_secs(protocol::BEAT_EVERY_S));
             let status = Status { compare, ..agent.status(self.session.serial) };
             self.listed.extend(status.epochs.iter().map(|r| r.epoch));

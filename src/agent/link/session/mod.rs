@@ -331,6 +331,7 @@ impl Agent {
             trouble: spool.trouble().map(|text| cut(&text, TEXT_LEN_MAX).to_string()),
             offline: self.prober.offline(),
             unresolved: self.recorder.unresolved(clock::mono()),
+            stale: self.recorder.stale_targets(),
             up: Some(recorder::up(clock::mono())),
             verifies: true,
             version: Some(env!("CARGO_PKG_VERSION").to_string()),

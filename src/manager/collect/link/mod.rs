@@ -20,12 +20,13 @@ use std::time::Duration;
 use crate::manager::board;
 use crate::manager::shared::Shared;
 use crate::manager::store::agent_state::AgentState;
+use config_offer::AgentConfig;
 use intake::Intake;
 
 use crate::base::error::{Context, Error, Result};
-use crate::model::config::Contact;
+use crate::model::config::{Capabilities, Contact};
 use crate::model::key::{Key, Rights};
-use crate::model::{ContentHash, Epoch, Id, KeyId, Mono, Name, Revision, Wall};
+use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
 use crate::net::backoff::back_off;
 use crate::net::link::channel::{self, Channel, ChannelWriter};
 use crate::net::link::protocol::handshake::{self, Refusal};
@@ -56,11 +57,13 @@ struct Inner {
     /// What the board shows, without what [`Inner::link_state`] adds.
     shown: board::LinkState,
     /// The agent's configuration. The link does nothing before it is set.
-    wanted: Option<(ContentHash, String)>,
-    /// The same without the word "trusted", if it has that.
-    older: Option<(ContentHash, String)>,
-    /// The agent knows that word.
-    verifies: bool,
+    wanted: Option<AgentConfig>,
+    /// The capabilities that `wanted` is adapted to.
+    capabilities: Capabilities,
+    /// The capabilities in the agent's latest hello. Older agents list none.
+    listed_capabilities: Option<Capabilities>,
+    /// The revision counter of the latest offer.
+    offered_counter: u64,
     /// In force on the agent.
     applied: Option<Revision>,
     /// The key allows only reading, so the agent gets no configuration.
@@ -326,6 +329,7 @@ impl Link {
             channel.refuse(&error.to_string());
             return Err(error);
         }
+        lock(&self.inner).listed_capabilities = channel.capabilities.take();
         // `stop` may have come before there was this session to cut.
         if self.is_stopped() {
             self.cut("the fleet has changed");
@@ -413,15 +417,17 @@ impl Inner {
     /// The link as the board shows it.
     fn link_state(&self) -> board::LinkState {
         let applied = self.applied.as_ref();
-        let lacks = |(hash, _): &(_, _)| applied.is_none_or(|applied| applied.hash != *hash);
-        let is_outdated = self.shown.connected && !self.verifies && self.older.is_some();
+        let limitations = match &self.wanted {
+            Some(config) if self.shown.connected => Some(Arc::clone(&config.limitations)),
+            _ => None,
+        };
         board::LinkState {
             id: self.state.id,
             clock_offset_ms: self.state.clock_offset_ms,
             held: self.state.held(),
             revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
-            pending: !self.reads_only && self.offered().is_some_and(lacks),
-            is_outdated,
+            pending: !self.reads_only && self.is_config_pending(),
+            limitations,
             ..self.shown.clone()
         }
     }

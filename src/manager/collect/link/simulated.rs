@@ -6,6 +6,7 @@ use super::intake::Intake;
 use super::{Link, lock, next_beat};
 use crate::base::error::{Error, Result};
 use crate::model::Mono;
+use crate::model::config::Capabilities;
 use crate::net::link::protocol::Hello;
 use crate::sys::clock;
 use crate::sys::files::simulated as disk;
@@ -23,6 +24,7 @@ impl SimLink {
     /// Begins a session with an agent that has said `hello`.
     pub fn begin(link: &Arc<Link>, hello: &Hello) -> Result<SimLink> {
         link.take_hello(hello, None, [link.manager.now(); 2], None)?;
+        lock(&link.inner).listed_capabilities = Some(Capabilities::default());
         Ok(SimLink {
             link: Arc::clone(link),
             intake: Intake::new(link),

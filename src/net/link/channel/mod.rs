@@ -12,12 +12,14 @@ use std::time::Duration;
 use crate::base::error::{Context, Error, plain};
 use crate::base::text;
 use crate::base::units::HostPort;
+use crate::model::config::Capabilities;
 use crate::model::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
 use crate::net::link::protocol::encryption::{Direction, sealed_len};
 use crate::net::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::net::link::protocol::{
-    HELLO_BYTES_MAX, HELLO_WITHIN_S, Hello, LINE_BYTES_MAX, Message, Open, Role, SILENCE_MAX_S,
+    HELLO_BYTES_MAX, HELLO_WITHIN_S, Hello, Introduction, LINE_BYTES_MAX, Message, Open, Role,
+    SILENCE_MAX_S,
 };
 use crate::net::stream::{TimedStream, timed_out};
 use crate::net::{dial::dial_once, resolve::Resolver};
@@ -34,6 +36,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Channel {
     /// The peer's hello. Its ID is always verified, but its name only if the link uses a key.
     pub peer: Hello,
+    /// The capabilities that the peer listed in its hello, if it did.
+    pub capabilities: Option<Capabilities>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub fresh: [u8; 32],
@@ -248,7 +252,7 @@ pub fn answer<T>(
     handshake.asked = clock::mono();
     let peer = handshake.read_hello(me.role)?;
     let fresh = handshake.secrets().fresh;
-    let admitted = admit(&peer, key.as_ref(), &fresh);
+    let admitted = admit(&peer.hello, key.as_ref(), &fresh);
     let admitted = handshake.or_refuse(admitted).map_err(NoChannel::Refused)?;
     handshake.send_hello(me, key.as_ref())?;
     Ok((handshake.into_channel(peer, key)?, admitted))
@@ -331,7 +335,7 @@ impl Handshake {
     }
 
     /// Reads and verifies the peer's hello, which is its first encrypted line.
-    fn read_hello(&mut self, ours: Role) -> Result<Hello, Error> {
+    fn read_hello(&mut self, ours: Role) -> Result<Introduction, Error> {
         let line = self.read_line()?;
         self.heard = clock::mono();
         if let Ok(Message::Bye { text }) = Message::parse(&line) {
@@ -353,7 +357,7 @@ impl Handshake {
         self.secrets.as_mut().expect("the openings have been exchanged")
     }
 
-    fn into_channel(mut self, peer: Hello, key: Option<Key>) -> Result<Channel, Error> {
+    fn into_channel(mut self, peer: Introduction, key: Option<Key>) -> Result<Channel, Error> {
         let operation = || "set up the connection".to_string();
         let stream = self.lines.source().handle().context(operation)?;
         stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
@@ -361,7 +365,8 @@ impl Handshake {
         let Secrets { opener, sealer, fresh, .. } =
             self.secrets.expect("the openings have been exchanged");
         Ok(Channel {
-            peer,
+            peer: peer.hello,
+            capabilities: peer.capabilities,
             key,
             fresh,
             asked: self.asked,

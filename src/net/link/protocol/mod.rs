@@ -15,6 +15,7 @@ use crate::base::json::{self, Object, object_fields};
 use crate::base::keyword::words;
 use crate::base::text::cut;
 use crate::base::units::HostPort;
+use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
 use crate::model::record::SEQ_MAX;
 use crate::model::{
@@ -41,6 +42,8 @@ const UP_MS_MAX: u64 = Wall::LAST.0;
 pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
 /// Maximum number of target states in one `now` message, so that it fits in a line.
 pub const NOW_TARGETS_MAX: usize = 50;
+/// Maximum number of targets in [`Status::stale`], so that a status fits in one line.
+pub const STALE_TARGETS_MAX: usize = 50;
 
 /// Time limit for the handshake, in seconds.
 pub const HELLO_WITHIN_S: u64 = 5;
@@ -90,6 +93,8 @@ object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Introduction {
     pub hello: Hello,
+    /// What an agent can do. Managers and older agents do not send it.
+    pub capabilities: Option<Capabilities>,
     /// The long-term X25519 public key from which the ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],
@@ -152,20 +157,23 @@ pub struct Status {
     /// The time at which the agent's own network failed: 0 if the network works, `None` if its
     /// state is unknown.
     pub offline: Option<Wall>,
-    /// The number of targets that the agent cannot probe because no name server responds.
+    /// The number of targets whose host names no name server resolves, including stale ones.
     pub unresolved: u64,
+    /// Those of the unresolved targets that are still probed at cached addresses, up to
+    /// [`STALE_TARGETS_MAX`].
+    pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<Up>,
-    /// Whether the agent can verify certificate chains, as `"cert": "trusted"` requires. Older
-    /// agents cannot.
+    /// Whether the agent supports `"cert": "trusted"`. It only matters if one of the peers predates
+    /// [`Introduction::capabilities`].
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
 }
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
-    trouble <= TEXT_LEN_MAX, offline, unresolved <= SEQ_MAX or 0, verifies or false,
-    version <= TEXT_LEN_MAX; up);
+    trouble <= TEXT_LEN_MAX, offline, unresolved <= SEQ_MAX or 0,
+    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX; up);
 
 /// The uptime of an agent's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -284,9 +292,12 @@ impl Message {
     fn write(&self, o: &mut Object<'_>) {
         match self {
             Message::Open(open) => o.str("msg", "open").fields_of(open),
-            Message::Hello(Introduction { hello, public, proof }) => {
-                o.str("msg", "hello").fields_of(hello).field("public", public).field("proof", proof)
-            }
+            Message::Hello(Introduction { hello, capabilities, public, proof }) => o
+                .str("msg", "hello")
+                .fields_of(hello)
+                .field("capabilities", capabilities)
+                .field("public", public)
+                .field("proof", proof),
             Message::Beat { at, status } => {
                 o.str("msg", "beat").field("at", at);
                 if let Some(status) = status {

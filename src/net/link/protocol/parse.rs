@@ -29,6 +29,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
         "open" => Message::Open(Open::read(value)?),
         "hello" => Message::Hello(Introduction {
             hello: Hello::read(value)?,
+            capabilities: value.field("capabilities")?,
             public: value.field("public")?,
             proof: value.field("proof")?,
         }),

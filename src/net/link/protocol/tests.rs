@@ -14,6 +14,7 @@ pub fn revision() -> Revision {
 fn every_message() -> Vec<Message> {
     let hello = |role| {
         Message::Hello(Introduction {
+            capabilities: Some(Capabilities::default()),
             hello: Hello {
                 role,
                 id: Id(1),
@@ -42,6 +43,7 @@ fn every_message() -> Vec<Message> {
         trouble: Some("write /x: no space left on device".into()),
         offline: Some(Wall(1_763_820_000_000)),
         unresolved: 12,
+        stale: vec!["web".parse().unwrap()],
         up: Some(Up { boot: "b".into(), up_ms: 4 }),
         verifies: true,
         version: None,
@@ -139,6 +141,7 @@ fn the_largest_lists_fit_a_line() {
         trouble: Some("x".repeat(1000)),
         offline: None,
         unresolved: u64::MAX,
+        stale: vec!["x".repeat(crate::model::NAME_LEN_MAX).parse().unwrap(); STALE_TARGETS_MAX],
         up: Some(Up { boot: "x".repeat(1000), up_ms: u64::MAX }),
         verifies: true,
         version: None,

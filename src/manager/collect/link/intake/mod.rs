@@ -12,14 +12,13 @@ use crate::base::error::{Error, Result};
 use crate::base::text::cut;
 use crate::base::units::count_text;
 use crate::manager::store::clock_correction::Clocks;
+use crate::model::config::Capabilities;
 use crate::model::record::{self, Record};
 use crate::model::{Epoch, Id, Mono, NamesSeen, Revision, TEXT_LEN_MAX, Wall};
 use crate::net::link::channel::ChannelReader;
 use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::clock;
 
-/// Pause before a refused configuration is offered again.
-const OFFER_AGAIN: Duration = Duration::from_secs(120);
 /// Most beats and answers that an agent may send within [`BEATS_WITHIN`]. If its disk fails now and
 /// then, it sends a beat for each change, at most every 50 ms.
 const BEATS_MAX: usize = 200;
@@ -126,27 +125,9 @@ impl Intake {
                 link.manager.bell.ring();
                 lock(&link.inner).unsaved = true;
             }
-            // This answers an older offer: ignore it.
-            Message::Applied(Revision { hash, .. }) | Message::Rejected { hash, .. }
-                if lock(&link.inner).offered().is_none_or(|(wanted, _)| *wanted != hash) => {}
-            Message::Applied(revision) => {
-                let is_leaving = link.with(|inner| {
-                    inner.applied = Some(revision);
-                    inner.shown.rejected = None;
-                    std::mem::take(&mut inner.is_leaving)
-                });
-                if is_leaving {
-                    link.end_after_leaving("it has stopped probing");
-                }
-                link.publish();
-            }
-            Message::Rejected { problems, current, .. } => {
-                link.with(|inner| {
-                    inner.applied = current;
-                    inner.shown.rejected = Some(problems.join("; "));
-                    inner.offer_at = clock::mono().after(OFFER_AGAIN);
-                });
-                link.publish();
+            Message::Applied(revision) => link.handle_applied(revision),
+            Message::Rejected { hash, problems, current } => {
+                link.handle_rejected(hash, &problems, current);
             }
             Message::Bye { text } => {
                 let text = cut(&text, TEXT_LEN_MAX);
@@ -303,7 +284,9 @@ impl Inner {
         self.shown.spool = status.trouble.clone().unwrap_or_default();
         self.shown.offline = status.offline;
         self.shown.unresolved = status.unresolved;
-        self.verifies = status.verifies;
+        self.shown.stale.clone_from(&status.stale);
+        let listed = self.listed_capabilities.clone();
+        self.set_capabilities(listed.unwrap_or(Capabilities::of_older_agent(status.verifies)));
         let version = status.version.as_deref().unwrap_or("0.1");
         self.shown.version = Some(version.to_string()).filter(|of| of != env!("CARGO_PKG_VERSION"));
         self.unsaved = true;

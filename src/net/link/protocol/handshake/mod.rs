@@ -21,6 +21,7 @@ use crate::base::error::ErrorKind;
 use crate::base::json::{self, Value};
 use crate::base::keyword::words;
 use crate::model::Name;
+use crate::model::config::Capabilities;
 use crate::model::key::{Identity, Key, id_of};
 
 /// The only reply that a peer with the wrong key receives.
@@ -151,6 +152,7 @@ impl Secrets {
         let shared = identity.shared_with(&self.their_public);
         let introduction = Introduction {
             hello: hello.clone(),
+            capabilities: (hello.role == Role::Agent).then(Capabilities::default),
             public: identity.public(),
             // `Opening::agree` has already rejected an invalid public key, so the default is never
             // used.
@@ -161,7 +163,7 @@ impl Secrets {
 
     /// Parses the peer's decrypted hello, and verifies its ID, role and name. `ours` is this side's
     /// role.
-    pub fn meet(&self, line: &[u8], ours: Role) -> Result<Hello, Refusal> {
+    pub fn meet(&self, line: &[u8], ours: Role) -> Result<Introduction, Refusal> {
         let theirs = match Message::parse(line) {
             Ok(Message::Hello(theirs)) => theirs,
             Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
@@ -172,7 +174,7 @@ impl Secrets {
             let id = theirs.hello.id;
             return Err(Refusal::explained(format!("the id {id} is not its own")));
         }
-        let hello = theirs.hello;
+        let hello = &theirs.hello;
         if hello.role == ours {
             let (this, others) = match ours {
                 Role::Agent => ("an agent", "managers"),
@@ -187,7 +189,7 @@ impl Secrets {
             let text = format!("the key is not that of an agent named {name}");
             return Err(Refusal::explained(text));
         }
-        Ok(hello)
+        Ok(theirs)
     }
 
     /// Returns whether the peer holds the private key from which its claimed ID is derived.

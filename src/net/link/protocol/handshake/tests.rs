@@ -121,12 +121,12 @@ fn session(
     let hello = secrets_one.introduce(&one.hello, &one.identity);
     wire.seal(&mut secrets_one, &hello);
     let line = opened(&mut secrets_two, &next(&mut wire.to_dialled)?)?;
-    let met = secrets_two.meet(&line, two.hello.role).map_err(text)?;
+    let met = secrets_two.meet(&line, two.hello.role).map_err(text)?.hello;
     assert_eq!(met, one.hello);
     let hello = secrets_two.introduce(&two.hello, &two.identity);
     wire.seal(&mut secrets_two, &hello);
     let line = opened(&mut secrets_one, &next(&mut wire.to_dialler)?)?;
-    let met = secrets_one.meet(&line, one.hello.role).map_err(text)?;
+    let met = secrets_one.meet(&line, one.hello.role).map_err(text)?.hello;
     assert_eq!(met, two.hello);
     for (at, said) in SAID.iter().enumerate() {
         let from = if at < 2 { &mut secrets_one } else { &mut secrets_two };
@@ -395,7 +395,7 @@ fn a_hello_is_valid_only_on_its_own_connection() {
     let ((one, two), (_, elsewhere)) = (secrets(2), secrets(3));
     let hello = one.introduce(&manager().hello, &manager().identity);
     let hello = hello.trim_end().as_bytes();
-    assert_eq!(two.meet(hello, Role::Agent), Ok(manager().hello));
+    assert_eq!(two.meet(hello, Role::Agent).unwrap().hello, manager().hello);
     let refusal = elsewhere.meet(hello, Role::Agent).unwrap_err();
     assert!(refusal.text.ends_with("is not its own"), "{refusal:?}");
 }

@@ -1,0 +1,217 @@
+//! Builds an agent's configuration, and offers it until the agent has applied it.
+//!
+//! An agent only accepts a revision whose counter is higher than that of its current one. Since
+//! the fleet may change again before the agent has answered, several offers can be in flight. Each
+//! offer therefore gets a counter above all earlier ones, and each answer updates what the agent is
+//! known to have, even if it refers to an offer that has been superseded.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{FOR_EVER, Inner, LEAVE_WITHIN, Link, STACK_BYTES, lock, next_beat, only_reads};
+use crate::model::config::{self, Capabilities, Limitations};
+use crate::model::{ContentHash, Mono, Revision, Target};
+use crate::net::link::protocol::{self, Message, Offer};
+use crate::sys::clock;
+use crate::sys::threads;
+
+/// The pause before a rejected configuration is offered again.
+const OFFER_AGAIN: Duration = Duration::from_secs(120);
+
+/// The configuration that an agent should have, adapted to its capabilities.
+pub(super) struct AgentConfig {
+    /// The targets that the fleet assigns to the agent.
+    assigned: Arc<[Target]>,
+    /// The targets in the form that the agent understands.
+    adapted: Arc<[Target]>,
+    pub(super) hash: ContentHash,
+    pub(super) limitations: Arc<Limitations>,
+}
+
+impl AgentConfig {
+    fn new(assigned: Arc<[Target]>, capabilities: &Capabilities) -> AgentConfig {
+        let (adapted, limitations) = capabilities.adapt(&assigned);
+        let hash = protocol::content_hash(&config::agent_config_json(&adapted));
+        AgentConfig { assigned, adapted, hash, limitations: Arc::new(limitations) }
+    }
+}
+
+impl Link {
+    /// Sets the agent's targets. If they have changed, they are offered once the agent is connected.
+    pub fn want(&self, targets: Vec<Target>) {
+        let reads_only = self.keys_now().is_some_and(|keys| only_reads(keys.first()));
+        // Hashing a large configuration takes a while, so it is done without the lock.
+        let capabilities = lock(&self.inner).capabilities.clone();
+        let mut config = AgentConfig::new(targets.into(), &capabilities);
+
+        let mut inner = lock(&self.inner);
+        if inner.capabilities != capabilities {
+            config = AgentConfig::new(config.assigned, &inner.capabilities);
+        }
+        inner.reads_only = reads_only;
+        inner.set_config(config);
+        drop(inner);
+
+        self.bell.ring();
+        self.publish();
+    }
+
+    /// Ends the link to an agent that was removed from the fleet.
+    ///
+    /// A connected agent is first sent an empty configuration, so that it stops probing. Everything
+    /// but its confirmation is ignored from now on.
+    pub fn leave(self: &Arc<Link>) {
+        let mut inner = lock(&self.inner);
+        if inner.is_leaving || self.is_stopped() {
+            return;
+        }
+        let can_configure = inner.shown.connected && !inner.reads_only;
+        inner.is_leaving = can_configure;
+        inner.wanted = None;
+        drop(inner);
+
+        if !can_configure {
+            self.end_after_leaving("it is not connected, and goes on probing");
+            return;
+        }
+        self.want(Vec::new());
+
+        // The link's own threads may be blocked on an agent that neither reads nor sends.
+        let link = Arc::clone(self);
+        let deadline = clock::mono().after(LEAVE_WITHIN);
+        let started = threads::start("leave", STACK_BYTES, move || {
+            link.wait_for(deadline, |_| None::<()>);
+            link.cut("it left the fleet");
+        });
+        if started.is_err() {
+            self.cut("it left the fleet");
+        }
+    }
+
+    /// Stops the link and logs the removal. `outcome` says whether the agent is still probing.
+    pub(super) fn end_after_leaving(&self, outcome: &str) {
+        self.stop();
+        let name = &self.name;
+        if !self.manager.fleet().edits.names.has_forgotten(name, self.manager.now()) {
+            self.manager.notice(format!("agent {name} was removed from the fleet: {outcome}"));
+        }
+    }
+
+    /// Returns the lines to send now: queued messages, and a keepalive and an offer if they are due.
+    pub(super) fn to_say(&self, beat_at: &mut Mono) -> String {
+        let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
+        if clock::mono() >= *beat_at {
+            *beat_at = next_beat();
+            messages.push(Message::Beat { at: self.manager.now(), status: None });
+        }
+        messages.extend(self.take_due_offer());
+        messages.iter().map(Message::line).collect()
+    }
+
+    /// Returns the messages of the offer that is due, if any, and marks it as sent.
+    fn take_due_offer(&self) -> Vec<Message> {
+        let mut inner = lock(&self.inner);
+        let Some(config) = &inner.wanted else { return Vec::new() };
+        let is_due = inner.shown.connected
+            && !inner.reads_only
+            && clock::mono() >= inner.offer_at
+            && (inner.is_leaving || inner.is_config_pending());
+        if !is_due {
+            return Vec::new();
+        }
+
+        let targets = Arc::clone(&config.adapted);
+        let applied_counter = inner.applied.as_ref().map_or(0, |applied| applied.counter);
+        let revision = Revision {
+            owner: self.manager.identity.id,
+            owner_name: self.manager.options.name.clone(),
+            counter: (applied_counter.max(inner.offered_counter) + 1).min(protocol::COUNTER_MAX),
+            hash: config.hash,
+        };
+        inner.offered_counter = revision.counter;
+        inner.offer_at = FOR_EVER;
+        let is_leaving = inner.is_leaving;
+        drop(inner);
+
+        let text = config::agent_config_json(&targets);
+        Offer::messages(&revision, self.manager.options.take_over, is_leaving, &text).collect()
+    }
+
+    /// Handles the agent's confirmation that it has applied `revision`.
+    pub(super) fn handle_applied(&self, revision: Revision) {
+        let mut inner = lock(&self.inner);
+        inner.applied = Some(revision);
+        let mut has_left = false;
+        if inner.wanted.is_some() && !inner.is_config_pending() {
+            inner.shown.rejected = None;
+            has_left = std::mem::take(&mut inner.is_leaving);
+        }
+        drop(inner);
+
+        if has_left {
+            self.end_after_leaving("it has stopped probing");
+        }
+        // If an edit was undone while its offer was in flight, another offer is due now.
+        self.bell.ring();
+        self.publish();
+    }
+
+    /// Handles the agent's rejection of the offer with this `hash`. The agent keeps `current`.
+    pub(super) fn handle_rejected(
+        &self,
+        hash: ContentHash,
+        problems: &[String],
+        current: Option<Revision>,
+    ) {
+        let mut inner = lock(&self.inner);
+        // An offer from before a restart of this manager can arrive late and use up the counter.
+        let was_overtaken = current.as_ref().is_some_and(|current| {
+            current.owner == self.manager.identity.id
+                && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)
+        });
+        inner.applied = current;
+        if inner.wanted.as_ref().is_some_and(|config| config.hash == hash) {
+            if was_overtaken {
+                inner.offer_at = Mono(0);
+            } else {
+                inner.shown.rejected = Some(problems.join("; "));
+                inner.offer_at = clock::mono().after(OFFER_AGAIN);
+            }
+        }
+        drop(inner);
+
+        self.bell.ring();
+        self.publish();
+    }
+}
+
+impl Inner {
+    /// Returns whether the agent lacks the configuration that it should have.
+    pub(super) fn is_config_pending(&self) -> bool {
+        let Some(config) = &self.wanted else { return false };
+        self.applied.as_ref().is_none_or(|applied| applied.hash != config.hash)
+    }
+
+    /// Records the agent's capabilities, and adapts its configuration if they have changed.
+    pub(super) fn set_capabilities(&mut self, capabilities: Capabilities) {
+        if self.capabilities == capabilities {
+            return;
+        }
+        self.capabilities = capabilities;
+        if let Some(config) = &self.wanted {
+            let assigned = Arc::clone(&config.assigned);
+            self.set_config(AgentConfig::new(assigned, &self.capabilities));
+        }
+    }
+
+    fn set_config(&mut self, config: AgentConfig) {
+        if self.wanted.as_ref().is_none_or(|previous| previous.hash != config.hash) {
+            self.shown.rejected = None;
+            self.offer_at = Mono(0);
+        }
+        self.wanted = Some(config);
+    }
+}
+
+#[cfg(test)]
+mod tests;

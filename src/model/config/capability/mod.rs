@@ -1,0 +1,178 @@
+//! The features that only some releases of the agent support.
+//!
+//! An agent rejects a whole configuration if it does not understand one of its targets. It
+//! therefore lists its capabilities in its hello, and the manager adapts the configuration: a
+//! target that needs a missing capability is downgraded if possible, and withheld otherwise.
+//!
+//! To add a capability, add a row to [`CAPABILITIES`].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::base::json::{Field, Value};
+use crate::base::text::listed;
+use crate::model::script::{CertRule, Step};
+use crate::model::{Name, Target};
+
+/// The maximum number of targets that are named in a message.
+const NAMED_MAX: usize = 4;
+
+/// A feature that an agent may lack.
+struct Capability {
+    /// The word in the agent's hello. It must never change.
+    word: &'static str,
+    is_needed_by: fn(&Target) -> bool,
+    /// Returns a form of the target that works without the feature, or `None` to withhold it.
+    downgrade: fn(&Target) -> Option<Target>,
+    /// What a downgrade loses, to complete "the agent ...". `None` if it loses nothing.
+    caveat: Option<&'static str>,
+}
+
+const TRUSTED_CERT: &str = "trusted-cert";
+
+/// The capabilities of this release. Downgrades are applied from the last row to the first, so the
+/// result of one may need an older capability.
+const CAPABILITIES: &[Capability] = &[Capability {
+    word: TRUSTED_CERT,
+    is_needed_by: needs_trusted_cert,
+    downgrade: require_cert_instead,
+    caveat: Some("takes \"cert\": \"trusted\" for \"required\""),
+}];
+
+fn needs_trusted_cert(target: &Target) -> bool {
+    let mut steps = target.script.steps.iter();
+    steps.any(|step| matches!(step, Step::Tls(tls) if tls.cert == CertRule::Trusted))
+}
+
+fn require_cert_instead(target: &Target) -> Option<Target> {
+    let mut target = target.clone();
+    for step in &mut Arc::make_mut(&mut target.terms).script.steps {
+        if let Step::Tls(tls) = step {
+            tls.cert = CertRule::Required;
+        }
+    }
+    Some(target)
+}
+
+/// The capabilities of an agent, as far as this release knows them. The default is all of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Capabilities(Vec<&'static str>);
+
+impl Default for Capabilities {
+    fn default() -> Capabilities {
+        Capabilities(CAPABILITIES.iter().map(|capability| capability.word).collect())
+    }
+}
+
+impl Capabilities {
+    /// Returns the capabilities of an agent that predates the list in the hello, given the
+    /// `verifies` flag of its status.
+    pub(crate) fn of_older_agent(verifies: bool) -> Capabilities {
+        Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
+    }
+
+    /// Returns the targets that an agent with these capabilities gets, and what it misses.
+    pub(crate) fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
+        let missing: Vec<&Capability> =
+            CAPABILITIES.iter().filter(|capability| !self.0.contains(&capability.word)).collect();
+        adapt_without(&missing, targets)
+    }
+}
+
+/// A list of words. Words of later releases are ignored.
+impl Field for Capabilities {
+    fn read(value: &Value<'_>) -> Result<Capabilities, String> {
+        let words = Vec::<String>::read(value)?;
+        let mut capabilities = Capabilities::default();
+        capabilities.0.retain(|known| words.iter().any(|word| word == known));
+        Ok(capabilities)
+    }
+
+    fn write(&self, out: &mut String) {
+        let words: Vec<String> = self.0.iter().map(|word| word.to_string()).collect();
+        words.write(out);
+    }
+}
+
+fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
+    let mut limitations = Limitations::default();
+    if missing.is_empty() {
+        return (Arc::clone(targets), limitations);
+    }
+
+    let mut adapted = Vec::new();
+    'targets: for original in targets.iter() {
+        let mut target = original.clone();
+        for capability in missing.iter().rev() {
+            if !(capability.is_needed_by)(&target) {
+                continue;
+            }
+            let Some(downgraded) = (capability.downgrade)(&target) else {
+                limitations.0.insert(target.name, Limitation::Withheld);
+                continue 'targets;
+            };
+            target = downgraded;
+            if let Some(caveat) = capability.caveat {
+                limitations.0.insert(target.name.clone(), Limitation::Downgraded(caveat));
+            }
+        }
+        adapted.push(target);
+    }
+    (adapted.into(), limitations)
+}
+
+/// How an agent falls short for one target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Limitation {
+    Withheld,
+    /// The agent runs a weaker check, as the caveat explains.
+    Downgraded(&'static str),
+}
+
+/// The targets that an agent can't check as configured.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Limitations(BTreeMap<Name, Limitation>);
+
+impl Limitations {
+    /// Returns whether the agent does not check `target` at all.
+    pub fn withholds(&self, target: &Name) -> bool {
+        self.0.get(target) == Some(&Limitation::Withheld)
+    }
+
+    /// Describes all limitations and their remedy, to complete "agent NAME ...".
+    pub fn describe(&self) -> Option<String> {
+        let mut withheld = Vec::new();
+        let mut problems = Vec::new();
+        for (target, limitation) in &self.0 {
+            match limitation {
+                Limitation::Withheld => withheld.push(target.as_str()),
+                Limitation::Downgraded(caveat) if problems.contains(caveat) => {}
+                Limitation::Downgraded(caveat) => problems.push(*caveat),
+            }
+        }
+
+        let unchecked = format!("can't check {}", listed(&withheld, NAMED_MAX));
+        if !withheld.is_empty() {
+            problems.insert(0, &unchecked);
+        }
+        if problems.is_empty() {
+            return None;
+        }
+        Some(with_remedy(&problems.join(" and ")))
+    }
+
+    /// Describes the limitation for one target and its remedy, to complete "agent NAME ...".
+    pub fn describe_target(&self, target: &Name) -> Option<String> {
+        Some(with_remedy(match self.0.get(target)? {
+            Limitation::Withheld => "can't check this target",
+            Limitation::Downgraded(caveat) => caveat,
+        }))
+    }
+}
+
+fn with_remedy(problem: &str) -> String {
+    format!("is of an earlier release, and {problem}: upgrade tcpmon-agent there")
+}
+
+#[cfg(test)]
+mod tests;
