@@ -304,16 +304,20 @@ impl Shared {
     /// has failed.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
-        let board = self.board();
+        let mut board = self.board();
         let last = board.last_noted();
-        if last == *saved {
+        let has_new_gaps = std::mem::take(&mut board.has_unsaved_gaps);
+        if last == *saved && !has_new_gaps {
             return;
         }
         let announced = board.announced();
         drop(board);
         match files::keep_surely(&self.data().join(EVENTS), &announced) {
             Ok(_) => *saved = last,
-            Err(error) => self.failed(error.to_string()),
+            Err(error) => {
+                self.board().has_unsaved_gaps |= has_new_gaps;
+                self.failed(error.to_string());
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 //! the board ─► what differs from the last message (receiver) ─► saved, then delivered (running)
 //! ```
 
+mod coverage;
 pub mod dispatcher;
 pub mod receiver;
 pub mod rehearse;

@@ -16,6 +16,7 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::quorum::state_of;
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Subject};
+use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
 /// Longest time for which an outage is held back because it may have another cause.
@@ -71,6 +72,13 @@ pub(super) struct AnnouncedTarget {
     /// The fleet is new, and the board has only the rows that it lists: without those of an agent that has left, the
     /// others may seem to have seen an outage. Nobody is notified of those that the first round finds.
     pub is_new: bool,
+    /// Since when it is stale or unknown, if it is.
+    pub lost_at: Option<Wall>,
+    /// When it last got a state after having none, and when it was last unmuted. Zero means never.
+    pub visible_at: Wall,
+    pub unmuted_at: Wall,
+    /// The times within its outages that reports don't count, in order.
+    pub gaps: Vec<Span>,
 }
 
 impl Board {

@@ -6,16 +6,19 @@ use std::time::Duration;
 use super::Board;
 use super::announce::What;
 use super::live_row::{LiveRow, latest};
+use super::sight::NOT_DELIVERING;
 use crate::base::text::{listed, with_cause};
 use crate::base::units::{duration_text, latency_text, micros, timestamp};
 use crate::manager::evaluate::certificate::about;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
-use crate::model::alert::{Change, Condition, Fact};
+use crate::model::alert::{Change, Condition};
 use crate::model::stats::Share;
 use crate::model::{Rules, Wall};
 
 /// Most agents named in one text.
 pub const NAMED_MAX: usize = 4;
+/// Maximum number of unchecked targets that are named in one text.
+const LOST_MAX: usize = 20;
 
 impl Board {
     pub(super) fn text(&self, change: &Change, now: Wall) -> String {
@@ -33,10 +36,13 @@ impl Board {
                     [was.since, is.since].map(|at| timestamp(at)[..19].replace('T', " "));
                 // The day is not repeated.
                 let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
-                let long = latency_text(micros(is.since.since(was.since)));
+                let mut long = latency_text(micros(change.lasted().unwrap_or_default()));
+                if change.uncounted_ms > 0 {
+                    long += ", not counting gaps";
+                }
                 format!("{name} was down from {from} to {until} UTC ({long})")
             }
-            Some(What::Agent(agent)) => self.describe_agent(agent, was, is),
+            Some(What::Agent(agent)) => self.describe_agent(agent, change),
             Some(What::Certificate(target)) => {
                 let about = self.certificate(target).map(|certificate| about(certificate, now));
                 format!("certificate of {name} {}", about.unwrap_or_default())
@@ -45,19 +51,20 @@ impl Board {
                 format!("{name} up, but {}", self.apart(target))
             }
             Some(What::Target(target) | What::Places(target)) => {
-                self.describe_target(target, was, is)
+                self.describe_target(target, change)
             }
         }
     }
 
-    fn describe_target(&self, target: TargetNo, was: Fact, is: Fact) -> String {
+    fn describe_target(&self, target: TargetNo, change: &Change) -> String {
+        let is = change.is;
         let agree = self.agreeing(target, is.condition);
         let names: Vec<&str> = agree.iter().map(|row| row.agent.as_str()).collect();
         let (count, all) = (names.len(), self.plan.rows_of(target).len());
         let part = if count < all { format!(" ({count} of {all})") } else { String::new() };
         let from = seen_from(&names, all) + &part;
         let seen = |what: &str| format!("{} {what} {from}", self.configured(target).name);
-        let after = after(was, is);
+        let after = after(change);
         match is.condition {
             Condition::Down => {
                 let cause = latest(&agree).map_or("", |last| &last.text);
@@ -75,10 +82,17 @@ impl Board {
         }
     }
 
-    fn describe_agent(&self, agent: AgentNo, was: Fact, is: Fact) -> String {
+    fn describe_agent(&self, agent: AgentNo, change: &Change) -> String {
+        let Change { was, is, .. } = change;
         let link = self.agents[agent].link.as_ref();
-        let after = after(was, is);
+        let after = after(change);
         let what = match (is.condition, was.condition) {
+            (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
+                match self.lost_targets_of(agent).as_slice() {
+                    [] => NOT_DELIVERING.to_string(),
+                    lost => format!("{NOT_DELIVERING}: cannot check {}", listed(lost, LOST_MAX)),
+                }
+            }
             (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.text)),
             (Condition::UplinkDown, _) => self.describe_uplink_down(agent),
             (Condition::Trouble, _) => {
@@ -116,8 +130,9 @@ pub fn slowness(rules: &Rules, loss: Share, length: impl Fn(Duration) -> String)
 }
 
 /// How long something was not well: ` after 30s`, ` after 30s slow`; `, after 30s down` behind a cause.
-fn after(was: Fact, is: Fact) -> String {
-    let lasted = latency_text(micros(is.since.since(was.since)));
+fn after(change: &Change) -> String {
+    let Change { was, is, .. } = change;
+    let lasted = latency_text(micros(change.counted()));
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
         _ if is.since < was.since => ", and has been all along".to_string(),

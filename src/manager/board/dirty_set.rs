@@ -28,6 +28,8 @@ pub(super) struct Agenda {
     muted: Option<Vec<(Cause, Vec<Pattern>)>>,
     /// Targets whose condition, or that of their certificate, is not fine.
     pub failing: BTreeSet<TargetNo>,
+    /// Targets that are stale or unknown.
+    pub lost: BTreeSet<TargetNo>,
 }
 
 impl Agenda {
@@ -100,7 +102,7 @@ impl Board {
         let targets = self.changed_targets(now);
         for agent in AgentNo::all(&self.agents) {
             self.update_uplink(agent);
-            self.announce(What::Agent(agent), self.agents[agent].condition(now), now);
+            self.announce_agent(agent, now);
         }
         self.mute(now, muted);
         for target in targets {
@@ -110,6 +112,8 @@ impl Board {
 
     /// Announces what is new of a target, and notes when to look at it again though nothing has come.
     fn look_at(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
+        self.update_sight(target, now);
+        self.update_gaps(target, now, muted);
         let waits_for_backlog = self.note_ended(target, now, muted);
         // Another outage may have begun since the announced one ended.
         self.end_earlier(target, now);
@@ -172,7 +176,12 @@ impl Board {
         if self.agenda.muted.as_ref() != Some(&open) {
             self.agenda.muted = Some(open);
             for target in TargetNo::all(&self.targets) {
-                self.targets[target].muted = muted.cause(self.called(target), now);
+                let cause = muted.cause(self.called(target), now);
+                let known = &mut self.targets[target];
+                if known.muted.is_some() && cause.is_none() {
+                    known.unmuted_at = now;
+                }
+                known.muted = cause;
             }
             for agent in &mut self.agents {
                 agent.muted = agent.groups.iter().find_map(|group| muted.cause_of_group(group));
@@ -188,7 +197,7 @@ impl Board {
             let all = TargetNo::all(&board.targets);
             let changes = all.map(|target| board.verdicts.target(target).changes.clone());
             (
-                (board.last_noted(), board.agenda.failing.clone()),
+                (board.last_noted(), board.agenda.failing.clone(), board.agenda.lost.clone()),
                 agents.collect::<Vec<_>>(),
                 targets.zip(changes).collect::<Vec<_>>(),
             )

@@ -55,6 +55,8 @@ pub struct Announced {
     pub uplink_down: Vec<(Name, Wall)>,
     /// Targets are called as they were then.
     pub named_at: Option<Wall>,
+    /// The start and end of each time within an outage that reports don't count.
+    pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
 
 /// The condition of a target that was announced last.
@@ -66,7 +68,7 @@ pub struct TargetState {
 }
 
 object_fields!(Event: no, at, text, change);
-object_fields!(Announced: events, targets, outages, ended, uplink_down, named_at);
+object_fields!(Announced: events, targets, outages, ended, uplink_down, named_at, gaps);
 object_fields!(TargetState: target, condition, since);
 
 impl Board {
@@ -90,6 +92,9 @@ impl Board {
             let failing = all_known.into_iter().flatten().filter(|is| !is.is_fine());
             for Fact { condition, since } in failing {
                 all.targets.push(TargetState { target: target.clone(), condition, since });
+            }
+            for gap in &known.gaps {
+                all.gaps.get_or_insert_default().push((target.clone(), (gap.from, gap.until)));
             }
             all.outages.extend(known.ended.iter().map(|ended| (target.clone(), *ended)));
         }
@@ -115,6 +120,11 @@ impl Board {
                     _ => &mut target.announced,
                 };
                 *announced = Some(known.condition.since(known.since));
+            }
+        }
+        for (name, (from, until)) in before.gaps.unwrap_or_default() {
+            if let Some(target) = self.plan.target_no(edits.names.now(&name, named_at)) {
+                self.targets[target].gaps.push(Span { from, until });
             }
         }
         let left = std::mem::take(&mut self.left).into_iter();
@@ -158,6 +168,7 @@ impl Board {
 
     /// Adds an event for a change. It says why its target is muted.
     pub(super) fn push_change(&mut self, change: Change, now: Wall) {
+        let change = self.without_gaps(change);
         let mut text = self.text(&change, now);
         if let Some(target) = self.find(&change.subject).and_then(What::target) {
             let muted = self.targets[target].muted.map(|cause| format!(" ({cause})"));

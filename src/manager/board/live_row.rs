@@ -65,6 +65,12 @@ pub(super) struct LiveRow {
     pub born: Wall,
     pub reported: bool,
     pub is_stale: bool,
+    /// When probing began with the current settings, as far as this process knows.
+    pub started_at: Wall,
+    /// When the latest result began that said something about the target.
+    pub usable_at: Wall,
+    /// The agent's host lacked the resources for the latest probe.
+    pub is_skipped: bool,
     /// Whether the next round looks at it, and when one does though nothing has come.
     pub is_noted: bool,
     pub look_at: Wall,
@@ -76,7 +82,8 @@ impl LiveRow {
     pub fn new(agent: Name, watched: Watched, now: Wall) -> LiveRow {
         let window = Span { from: now, ..Span::ALL };
         let timeline = RowTimeline::new(window, watched.rules, Some(now));
-        LiveRow { agent, target: watched.target, timeline, born: now, ..LiveRow::default() }
+        let target = watched.target;
+        LiveRow { agent, target, timeline, born: now, started_at: now, ..LiveRow::default() }
     }
 
     /// The row as the fleet has it now; what it knew stays.
@@ -109,7 +116,13 @@ impl LiveRow {
         if self.present.is_none() && matches!(said, RowRecord::Result { .. } | RowRecord::Unknown) {
             self.prove(at, matches!(said, RowRecord::Result { answered_us: Some(_), .. }));
         }
+        match said {
+            RowRecord::Began { resumed: false, .. } => self.started_at = self.started_at.max(at),
+            RowRecord::Result { .. } | RowRecord::Unknown => self.is_skipped = false,
+            RowRecord::Began { .. } | RowRecord::Ended => {}
+        }
         if let RowRecord::Result { answered_us, .. } = said {
+            self.usable_at = at;
             let surplus = (self.recent.len() + 1).saturating_sub(RECENT_MAX);
             self.recent.drain(..surplus);
             let brief = |us| NonZeroU32::new(u32::try_from(us).unwrap_or(u32::MAX).max(1));
@@ -210,6 +223,7 @@ impl LiveRow {
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
         self.timelines().for_each(|timeline| timeline.move_times(since, by_ms));
         let own = self.seen.iter_mut().chain(&mut self.answered).chain([&mut self.born]);
+        let own = own.chain([&mut self.started_at, &mut self.usable_at]);
         own.filter(|at| **at >= since).for_each(|at| *at = at.moved(by_ms));
     }
 
@@ -220,7 +234,7 @@ impl LiveRow {
     }
 
     /// When it is stale without another result.
-    fn stale_at(&self) -> Wall {
+    pub fn stale_at(&self) -> Wall {
         let interval = self.current().interval.max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
         self.seen.map_or(self.born, |seen| seen.after(after))

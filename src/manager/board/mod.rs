@@ -8,12 +8,14 @@ mod announce;
 mod change_text;
 mod conditions;
 mod dirty_set;
+mod downtime;
 mod event;
 mod link_state;
 mod live_row;
 mod partial_outage;
 mod reload;
 pub mod rounds;
+mod sight;
 mod snapshot;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -31,8 +33,8 @@ use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, Fact};
+use announce::AnnouncedTarget;
 pub use announce::Ended;
-use announce::{AnnouncedTarget, What};
 pub use change_text::{NAMED_MAX, seen_from, slowness};
 pub use conditions::{Facts, Look};
 use dirty_set::Agenda;
@@ -41,6 +43,7 @@ pub use link_state::{CLOCK_OFF_MS, LinkState};
 pub use live_row::RowState;
 use live_row::{Finding, LiveRow};
 pub use partial_outage::PARTLY_AFTER;
+pub(crate) use sight::{BlindSpot, Sight};
 pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
 
 /// Latest results of a row, for its figures and its sparkline.
@@ -62,6 +65,12 @@ struct LiveAgent {
     behind: Option<(Epoch, u64)>,
     /// Since when its uplink is down. It is up again with the first answer of an anchor.
     uplink_down: Option<Wall>,
+    /// Whether the outcome of a probe has arrived since it was last disconnected.
+    has_delivered: bool,
+    /// When its latest result arrived.
+    result_at: Option<Wall>,
+    /// When it last came back from being away or without an uplink, or the manager woke from sleep.
+    resumed_at: Wall,
 }
 
 #[derive(Debug, Default)]
@@ -95,6 +104,12 @@ pub struct Board {
     began: Wall,
     /// When the latest result came, and the shortest interval of those before it.
     fed: (Wall, Duration),
+    /// The records are replayed from histories instead of arriving live.
+    pub(crate) is_rehearsal: bool,
+    /// The timelines lack the results from before this time.
+    replayed_from: Wall,
+    /// Gaps in outages have changed since [`Board::announced`] was last saved.
+    pub(crate) has_unsaved_gaps: bool,
 }
 
 impl Board {
@@ -153,8 +168,12 @@ impl Board {
             // It proves the target measured now, whatever the agent's clock says.
             row.seen = row.seen.max(Some(now).filter(|_| connected));
         }
-        if let Body::Result(_) = record.body {
-            self.feed(row, now);
+        self.record_delivery(name, &record.body, now);
+        if let Body::Result(sample) = &record.body {
+            let has_uplink = self.agent_mut(name).is_some_and(|agent| agent.uplink_down.is_none());
+            if sample.ok() || (has_uplink && !sample.is_unknown()) {
+                self.feed(row, now);
+            }
         }
     }
 
@@ -199,14 +218,16 @@ impl Board {
     /// Takes the new state of an agent's link, and makes an event of it if that is one.
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
         if let Some(agent) = self.agent_nos.get(agent).copied() {
+            self.agents[agent].has_delivered &= link.connected;
             self.agents[agent].link = Some(link);
             self.update_uplink(agent);
-            self.announce(What::Agent(agent), self.agents[agent].condition(now), now);
+            self.announce_agent(agent, now);
         }
     }
 
     /// All records that follow of an agent are from `since` or later.
     pub fn covers_from(&mut self, agent: &Name, since: Wall) {
+        self.replayed_from = self.replayed_from.max(since);
         self.each_row_of(agent, |row| row.timeline.covers_from(since));
     }
 
@@ -240,16 +261,21 @@ impl Board {
         self.rows.iter_mut().for_each(|row| row.move_times(since, by_ms));
         let agents = self.agents.iter_mut().flat_map(|agent| {
             let announced = agent.announced.iter_mut().map(|is| &mut is.since);
-            announced.chain(&mut agent.uplink_down)
+            let delivery = agent.result_at.iter_mut().chain([&mut agent.resumed_at]);
+            announced.chain(&mut agent.uplink_down).chain(delivery)
         });
         let targets = self.targets.iter_mut().flat_map(|target| {
             let announced = target.announced.iter_mut().map(|is| &mut is.since);
             // Else they would count as new.
             let ended = target.ended.iter_mut().flat_map(|o| [&mut o.from, &mut o.until]);
-            announced.chain(&mut target.held_since).chain(ended)
+            let gaps = target.gaps.iter_mut().flat_map(|gap| [&mut gap.from, &mut gap.until]);
+            let sight = [&mut target.visible_at, &mut target.unmuted_at];
+            let sight = target.lost_at.iter_mut().chain(sight);
+            announced.chain(&mut target.held_since).chain(ended).chain(gaps).chain(sight)
         });
         let own = agents.chain(targets).chain([&mut self.began]);
-        own.filter(|at| **at >= since).for_each(|at| *at = at.moved(by_ms));
+        // Zero stands for "never".
+        own.filter(|at| **at >= since && **at > Wall(0)).for_each(|at| *at = at.moved(by_ms));
         self.look_at_all();
     }
 }

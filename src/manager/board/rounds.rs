@@ -11,11 +11,15 @@ use crate::model::Wall;
 /// Least and longest time between two rounds.
 pub const GAP: Duration = Duration::from_millis(100);
 pub const EVERY: Duration = Duration::from_secs(1);
+/// A longer time between two rounds means that the manager's host was asleep or paused.
+const PAUSE_MIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub struct Rounds {
     /// When receivers look again though nothing has happened.
     observe_at: Wall,
+    /// When the previous round took place.
+    previous: Option<Wall>,
 }
 
 impl Rounds {
@@ -28,6 +32,11 @@ impl Rounds {
         now: Wall,
         observe: impl FnOnce(&Look<'_>) -> Option<Wall>,
     ) -> bool {
+        let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
+        // A rehearsal skips the rounds in which nothing can happen.
+        if was_paused && !board.is_rehearsal {
+            board.wake(now);
+        }
         let has_events = board.settle(now, muted);
         let latest = now.after(EVERY);
         let was_set_back = latest < self.observe_at;

@@ -76,6 +76,8 @@ pub struct AgentStatus {
     pub has_reported: bool,
     /// It sees nothing, as it has lost its network, or has been away for more than a moment.
     pub is_lost: bool,
+    /// What it can't check and why. This may contain text from outside.
+    pub blindness: Vec<String>,
 }
 
 /// The board at one moment. Targets are counted by verdict.
@@ -180,7 +182,9 @@ impl Board {
     /// The agents, in the fleet's order, and the latest events, oldest first.
     pub fn around(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
         let is_away = |link: &LinkState| !link.connected && now.since(link.since) >= AWAY_MIN;
+        let mut blindness = self.blindness_notes(now);
         let agent_row = |agent: &LiveAgent| AgentStatus {
+            blindness: blindness.remove(&agent.name).unwrap_or_default(),
             name: agent.name.clone(),
             link: agent.link.clone(),
             uplink_down: agent.uplink_down,
@@ -265,6 +269,7 @@ impl AgentStatus {
     pub fn is_troubled(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()
+            || !self.blindness.is_empty()
             || link.is_some_and(|link| link.troubles().count() > 0 || link.clock_off_ms().is_some())
     }
 
@@ -283,6 +288,7 @@ impl AgentStatus {
             notes.push("uplink down".to_string());
         }
         notes.extend(link.troubles());
+        notes.extend(self.blindness.iter().cloned());
         if link.pending && link.rejected.is_none() {
             notes.push("configuration pending".to_string());
         }

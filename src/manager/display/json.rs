@@ -52,6 +52,7 @@ fn write_row(o: &mut Object<'_>, row: &RowStatus) {
 pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     let link = agent.link.clone().unwrap_or_default();
     let trouble = Some(link.spool).filter(|text| !text.is_empty()).or(link.unstored);
+    let trouble = trouble.or_else(|| agent.blindness.first().cloned());
     o.field("name", &agent.name)
         .field("connected", &link.connected)
         .or_null("id", link.id)

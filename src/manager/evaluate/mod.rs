@@ -5,6 +5,7 @@
 //! records ─► row's timeline ─► target's timeline ─► the board, reports
 //! ```
 
+pub(crate) mod blindness;
 pub mod certificate;
 pub mod fleet_timelines;
 pub mod health;

@@ -4,6 +4,8 @@
 //!
 //! Pure but for loading and saving: time is an argument.
 
+pub(crate) mod exclusions;
+
 use std::path::Path;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -75,6 +77,12 @@ impl Muted<'_> {
             means(targets, if *cause == Cause::Silence { is } else { was })
         };
         open.iter().find(is_muted).map(|(cause, _)| *cause)
+    }
+
+    /// Returns the times within `window` that reports exclude for a target.
+    pub(crate) fn excluded(&self, target: Called<'_>, window: Span) -> Vec<Span> {
+        let Some((_, fleet)) = self.others else { return Vec::new() };
+        exclusions::spans_of(&exclusions::exclusions(fleet, window), &fleet.edits, target)
     }
 
     /// Why the agents of a group are muted now, if they are: they are where its targets are.

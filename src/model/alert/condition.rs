@@ -13,7 +13,7 @@ words! {
         Away = "away",
         /// All of an agent's anchors are down.
         UplinkDown = "uplink down",
-        /// An agent cannot store results, or has refused its configuration.
+        /// An agent cannot store results or check targets, or has refused its configuration.
         Trouble = "trouble",
         Flapping = "flapping",
         Slow = "slow",
@@ -34,7 +34,9 @@ impl Condition {
     pub fn word(self, subject: &Subject) -> &'static str {
         match (self, subject) {
             (Condition::Fine, Subject::Target(_) | Subject::Places(_)) => "up",
-            (Condition::Fine, Subject::Agent(_) | Subject::Manager(_)) => "connected",
+            (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
+                "connected"
+            }
             (Condition::Fine, Subject::Certificate(_) | Subject::Receiver(_)) => "good",
             _ => self.as_str(),
         }
@@ -47,7 +49,7 @@ impl Condition {
     /// The value of a receiver's `on` that an event with this condition belongs to.
     pub fn on(self, subject: &Subject) -> On {
         match (subject, self) {
-            (Subject::Agent(_) | Subject::Receiver(_), _) => On::Agent,
+            (Subject::Agent(_) | Subject::Coverage(_) | Subject::Receiver(_), _) => On::Agent,
             (Subject::Manager(_), _) => On::Alive,
             (Subject::Certificate(_), _) => On::Certificate,
             (Subject::Places(_), _) => On::Partly,

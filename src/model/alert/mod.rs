@@ -222,6 +222,8 @@ pub enum Subject {
     Manager(Name),
     /// Whether a receiver of alerts takes any.
     Receiver(Name),
+    /// Whether an agent can check the targets that no other agent can.
+    Coverage(Name),
 }
 
 impl Subject {
@@ -232,7 +234,8 @@ impl Subject {
             | Subject::Agent(name)
             | Subject::Places(name)
             | Subject::Manager(name)
-            | Subject::Receiver(name) => name,
+            | Subject::Receiver(name)
+            | Subject::Coverage(name) => name,
         }
     }
 
@@ -261,9 +264,11 @@ pub struct Change {
     /// What people were notified of before. In a reminder it is the same.
     pub was: Fact,
     pub is: Fact,
+    /// How much of the earlier condition was not measured, or is excluded from reports.
+    pub uncounted_ms: u64,
 }
 
-object_fields!(Change: on, subject, was, is);
+object_fields!(Change: on, subject, was, is, uncounted_ms or 0);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertEvent {
@@ -298,14 +303,14 @@ impl Deref for AlertEvent {
 
 impl Change {
     pub fn new(subject: Subject, was: Fact, is: Fact) -> Change {
-        Change { on: is.condition.on(&subject), subject, was, is }
+        Change { on: is.condition.on(&subject), subject, was, is, uncounted_ms: 0 }
     }
 
     /// An outage that is over, and of which people were not notified.
     pub fn outage(target: Name, from: Wall, until: Wall) -> Change {
         let (subject, was, is) =
             (Subject::Target(target), Condition::Down.since(from), Condition::Fine.since(until));
-        Change { on: On::Down, subject, was, is }
+        Change { on: On::Down, subject, was, is, uncounted_ms: 0 }
     }
 
     /// How long the earlier condition lasted, if that was a problem and is over.
@@ -313,7 +318,13 @@ impl Change {
         let (was, is) = (self.was, self.is);
         let is_over = !matches!(was.condition, Condition::Fine | Condition::Gone)
             && is.condition != was.condition;
-        is_over.then(|| is.since.since(was.since))
+        is_over.then(|| self.counted())
+    }
+
+    /// Returns the time between the two conditions, as a report counts it.
+    pub(crate) fn counted(&self) -> Duration {
+        let elapsed = self.is.since.since(self.was.since);
+        elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))
     }
 
     /// Whether it is an outage that is over, and not the state now.
@@ -322,7 +333,10 @@ impl Change {
     }
 
     pub fn began(&self) -> Wall {
-        self.is.since.before(self.lasted().unwrap_or_default())
+        match self.lasted() {
+            Some(_) => self.was.since.min(self.is.since),
+            None => self.is.since,
+        }
     }
 
     /// Whether the problem is over, or its subject is not in the fleet file any more.

@@ -10,9 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::json::object_fields;
 use crate::base::units::age_text;
-use crate::manager::board::Facts;
+use crate::manager::board::{BlindSpot, Facts, Sight};
+use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, Fact, Notification, On, Subject, Way,
 };
@@ -59,6 +61,10 @@ pub struct ReceiverState {
     pub named_at: Option<Wall>,
     /// What the latest messages that arrived said of targets, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
+    /// The unchecked targets that it knows of, and those that it will know of when the message in
+    /// flight has arrived.
+    pub(crate) incidents: Option<Vec<Incident>>,
+    pub(crate) incidents_in_flight: Option<Vec<Incident>>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false);
@@ -78,7 +84,7 @@ impl Notified {
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
@@ -97,6 +103,8 @@ pub struct Receiver {
     /// It refuses for good, until its URL is another one.
     is_gone: bool,
     save_at: Option<Wall>,
+    /// When a target that can't be checked will be worth a message.
+    incident_at: Option<Wall>,
 }
 
 impl Receiver {
@@ -142,21 +150,112 @@ impl Receiver {
         self.rename(facts.edits());
         self.forget(manager, now);
         let ended = self.ended(facts);
-        let differences = self.differences(facts, &ended, now);
+        let mut differences = self.differences(facts, &ended, now);
+        let other_agents = coverage::other_agents();
+        let spots = self.blind_spots(facts, &other_agents);
+        let mut incidents = self.kept.incidents.take().unwrap_or_default();
+        let sight = |target: &Name| self.sight(facts, target);
+        let group_wait = self.rule.group_wait;
+        let observer = Observer { spots: &spots, sight: &sight, group_wait, now };
+        let review = coverage::review(&mut incidents, &observer);
+        let mut texts = BTreeMap::new();
+        for (change, text) in self.coverage_changes(&review, &observer) {
+            texts.insert(change.subject.clone(), text);
+            differences.push(change);
+        }
+        self.keep_review(incidents, &review, now);
         if self.still_gathers(&differences, &ended, now) {
             return;
         }
         self.waiting_since = None;
-        let events = self.pick_events(facts, differences, ended, now);
+        let events = self.pick_events(facts, differences, &texts, ended, now);
         let last_ended = Some(facts.last_ended());
         if !events.is_empty() {
             self.kept.ended_in_flight = last_ended;
+            self.kept.incidents_in_flight = self.incidents_after(&events, &review);
             let (id, alert, manager) = (fresh_id(), self.rule.name.clone(), manager.clone());
             self.begin(Notification { id, at: now, alert, manager, test: false, events });
         } else if self.kept.ended_notified != last_ended {
             // No outage up to this number has to be listed.
             (self.kept.ended_notified, self.save_at) = (last_ended, Some(now));
         }
+    }
+
+    /// Returns the blind spots of its targets that no other message to it explains.
+    fn blind_spots<'f>(&self, facts: &'f impl Facts, other_agents: &'f Name) -> Vec<BlindSpot<'f>> {
+        if !self.wants(On::Agent) {
+            return Vec::new();
+        }
+        let mut spots = facts.blind_spots();
+        spots.retain_mut(|spot| {
+            let knows_agent = self.part.has_agent(spot.agent);
+            if !knows_agent {
+                spot.agent = other_agents;
+            }
+            let is_explained = match spot.cause {
+                Blindness::NoQuorum => {
+                    self.known(&Subject::Target(spot.target.clone())) == Condition::Down
+                }
+                _ => knows_agent && spot.is_explained,
+            };
+            self.part.has_target(spot.target) && !is_explained
+        });
+        spots
+    }
+
+    fn sight(&self, facts: &impl Facts, target: &Name) -> Sight {
+        let is_wanted = self.wants(On::Agent) && self.part.has_target(target);
+        if is_wanted { facts.sight(target) } else { Sight::Removed }
+    }
+
+    /// Returns what to report about each agent's unchecked targets, with the text for it.
+    fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
+        let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
+        for subject in self.kept.notified.keys() {
+            if let Subject::Coverage(agent) = subject {
+                agents.insert(agent);
+            }
+        }
+        let nothing_open = AgentReview::default();
+        let mut changes = Vec::new();
+        for agent in agents {
+            let review = review.agents.get(agent).unwrap_or(&nothing_open);
+            let Some(is) = review.fact(observer) else { continue };
+            let subject = Subject::Coverage(agent.clone());
+            let known = self.surely_known(&subject, is, observer.now);
+            if review.has_news() || self.is_news(known, is, observer.now) {
+                changes
+                    .push((Change::new(subject, known.fact(), is), review.text(agent, observer)));
+            }
+        }
+        changes
+    }
+
+    /// Stores the outcome of a review that doesn't depend on a message being delivered.
+    fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
+        self.kept.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
+        self.incident_at = review.next_at;
+        if review.has_edited {
+            self.save_at = Some(now);
+        }
+        if review.agents.values().any(AgentReview::has_opened) {
+            // A new incident has already waited for `group_wait`.
+            let waited_since = now.before(self.rule.group_wait);
+            self.waiting_since = Some(self.waiting_since.unwrap_or(now).min(waited_since));
+        }
+    }
+
+    /// Returns the incidents that are open once a message with these events has arrived.
+    fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Option<Vec<Incident>> {
+        let mut incidents = self.kept.incidents.clone().unwrap_or_default();
+        for event in events {
+            if let Subject::Coverage(agent) = &event.subject {
+                incidents.retain(|incident| incident.agent != *agent);
+                let open = review.agents.get(agent).into_iter().flat_map(AgentReview::open);
+                incidents.extend(open.cloned());
+            }
+        }
+        Some(incidents).filter(|incidents| !incidents.is_empty())
     }
 
     /// Puts a message in flight, to be saved and then sent.
@@ -206,6 +305,10 @@ impl Receiver {
         for (target, _) in self.kept.latest.iter_mut().flatten() {
             (*target, self.save_at) = (called(target), Some(Wall(0)));
         }
+        for incident in self.kept.incidents.iter_mut().flatten() {
+            incident.targets = incident.targets.iter().map(called).collect();
+            self.save_at = Some(Wall(0));
+        }
         if !self.rule.has_incidents() {
             let all = std::mem::take(&mut self.kept.notified).into_iter();
             self.kept.notified = all.map(|(of, said)| (of.renamed(called), said)).collect();
@@ -229,11 +332,12 @@ impl Receiver {
     }
 
     /// The changes for a message, the most important first, then the outages that are over. Changes
-    /// that it does not ask for count as notified.
+    /// that it does not ask for count as notified. `texts` words the changes that the board can't.
     fn pick_events(
         &mut self,
         facts: &impl Facts,
         mut differences: Vec<Change>,
+        texts: &BTreeMap<Subject, String>,
         mut ended: Vec<AlertEvent>,
         now: Wall,
     ) -> Vec<AlertEvent> {
@@ -251,6 +355,9 @@ impl Receiver {
         ended.retain(|outage| self.has_missed(outage, &all, &events));
         events.extend(ended);
         for event in &mut events {
+            if let Some(text) = texts.get(&event.subject) {
+                event.text.clone_from(text);
+            }
             event.agents.retain(|view| self.part.has_agent(&view.name));
             let is_target = |name: &Name| name != event.subject.name() && facts.has_target(name);
             event.text = self.part.cut(&event.text, is_target);
@@ -283,10 +390,11 @@ impl Receiver {
         self.waiting_since.filter(|_| self.kept.in_flight.is_none()).map(|_| self.due_at)
     }
 
-    /// When it gets the next reminder, if nothing changes.
+    /// When it gets the next reminder, or hears of an unchecked target, if nothing changes.
     pub fn reminds_at(&self) -> Option<Wall> {
-        let repeat = self.rule.reminder()?;
-        self.kept.notified.values().map(|known| known.at.after(repeat)).min()
+        let oldest = self.kept.notified.values().map(|known| known.at).min();
+        let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
+        reminder.into_iter().chain(self.incident_at).min()
     }
 
     /// Moves all times by as much as the manager's clock was set.
@@ -295,7 +403,10 @@ impl Receiver {
         let known = known.flat_map(|known| [&mut known.since, &mut known.at]);
         let times = [&mut self.waiting_since, &mut self.save_at, &mut self.kept.not_before];
         let own = [&mut self.try_at, &mut self.burst_at];
-        let all = known.chain(times.into_iter().flatten()).chain(own);
+        let incidents = [&mut self.kept.incidents, &mut self.kept.incidents_in_flight];
+        let incidents = incidents.into_iter().flatten().flatten();
+        let incidents = incidents.flat_map(|of| [&mut of.since, &mut of.notified_at]);
+        let all = known.chain(times.into_iter().flatten()).chain(own).chain(incidents);
         all.for_each(|at| *at = at.moved(by_ms));
         self.save_at.get_or_insert(Wall(0));
     }
@@ -384,6 +495,7 @@ impl Receiver {
             return;
         };
         self.kept.ended_notified = self.kept.ended_in_flight;
+        self.kept.incidents = self.kept.incidents_in_flight.take();
         self.said(&message).iter().for_each(|(subject, said)| self.set_notified(subject, *said));
     }
 
@@ -454,6 +566,7 @@ impl Receiver {
             }
             Subject::Agent(name) => self.wants(On::Agent) && self.part.has_agent(name),
             Subject::Receiver(_) => self.wants(On::Agent) && self.part == Part::default(),
+            Subject::Coverage(_) => self.wants(On::Agent),
             Subject::Manager(_) => self.wants(On::Alive),
         }
     }
@@ -465,6 +578,8 @@ impl Receiver {
         let fails = self.kept.failing.is_some();
         subjects.retain(|of| self.concerns(of) && !(fails && matches!(of, Subject::Receiver(_))));
         subjects.extend(self.kept.notified.keys().cloned());
+        // These differ from receiver to receiver: see `coverage_changes`.
+        subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let difference = |subject: Subject| {
             let last = ended.iter().rfind(|outage| outage.subject == subject);
             self.difference(facts, last, subject, now)

@@ -92,6 +92,14 @@ impl Facts for World {
         self.ended.len() as u64
     }
 
+    fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
+        Vec::new()
+    }
+
+    fn sight(&self, _target: &Name) -> Sight {
+        Sight::Visible(at(0))
+    }
+
     fn edits(&self) -> &Edits {
         &self.edits
     }

@@ -143,6 +143,7 @@ impl<'f> Stage<'f> {
         from: Wall,
     ) -> Stage<'f> {
         let mut board = Board::default();
+        board.is_rehearsal = true;
         board.set_fleet(fleet, from);
         for agent in &fleet.agents {
             let link = LinkState { connected: true, since: from, ..LinkState::default() };

@@ -5,7 +5,7 @@
 
 use super::announce::What;
 use super::live_row::latest;
-use super::{Board, Condition, Fact};
+use super::{BlindSpot, Board, Condition, Fact, Sight};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::row::stale_after;
@@ -29,6 +29,9 @@ pub trait Facts {
     /// What targets were called before.
     fn edits(&self) -> &Edits;
     fn event(&self, change: Change) -> AlertEvent;
+    /// Why unmuted targets have no state, including the causes that are still excused.
+    fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
+    fn sight(&self, target: &Name) -> Sight;
 }
 
 /// The board at one moment, as of the last [`Board::settle`].
@@ -38,7 +41,7 @@ pub struct Look<'b> {
 }
 
 impl Look<'_> {
-    /// The manager's name, if it gets results and stores them.
+    /// The manager's name, if it gets usable results and stores them.
     fn alive(&self) -> Option<&Name> {
         self.board.storing.as_ref().filter(|_| self.board.is_fed(self.now))
     }
@@ -106,7 +109,16 @@ impl Facts for Look<'_> {
         &self.board.edits
     }
 
+    fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
+        self.board.blind_spots()
+    }
+
+    fn sight(&self, target: &Name) -> Sight {
+        self.board.sight(target)
+    }
+
     fn event(&self, change: Change) -> AlertEvent {
+        let change = self.board.without_gaps(change);
         let (board, text) = (self.board, self.board.text(&change, self.now));
         let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
         let what = board.find(&event.subject).filter(|_| event.is.condition != Condition::Gone);
@@ -126,7 +138,7 @@ impl Facts for Look<'_> {
 }
 
 impl Board {
-    /// Notes that a result has come, of this row if it is known and no older one.
+    /// Notes that a usable result has come, of this row if it is known and no older one.
     pub(super) fn feed(&mut self, row: Option<RowNo>, now: Wall) {
         if let Some(interval) = row.map(|row| self.rows[row].target.interval) {
             self.fed.1 = if self.is_fed(now) { self.fed.1.min(interval) } else { interval };
@@ -156,7 +168,7 @@ impl Board {
             Subject::Certificate(name) => What::Certificate(self.plan.target_no(name)?),
             Subject::Agent(name) => What::Agent(*self.agent_nos.get(name)?),
             Subject::Places(name) => What::Places(self.plan.target_no(name)?),
-            Subject::Manager(_) | Subject::Receiver(_) => return None,
+            Subject::Manager(_) | Subject::Receiver(_) | Subject::Coverage(_) => return None,
         })
     }
 

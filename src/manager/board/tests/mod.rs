@@ -5,6 +5,7 @@ mod certificates;
 mod ended;
 mod places;
 mod rows;
+mod sight;
 mod uplink;
 
 use super::*;

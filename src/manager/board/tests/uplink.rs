@@ -47,7 +47,8 @@ fn a_restart_reports_nothing_behind_a_target_that_is_still_down() {
     assert_eq!(play.announced(), [""; 0]);
     assert_eq!(play.verdict(78, "db"), State::Unreachable);
     play.rows(80, "a", "+++ +++");
-    assert_eq!(play.announced(), ["router up from a after 1m"]);
+    // Without a history, most of the minute counts as not measured.
+    assert_eq!(play.announced(), ["router up from a after 23s"]);
 }
 
 #[test]
@@ -76,7 +77,7 @@ fn what_fails_while_an_agent_has_no_network_is_no_outage() {
         (
             "one was down before",
             "++++ x+++ x+++ x+++ oooo oooo oooo ++++ ++++",
-            &["db down from a: connect: timed out", "db up from a after 1m"],
+            &["db down from a: connect: timed out", "db up from a after 30s"],
         ),
         (
             "a site",

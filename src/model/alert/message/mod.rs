@@ -23,12 +23,14 @@ impl Subject {
 }
 
 type SubjectOf = fn(Name) -> Subject;
-const KINDS: [(&str, SubjectOf); 6] = [
+const KINDS: [(&str, SubjectOf); 7] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Places),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
+    // Its events have `agent` as well, so this key must be tried first.
+    ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
 ];
 
@@ -57,6 +59,8 @@ impl Notification {
         for event in &self.events {
             let state = match event.subject {
                 Subject::Certificate(_) => "certificate",
+                Subject::Coverage(_) if event.is_well() => "monitoring again",
+                Subject::Coverage(_) => "cannot check targets",
                 _ if event.is_past() => "down earlier",
                 _ => event.is.condition.word(&event.subject),
             };
@@ -116,7 +120,9 @@ impl Field for AlertEvent {
         let condition = |key| value.field(key).map(of_word);
         let (since, lasted): (Wall, Option<u64>) =
             (value.field("since")?, value.field("lasted_ms")?);
-        let began = since.before(Duration::from_millis(lasted.unwrap_or_default()));
+        let uncounted_ms = value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default();
+        let elapsed_ms = lasted.unwrap_or_default().saturating_add(uncounted_ms);
+        let began = since.before(Duration::from_millis(elapsed_ms));
         Ok(AlertEvent {
             change: Change {
                 on: value.field("kind")?,
@@ -127,6 +133,7 @@ impl Field for AlertEvent {
                 },
                 was: condition("was")?.since(began),
                 is: condition("state")?.since(since),
+                uncounted_ms,
             },
             address: value.field("address")?,
             why: value.field("why")?,
@@ -140,14 +147,18 @@ impl Field for AlertEvent {
             Subject::Certificate(_) | Subject::Places(_) => "target",
             subject => subject.key(),
         };
+        let agent =
+            matches!(self.subject, Subject::Coverage(_)).then(|| self.subject.name().clone());
         object(out, |o| {
             o.field("kind", &self.on)
+                .field("agent", &agent)
                 .field(key, self.subject.name())
                 .field("address", &self.address)
                 .str("state", self.is.condition.word(&self.subject))
                 .str("was", self.was.condition.word(&self.subject))
                 .field("since", &self.is.since)
                 .field("lasted_ms", &self.lasted().map(millis))
+                .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms))
                 .field("why", &self.why)
                 .field("text", &self.text)
                 .field("agents", &self.agents);

@@ -1,0 +1,237 @@
+//! Decides what a receiver is told about targets that can't be checked.
+//!
+//! Each receiver keeps a list of open [`Incident`]s: an agent, a cause, and the targets that it was
+//! told about. [`review`] compares that list with the board's blind spots:
+//!
+//! - A blind spot opens an incident once it is due and has lasted for `group_wait`. All targets with
+//!   the same agent and cause share that incident.
+//! - A target that is noticed later, because it is probed less often, joins the incident without a
+//!   message. One that still worked after the message was sent is news, and opens another.
+//! - A blind spot that another message to this receiver explains opens none.
+//! - An incident ends when all its unmuted targets have a state again.
+//!
+//! This module is pure.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use crate::base::json::object_fields;
+use crate::base::text::listed;
+use crate::base::units::{latency_text, micros};
+use crate::manager::board::{BlindSpot, Sight};
+use crate::manager::evaluate::blindness::Blindness;
+use crate::model::alert::{Condition, Fact};
+use crate::model::{Name, Wall};
+
+/// Stands for all agents whose names a receiver must not learn.
+const OTHER_AGENTS: &str = "others";
+/// Maximum number of targets that are named for one cause.
+const TARGETS_NAMED_MAX: usize = 20;
+/// Maximum number of incidents that one event describes.
+const INCIDENTS_NAMED_MAX: usize = 5;
+
+/// Targets that a receiver knows can't be checked by one agent, for one reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Incident {
+    pub(super) agent: Name,
+    cause: Blindness,
+    reason: String,
+    pub(super) since: Wall,
+    pub(super) notified_at: Wall,
+    pub(super) targets: Vec<Name>,
+}
+
+object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
+
+/// The receiver's view of the board.
+pub(super) struct Observer<'a> {
+    /// The blind spots that concern the receiver, and that no other message explains.
+    pub spots: &'a [BlindSpot<'a>],
+    pub sight: &'a dyn Fn(&Name) -> Sight,
+    pub group_wait: Duration,
+    pub now: Wall,
+}
+
+/// The incidents of one agent, as a message sent now would leave them.
+#[derive(Debug, Default)]
+pub(super) struct AgentReview {
+    opened: Vec<Incident>,
+    ongoing: Vec<Incident>,
+    /// Each with the time at which it ended.
+    ended: Vec<(Incident, Wall)>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Review {
+    pub agents: BTreeMap<Name, AgentReview>,
+    /// Whether the receiver's incidents have changed in a way that needs no message.
+    pub has_edited: bool,
+    /// When the next blind spot would open an incident.
+    pub next_at: Option<Wall>,
+}
+
+pub(super) fn other_agents() -> Name {
+    OTHER_AGENTS.parse().expect("a valid name")
+}
+
+/// Returns which incidents to open and to end. Changes that need no message are made in `incidents`.
+pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> Review {
+    let mut review =
+        Review { has_edited: drop_removed_targets(incidents, observer), ..Review::default() };
+    let mut groups: BTreeMap<(&Name, Blindness, &str), Vec<&BlindSpot<'_>>> = BTreeMap::new();
+    for spot in unreported(incidents, observer.spots) {
+        match incidents.iter_mut().find(|incident| incident.covers(spot)) {
+            Some(incident) => {
+                incident.targets.push(spot.target.clone());
+                review.has_edited = true;
+            }
+            None => groups.entry((spot.agent, spot.cause, spot.reason)).or_default().push(spot),
+        }
+    }
+    for spots in groups.into_values() {
+        let due = |spot: &&BlindSpot<'_>| spot.due.max(spot.since.after(observer.group_wait));
+        let first_due = spots.iter().map(due).min().unwrap_or(Wall::LAST);
+        if first_due <= observer.now {
+            let incident = Incident::open(&spots, observer.now);
+            review.agents.entry(incident.agent.clone()).or_default().opened.push(incident);
+        } else {
+            review.next_at = Some(review.next_at.map_or(first_due, |at| at.min(first_due)));
+        }
+    }
+    for incident in incidents {
+        let agent = review.agents.entry(incident.agent.clone()).or_default();
+        match incident.ended_at(observer) {
+            Some(at) => agent.ended.push((incident.clone(), at)),
+            None => agent.ongoing.push(incident.clone()),
+        }
+    }
+    review
+}
+
+/// Returns whether there were any.
+fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> bool {
+    let mut has_dropped = false;
+    for incident in incidents.iter_mut() {
+        let count = incident.targets.len();
+        incident.targets.retain(|target| (observer.sight)(target) != Sight::Removed);
+        has_dropped |= incident.targets.len() < count;
+    }
+    incidents.retain(|incident| !incident.targets.is_empty());
+    has_dropped
+}
+
+/// Returns the blind spots that no incident lists, each agent, cause and target once.
+fn unreported<'s, 'a>(
+    incidents: &[Incident],
+    spots: &'s [BlindSpot<'a>],
+) -> Vec<&'s BlindSpot<'a>> {
+    let mut listed = HashSet::new();
+    for Incident { agent, cause, targets, .. } in incidents {
+        listed.extend(targets.iter().map(|target| (agent, *cause, target)));
+    }
+    spots.iter().filter(|spot| listed.insert((spot.agent, spot.cause, spot.target))).collect()
+}
+
+impl Incident {
+    /// Opens an incident for blind spots that share their agent and reason. There must be one.
+    fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
+        let first = spots[0];
+        // A new target without a result yet may be perfectly fine.
+        let is_certain =
+            |spot: &&&BlindSpot<'_>| spot.cause != Blindness::NoResults || spot.due <= now;
+        let spots = spots.iter().filter(is_certain);
+        Incident {
+            agent: first.agent.clone(),
+            cause: first.cause,
+            reason: first.reason.to_string(),
+            since: spots.clone().map(|spot| spot.since).min().unwrap_or(now),
+            notified_at: now,
+            targets: spots.map(|spot| spot.target.clone()).collect(),
+        }
+    }
+
+    /// Returns whether the message about this incident also explains a target that it didn't name.
+    fn covers(&self, spot: &BlindSpot<'_>) -> bool {
+        self.agent == *spot.agent
+            && self.cause == spot.cause
+            && self.reason == spot.reason
+            && spot.fine_at < self.notified_at
+    }
+
+    /// Returns when its last unmuted target got a state again, or `None` if it is still open.
+    fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
+        let mut ended_at = None;
+        for target in &self.targets {
+            match (observer.sight)(target) {
+                Sight::Lost => return None,
+                Sight::Visible(since) => ended_at = ended_at.max(Some(since)),
+                Sight::Muted | Sight::Removed => {}
+            }
+        }
+        ended_at
+    }
+
+    fn names(&self, observer: &Observer<'_>, is_named: fn(Sight) -> bool) -> Option<String> {
+        let targets = self.targets.iter().filter(|target| is_named((observer.sight)(target)));
+        let names: Vec<&str> = targets.map(Name::as_str).collect();
+        (!names.is_empty()).then(|| listed(&names, TARGETS_NAMED_MAX))
+    }
+}
+
+impl AgentReview {
+    pub fn has_opened(&self) -> bool {
+        !self.opened.is_empty()
+    }
+
+    pub fn has_news(&self) -> bool {
+        self.has_opened() || !self.ended.is_empty()
+    }
+
+    /// Returns the incidents that remain open, the new ones first.
+    pub fn open(&self) -> impl Iterator<Item = &Incident> {
+        self.opened.iter().chain(&self.ongoing)
+    }
+
+    /// Returns the agent's condition, or `None` while all affected targets are muted.
+    pub fn fact(&self, observer: &Observer<'_>) -> Option<Fact> {
+        let Some(since) = self.open().map(|incident| incident.since).min() else {
+            let ended_at = self.ended.iter().map(|(_, at)| *at).max();
+            return Some(Condition::Fine.since(ended_at.unwrap_or(observer.now)));
+        };
+        let mut targets = self.open().flat_map(|incident| &incident.targets);
+        let is_audible = self.has_news() || targets.any(|of| (observer.sight)(of) != Sight::Muted);
+        is_audible.then_some(Condition::Trouble.since(since))
+    }
+
+    /// Describes what is new, and then what is still open, in one line.
+    pub fn text(&self, agent: &Name, observer: &Observer<'_>) -> String {
+        let agent = match agent.as_str() {
+            OTHER_AGENTS => "another agent".to_string(),
+            name => format!("agent {name}"),
+        };
+        let describe_open = |incident: &Incident, verb: &str| {
+            let targets = incident.names(observer, |sight| sight == Sight::Lost)?;
+            Some(format!("{agent} {verb} {targets}: {}", incident.reason))
+        };
+        let mut parts = Vec::new();
+        parts.extend(self.opened.iter().filter_map(|new| describe_open(new, "cannot check")));
+        for (incident, at) in &self.ended {
+            let lasted = latency_text(micros(at.since(incident.since)));
+            let targets = incident.names(observer, |sight| sight != Sight::Muted);
+            parts.extend(targets.map(|of| format!("monitoring of {of} resumed after {lasted}")));
+        }
+        parts
+            .extend(self.ongoing.iter().filter_map(|old| describe_open(old, "still cannot check")));
+        // Several causes may have ended for the same targets.
+        parts.dedup();
+        if parts.is_empty() {
+            return format!("{agent} has no unchecked targets left");
+        }
+        let more = parts.len().saturating_sub(INCIDENTS_NAMED_MAX);
+        if more > 0 {
+            parts.truncate(INCIDENTS_NAMED_MAX);
+            parts.push(format!("and {more} more"));
+        }
+        parts.join("; ")
+    }
+}

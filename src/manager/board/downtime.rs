@@ -1,0 +1,83 @@
+//! Makes an outage as long in a message as it is in a report.
+//!
+//! A report counts neither the time in which nobody measured nor maintenance with `exclude`. The
+//! board's timelines reach back only a short way, so it keeps these gaps itself, also over a restart.
+
+use super::{Board, Condition, State};
+use crate::manager::evaluate::layout::TargetNo;
+use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::silences::Muted;
+use crate::model::alert::{Change, Subject};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{Name, Wall};
+
+/// Maximum number of gaps that are kept for a target. The oldest are dropped.
+const GAPS_MAX: usize = 256;
+
+impl Board {
+    /// Updates the gaps in a target's outages from its timeline.
+    pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
+        let timeline = self.verdicts.target(target);
+        let known = &self.targets[target].gaps;
+        if known.is_empty() && timeline.changes.iter().all(|(_, state)| !is_problem(*state)) {
+            return;
+        }
+        let first_result = timeline.changes.iter().find(|(_, state)| state.answers().is_some());
+        let Some((first_result, _)) = first_result else { return };
+        // From here on the timeline is complete, and late results may have filled a gap.
+        let horizon = self.replayed_from.max(*first_result);
+        let mut gaps = Vec::new();
+        for gap in known.iter().filter(|gap| gap.from < horizon) {
+            let is_open = gap.until > now;
+            gaps.push(if is_open { Span { until: horizon, ..*gap } } else { *gap });
+        }
+        let complete = Span { from: horizon, until: Wall::LAST };
+        gaps.extend(unmeasured(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
+        for outage in timeline.outages() {
+            let so_far = Span { until: outage.until.min(now), ..outage };
+            gaps.extend(muted.excluded(self.called(target), so_far));
+        }
+        let mut gaps = Vec::from(Spans::new(gaps));
+        gaps.drain(..gaps.len().saturating_sub(GAPS_MAX));
+        if gaps != *known {
+            self.targets[target].gaps = gaps;
+            self.has_unsaved_gaps = true;
+        }
+    }
+
+    /// Returns how many milliseconds of a span don't count towards a target's outages.
+    pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
+        let Some(target) = self.plan.target_no(target) else { return 0 };
+        Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
+    }
+
+    /// Takes the gaps out of the length of a problem that has ended.
+    pub(super) fn without_gaps(&self, mut change: Change) -> Change {
+        let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
+            && change.is.condition != change.was.condition;
+        if let (Subject::Target(target), true) = (&change.subject, has_ended) {
+            let span = Span { from: change.was.since, until: change.is.since };
+            change.uncounted_ms = self.uncounted_ms(target, span);
+        }
+        change
+    }
+}
+
+fn is_problem(state: State) -> bool {
+    matches!(state, State::Down | State::Slow)
+}
+
+/// Returns the stretches without a known state that interrupt or end a problem.
+fn unmeasured(timeline: &Timeline) -> Vec<Span> {
+    let mut gaps = Vec::new();
+    let mut has_problem = false;
+    for (span, state) in timeline.stretches() {
+        if state.answers().is_some() {
+            has_problem = is_problem(state);
+        } else if has_problem {
+            gaps.push(span);
+        }
+    }
+    gaps
+}

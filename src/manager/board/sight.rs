@@ -1,0 +1,290 @@
+//! Tracks the targets that have no state, and collects the evidence that [`diagnose`] needs.
+
+use std::collections::BTreeMap;
+
+use super::announce::What;
+use super::live_row::LiveRow;
+use super::{Board, Condition, LinkState, LiveAgent, State};
+use crate::base::units::counted;
+use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, LatestProbe, diagnose};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::model::record::{Body, SkipReason};
+use crate::model::{FailureKind, Name, Wall};
+use crate::probe::schedule::FIRST_WITHIN;
+
+/// How the agent's own error texts begin if a lookup failed, or if its network is down.
+const UNRESOLVED_PREFIX: &str = "resolve ";
+const NO_NETWORK_PREFIX: &str = "no network";
+
+/// One agent's reason for giving no state to an unmuted target that no other agent can decide either.
+#[derive(Debug, Clone, Copy)]
+pub struct BlindSpot<'a> {
+    pub(crate) target: &'a Name,
+    pub(crate) agent: &'a Name,
+    pub(crate) cause: Blindness,
+    /// The cause in words. It may contain text from outside.
+    pub(crate) reason: &'a str,
+    /// When the target lost its state.
+    pub(crate) since: Wall,
+    /// When the last of the target's agents runs out of excuses.
+    pub(crate) due: Wall,
+    /// When the target last yielded a usable result, was added, or was unmuted. An earlier message
+    /// can't have been about it.
+    pub(crate) fine_at: Wall,
+    /// The agent's own condition (away, uplink down, trouble) explains it.
+    pub(crate) is_explained: bool,
+}
+
+/// Whether a target has a state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sight {
+    /// It has had one since this time.
+    Visible(Wall),
+    Lost,
+    Muted,
+    /// It is no longer in the fleet.
+    Removed,
+}
+
+impl Board {
+    /// Returns the blind spots of all unmuted targets, including those that are still excused.
+    pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
+        let mut spots = Vec::new();
+        for &target in &self.agenda.lost {
+            let known = &self.targets[target];
+            let (Some(since), None) = (known.lost_at, known.muted) else { continue };
+            let first = spots.len();
+            let mut due = since;
+            for row in self.plan.rows_of(target) {
+                let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
+                due = due.max(diagnosis.due);
+                // A history doesn't show whether results were missing or the manager was stopped.
+                if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
+                    spots.push(self.blind_spot(row, diagnosis, since));
+                }
+            }
+            for spot in &mut spots[first..] {
+                spot.due = due;
+            }
+        }
+        spots
+    }
+
+    fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
+        // A target without any result may not have been in the fleet yet.
+        cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
+    }
+
+    fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'_> {
+        let Diagnosis { cause, due } = diagnosis;
+        let row = &self.rows[index];
+        let unmuted_at = self.targets[self.plan.target_of(index)].unmuted_at;
+        BlindSpot {
+            target: &row.target.name,
+            agent: &row.agent,
+            cause,
+            reason: match cause {
+                Blindness::CannotProbe => row.own_error().unwrap_or(cause.description()),
+                _ => cause.description(),
+            },
+            since,
+            due,
+            fine_at: row.usable_at.max(row.started_at).max(unmuted_at),
+            is_explained: self.agents[self.plan.agents[index]].explains(cause),
+        }
+    }
+
+    fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
+        let row = &self.rows[index];
+        let agent = &self.agents[self.plan.agents[index]];
+        let state = self.verdicts.row(index).state();
+        let interval = row.current().interval.max(row.target.interval);
+        Evidence {
+            state,
+            latest: row.latest_probe(state),
+            is_away: agent.is(Condition::Away),
+            is_uplink_down: agent.uplink_down.is_some(),
+            lost_at,
+            started_at: row.started_at,
+            result_at: row.seen.unwrap_or_default(),
+            stale_at: row.stale_at(),
+            resumed_at: agent.resumed_at,
+            backlog_at: agent.behind.and(agent.result_at),
+            interval,
+            timeout: row.target.timeout,
+            first_within: interval.min(FIRST_WITHIN) + row.target.timeout,
+            down_after: self.plan.targets[self.plan.target_of(index)].rules.now.down_after,
+        }
+    }
+
+    /// Records whether a target has a state.
+    pub(super) fn update_sight(&mut self, target: TargetNo, now: Wall) {
+        let is_lost = matches!(self.verdicts.target(target).state(), State::Stale | State::Unknown);
+        let known = &mut self.targets[target];
+        if is_lost {
+            known.lost_at.get_or_insert(now);
+            self.agenda.lost.insert(target);
+        } else {
+            if known.lost_at.take().is_some() || known.visible_at == Wall(0) {
+                known.visible_at = now;
+            }
+            self.agenda.lost.remove(&target);
+        }
+    }
+
+    pub(super) fn sight(&self, name: &Name) -> Sight {
+        let Some(target) = self.plan.target_no(name) else {
+            return Sight::Removed;
+        };
+        let known = &self.targets[target];
+        // After a restart, the state comes from the history until an agent confirms it.
+        let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
+        if known.muted.is_some() {
+            Sight::Muted
+        } else if is_confirmed && known.lost_at.is_none() && known.visible_at > Wall(0) {
+            Sight::Visible(known.visible_at)
+        } else {
+            Sight::Lost
+        }
+    }
+
+    /// Records that an agent has delivered the outcome of a probe, if the record is one.
+    pub(super) fn record_delivery(&mut self, name: &Name, body: &Body, now: Wall) {
+        let skipped = match body {
+            Body::Result(_) => None,
+            Body::Skip { target, why: SkipReason::Host, .. } => Some(target),
+            _ => return,
+        };
+        let Some(agent) = self.agent_mut(name) else { return };
+        agent.has_delivered = true;
+        let Some(target) = skipped else {
+            agent.result_at = Some(now);
+            return;
+        };
+        if let Some(row) = self.row_of(name, self.edits.names.now(target, now)) {
+            self.rows[row].is_skipped = true;
+        }
+    }
+
+    /// Announces an agent's condition. One that was away stays so until its results arrive again,
+    /// because a link can be good enough to connect and yet too bad to deliver.
+    pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
+        if self.awaits_results(index, now) {
+            return;
+        }
+        let before = self.agents[index].announced.map(|was| was.condition);
+        self.announce(What::Agent(index), self.agents[index].condition(now), now);
+        let agent = &mut self.agents[index];
+        if let Some(before @ (Condition::Away | Condition::UplinkDown)) = before {
+            if !agent.is(before) {
+                agent.resumed_at = now;
+            }
+        }
+    }
+
+    fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
+        let agent = &self.agents[index];
+        // A rejected configuration is the better explanation for missing results.
+        let is_ready = |link: &LinkState| link.connected && link.rejected.is_none();
+        let is_back = agent.is(Condition::Away) && agent.link.as_ref().is_some_and(is_ready);
+        if !is_back || agent.has_delivered {
+            return false;
+        }
+        let mut rows = self.plan.agents.iter().zip(&self.rows);
+        rows.any(|(of, row)| *of == index && row.stale_at() <= now)
+    }
+
+    /// Returns the unmuted targets of an agent that have no state.
+    pub(super) fn lost_targets_of(&self, agent: AgentNo) -> Vec<&str> {
+        let name = &self.agents[agent].name;
+        let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == name);
+        spots.map(|spot| spot.target.as_str()).collect()
+    }
+
+    /// Returns, by agent, what it can't check and why, unless its other notes say so already.
+    pub(super) fn blindness_notes(&self, now: Wall) -> BTreeMap<&Name, Vec<String>> {
+        let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
+        for spot in self.blind_spots() {
+            if spot.due <= now && !spot.is_explained && spot.cause != Blindness::Away {
+                *counts.entry((spot.agent, spot.reason)).or_default() += 1;
+            }
+        }
+        let mut notes: BTreeMap<&Name, Vec<String>> = BTreeMap::new();
+        for agent in &self.agents {
+            let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
+            if is_connected && agent.is(Condition::Away) {
+                notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
+            }
+        }
+        for ((agent, reason), count) in counts {
+            let notes = notes.entry(agent).or_default();
+            if notes.len() < NOTES_MAX {
+                notes.push(format!("cannot check {}: {reason}", counted(count, "target")));
+            }
+        }
+        notes
+    }
+
+    /// Gives all agents time to deliver again, after the manager's host was asleep or paused.
+    pub(super) fn wake(&mut self, now: Wall) {
+        for agent in &mut self.agents {
+            agent.resumed_at = now;
+        }
+    }
+}
+
+pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
+/// Maximum number of causes that are shown for one agent.
+const NOTES_MAX: usize = 3;
+
+impl LiveAgent {
+    fn is(&self, condition: Condition) -> bool {
+        self.announced.is_some_and(|is| is.condition == condition)
+    }
+
+    /// Returns whether a message about this agent's own condition explains a cause.
+    fn explains(&self, cause: Blindness) -> bool {
+        let (Some(announced), Some(link), None) = (self.announced, &self.link, self.muted) else {
+            return false;
+        };
+        match announced.condition {
+            Condition::Away => true,
+            Condition::UplinkDown => cause == Blindness::NoNetwork,
+            // A message names only the worst trouble, which is one with storage if there is any.
+            Condition::Trouble if !link.spool.is_empty() || link.unstored.is_some() => false,
+            Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
+            Condition::Trouble => link.unresolved > 0 && cause == Blindness::NoNameServer,
+            _ => false,
+        }
+    }
+}
+
+impl LiveRow {
+    fn latest_probe(&self, state: State) -> LatestProbe {
+        let current = self.last.as_ref().filter(|_| state != State::Stale && !self.is_stale);
+        let Some(last) = current else {
+            return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
+        };
+        match last.why {
+            Some(FailureKind::Local) if last.text.starts_with(NO_NETWORK_PREFIX) => {
+                LatestProbe::NoNetwork
+            }
+            Some(FailureKind::Local) if last.text.starts_with(UNRESOLVED_PREFIX) => {
+                LatestProbe::Unresolved
+            }
+            Some(why) if why.is_agents() => LatestProbe::OwnError,
+            _ => LatestProbe::Usable,
+        }
+    }
+
+    /// Returns the latest error without a leading "connect to HOST: ", so that targets can share it.
+    fn own_error(&self) -> Option<&str> {
+        let text = &*self.last.as_ref()?.text;
+        let host = self.target.address.host.to_string();
+        let error = match text.split_once(": ") {
+            Some((operation, error)) if operation.contains(&host) => error,
+            _ => text,
+        };
+        (!error.is_empty()).then_some(error)
+    }
+}

@@ -1,0 +1,218 @@
+//! Decides why an agent gives a target no state, and from when that is worth an alert.
+//!
+//! A target that is `stale` or `unknown` may be dead without anybody noticing, so losing sight of it
+//! is an incident. But targets also pass through those states in normal operation, for example
+//! before their first probe or while an agent restarts. [`diagnose`] tells the two apart by giving
+//! each cause a deadline, before which it is excused:
+//!
+//! | evidence | cause | excused until |
+//! |---|---|---|
+//! | the agent is away | `Away` | a few seconds have passed |
+//! | the agent skipped the latest probe for lack of resources | `Exhausted` | the same |
+//! | the latest probe failed on the agent's side | `CannotProbe` | the same |
+//! | the agent sees the target down, but too few others do | `NoQuorum` | the same |
+//! | there is no current result | `NoResults` | almost a minute after one was last to be expected |
+//! | no name server answers, or the uplink is down | `NoNameServer`, `NoNetwork` | the agent has had time to report that itself |
+//! | results arrive, but decide nothing | `Undecided` | enough probes for a decision were due |
+//!
+//! Only arriving results extend an excuse; reconnecting does not. This module is pure.
+
+use std::time::Duration;
+
+use super::health::State;
+use crate::base::keyword::words;
+use crate::model::Wall;
+
+/// Minimum time without a state. It hides a single failed probe, and lets targets that share a
+/// cause share a message even if `group_wait` is zero.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
+/// How long results may be missing. This exceeds the time that it takes to notice a dead link or a
+/// name server that doesn't answer, so that those are reported once, as what they are.
+const RESULT_GRACE: Duration = Duration::from_secs(50);
+/// How long a new target, or a manager that has just started, waits for the first result.
+const START_GRACE: Duration = Duration::from_secs(60);
+
+words! {
+    /// Why an agent gives a target no state.
+    pub enum Blindness {
+        Away = "away",
+        NoResults = "no results",
+        Exhausted = "exhausted",
+        CannotProbe = "cannot probe",
+        NoNameServer = "no name server",
+        NoNetwork = "no network",
+        Undecided = "undecided",
+        NoQuorum = "no quorum",
+    }
+}
+
+impl Blindness {
+    /// Returns the cause in words, to follow "agent NAME cannot check TARGETS: ".
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Blindness::Away => "it is away",
+            Blindness::NoResults => "no results arrive from it",
+            Blindness::Exhausted => "its host is out of file descriptors, ports or memory",
+            Blindness::CannotProbe => "the probe fails on its own side",
+            Blindness::NoNameServer => "no name server answers",
+            Blindness::NoNetwork => "its network is down",
+            Blindness::Undecided => "its results decide nothing",
+            Blindness::NoQuorum => "its probes fail, but too few agents report to meet down_when",
+        }
+    }
+}
+
+/// What became of the latest probe that was due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LatestProbe {
+    /// There is no result, or it is too old.
+    Missing,
+    /// The agent's host lacked the resources for it.
+    Skipped,
+    /// The result says something about the target, good or bad.
+    Usable,
+    /// The agent can't or may not make this probe.
+    OwnError,
+    Unresolved,
+    NoNetwork,
+}
+
+/// What the manager knows about one agent's view of a target that has no state.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Evidence {
+    /// The state that this agent alone gives the target.
+    pub state: State,
+    pub latest: LatestProbe,
+    pub is_away: bool,
+    pub is_uplink_down: bool,
+    /// When the target lost its state.
+    pub lost_at: Wall,
+    /// When the agent was asked to probe the target with its current settings.
+    pub started_at: Wall,
+    /// When the latest result arrived, and when it goes stale.
+    pub result_at: Wall,
+    pub stale_at: Wall,
+    /// When the agent last came back after an interruption, or the manager woke from sleep.
+    pub resumed_at: Wall,
+    /// When the latest result of a backlog arrived, if the agent is catching up.
+    pub backlog_at: Option<Wall>,
+    pub interval: Duration,
+    pub timeout: Duration,
+    /// How long a new target may take to yield its first result.
+    pub first_within: Duration,
+    pub down_after: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Diagnosis {
+    pub cause: Blindness,
+    /// The time from which the cause is no longer excused, unless results arrive.
+    pub due: Wall,
+}
+
+/// Returns why an agent gives a target no state. `None` means that it does give one.
+pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
+    let cause = cause(evidence)?;
+    let due = excused_until(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
+    Some(Diagnosis { cause, due })
+}
+
+fn cause(evidence: &Evidence) -> Option<Blindness> {
+    if matches!(evidence.state, State::Up | State::Slow | State::Unreachable) {
+        return None;
+    }
+    let cause = match evidence.latest {
+        _ if evidence.is_away => Blindness::Away,
+        LatestProbe::Missing => Blindness::NoResults,
+        LatestProbe::Skipped => Blindness::Exhausted,
+        LatestProbe::OwnError => Blindness::CannotProbe,
+        _ if evidence.is_uplink_down => Blindness::NoNetwork,
+        LatestProbe::Unresolved => Blindness::NoNameServer,
+        LatestProbe::NoNetwork => Blindness::NoNetwork,
+        LatestProbe::Usable if evidence.state == State::Down => Blindness::NoQuorum,
+        LatestProbe::Usable => Blindness::Undecided,
+    };
+    Some(cause)
+}
+
+fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
+    let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
+    // Targets that were added together are first probed within this time of each other.
+    let first_result = evidence.started_at.after(evidence.first_within);
+    match cause {
+        Blindness::Away | Blindness::NoQuorum => Wall(0),
+        Blindness::CannotProbe => first_result,
+        Blindness::Exhausted => first_result.max(backlog),
+        Blindness::NoResults => {
+            let started = evidence.started_at.after(START_GRACE);
+            let slow_start = first_result.after(START_GRACE / 2);
+            let resumed = evidence.resumed_at.after(evidence.interval + RESULT_GRACE);
+            let overdue = evidence.stale_at.max(evidence.result_at.after(RESULT_GRACE));
+            started.max(slow_start).max(resumed).max(overdue).max(backlog)
+        }
+        Blindness::NoNetwork if evidence.is_uplink_down => evidence.lost_at.after(RESULT_GRACE),
+        Blindness::NoNameServer => {
+            let next_probe = evidence.resumed_at.after(evidence.interval);
+            evidence.lost_at.max(next_probe).after(RESULT_GRACE)
+        }
+        Blindness::NoNetwork | Blindness::Undecided => {
+            let probes = evidence.interval.saturating_mul(evidence.down_after) + evidence.timeout;
+            let from = evidence.lost_at.max(evidence.started_at).max(evidence.resumed_at);
+            from.after(probes + RESULT_GRACE)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: u64) -> Wall {
+        Wall(second * 1000)
+    }
+
+    /// A target that is probed every ten seconds, and has had no result since second 1000.
+    fn stale() -> Evidence {
+        Evidence {
+            state: State::Stale,
+            latest: LatestProbe::Missing,
+            is_away: false,
+            is_uplink_down: false,
+            lost_at: at(1030),
+            started_at: at(0),
+            result_at: at(1000),
+            stale_at: at(1030),
+            resumed_at: at(0),
+            backlog_at: None,
+            interval: Duration::from_secs(10),
+            timeout: Duration::from_secs(3),
+            first_within: Duration::from_secs(13),
+            down_after: 3,
+        }
+    }
+
+    #[test]
+    fn each_cause_is_excused_for_a_limited_time() {
+        use Blindness::*;
+        let unknown = |latest| Evidence { state: State::Unknown, latest, ..stale() };
+        let failing = Evidence { state: State::Down, ..unknown(LatestProbe::Usable) };
+        for (evidence, cause, due) in [
+            (stale(), NoResults, 1050),
+            (Evidence { started_at: at(1030), ..stale() }, NoResults, 1090),
+            (Evidence { resumed_at: at(1100), ..stale() }, NoResults, 1160),
+            (Evidence { backlog_at: Some(at(2000)), ..stale() }, NoResults, 2050),
+            (Evidence { is_away: true, ..stale() }, Away, 1035),
+            (Evidence { latest: LatestProbe::Skipped, ..stale() }, Exhausted, 1035),
+            (unknown(LatestProbe::OwnError), CannotProbe, 1035),
+            (unknown(LatestProbe::Unresolved), NoNameServer, 1080),
+            (unknown(LatestProbe::NoNetwork), NoNetwork, 1113),
+            (unknown(LatestProbe::Usable), Undecided, 1113),
+            (failing, NoQuorum, 1035),
+            (Evidence { is_uplink_down: true, ..failing }, NoNetwork, 1080),
+        ] {
+            let expected = Diagnosis { cause, due: at(due) };
+            assert_eq!(diagnose(&evidence), Some(expected), "{evidence:?}");
+        }
+        assert_eq!(diagnose(&Evidence { state: State::Unreachable, ..failing }), None);
+    }
+}
