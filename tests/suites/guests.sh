@@ -90,6 +90,7 @@ targets() {
     target mariadb user 3306 ',"script":{"preset":"mysql","user":"probe"}'
     target mariadb often 3306 ',"script":"mysql"' 100ms
     ways postgresql 5432 postgres trusted
+    target postgresql user 5432 ',"script":{"preset":"postgres","user":"probe"}'
     ways postfix 587 smtp trusted
     # It greets strangers after six seconds.
     ways postscreen 25 smtp trusted 10s

@@ -90,6 +90,8 @@ with() { echo "-key $dir/$1.key -cert $dir/$1.crt"; }
     server 'TLS 1.2 and an ECDSA certificate' 'yes|yes|yes|yes' -tls1_2 $(with ecdsa)
     server 'TLS 1.2 with AES-256-GCM only' 'yes|yes|yes|yes' -tls1_2 -cipher ECDHE-RSA-AES256-GCM-SHA384 $(with rsa)
     server 'TLS 1.2 with AES-CBC only' 'yes|yes|no|no' -tls1_2 -cipher ECDHE-RSA-AES128-SHA $(with rsa)
+    server 'TLS 1.2 that prefers AES-CBC' 'yes|yes|yes|yes' -tls1_2 -serverpref -cipher ECDHE-RSA-AES128-SHA:ECDHE-RSA-AES128-GCM-SHA256 $(with rsa)
+    server 'TLS 1.2 with AES-CBC and SHA-384 only' 'yes|yes|no|no' -tls1_2 -cipher ECDHE-RSA-AES256-SHA384 $(with rsa)
     server 'TLS 1.2, client certificate required' 'yes|yes|no|no' -tls1_2 -Verify 1 -CAfile "$dir/root.crt" $(with rsa)
     server 'TLS 1.3 only' 'yes|yes|yes|yes' -tls1_3 $(with rsa)
     server 'AES-128-GCM only' 'yes|yes|yes|yes' -ciphersuites TLS_AES_128_GCM_SHA256 $(with rsa)
