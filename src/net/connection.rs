@@ -1,5 +1,7 @@
-//! A connection on which somebody talks to a server, in clear or inside TLS. Each call ends at the
-//! stream's deadline. It remembers what it needs to leave the server properly.
+//! A client's connection to a server, in plain text or inside TLS.
+//!
+//! Every call ends by the stream's deadline. The connection watches its own traffic, so that it can
+//! later be closed the way the server's protocol expects.
 
 use std::cell::Cell;
 use std::io::{self, Read, Write};
@@ -7,23 +9,24 @@ use std::sync::{Mutex, OnceLock};
 
 use super::trust_cache;
 use crate::base::crypto::hmac_sha256;
+use crate::base::error::plain;
 use crate::model::script::CertRule;
-use crate::model::{Failure, Tls};
+use crate::model::{Certificate, Failure, FailureKind, Tls, Trust};
+use crate::net::dial::why_of;
 use crate::net::graceful_close::GracefulClose;
 use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
-use crate::probe::tcp::judge_tls;
 use crate::sys::clock;
 use crate::sys::files;
 
-/// Most bytes taken by one read in clear.
+/// Maximum number of bytes returned by one read without TLS.
 const READ_BYTES: usize = 4096;
 
 #[derive(Debug)]
 pub struct Connection {
     pub stream: TimedStream,
     pub leave: GracefulClose,
-    /// The server's own, if it has shown one.
+    /// The server's certificate in DER; empty if it has sent none.
     pub certificate: Vec<u8>,
     /// What the client offers when TLS starts.
     pub(crate) offer: Offer,
@@ -44,8 +47,10 @@ impl Connection {
         }
     }
 
-    /// Begins TLS with this host; empty: any. Also returns what the server says about itself. `wants_proof`:
-    /// it has to prove that its certificate is its own.
+    /// Starts TLS with `host`, or with any host if that is empty. With `wants_proof`, the server must
+    /// prove that it has the key of its certificate.
+    ///
+    /// The version, cipher and certificate are returned even if the handshake then fails.
     pub fn begin(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
         let seed = match seed() {
             Ok(seed) => seed,
@@ -68,7 +73,7 @@ impl Connection {
         (seen, session.map(|session| self.tls = Some(Box::new(session))))
     }
 
-    /// Begins TLS with this host, and with nobody else: nothing may be said before that.
+    /// Starts TLS, and fails unless the server has a trusted certificate for `host`.
     pub fn begin_trusted(&mut self, host: &str) -> Result<(), Failure> {
         let (seen, handshake) = self.begin(host, true);
         judge_tls(seen.as_ref(), handshake, CertRule::Trusted, false)
@@ -82,12 +87,12 @@ impl Connection {
         }
     }
 
-    /// What comes next; empty at the end.
+    /// Reads the next bytes. An empty result means that the server has closed the connection.
     pub fn hear(&mut self) -> io::Result<Vec<u8>> {
         let bytes = match &mut self.tls {
             Some(tls) => tls.read(&mut self.stream)?,
             None => {
-                // Not on the stack: that would cost each of many waiting threads a page.
+                // A buffer on the stack would cost every waiting thread another page of memory.
                 let mut bytes = vec![0; READ_BYTES];
                 let count = self.stream.read(&mut bytes)?;
                 bytes.truncate(count);
@@ -98,28 +103,136 @@ impl Connection {
         Ok(bytes)
     }
 
-    /// Says that nothing more will be sent, first inside TLS.
+    /// Shuts down the sending side, after a `close_notify` alert if TLS is active.
     pub fn end(&mut self) -> io::Result<()> {
         if let Some(tls) = &mut self.tls {
-            // Whether it arrives changes nothing.
+            // The connection ends whether or not the alert can be sent.
             let _ = tls.close(&mut self.stream);
         }
         self.stream.end_writing()
     }
 }
 
-/// Random bytes for one connection. Only the first come from the system, as some systems take long.
+/// Returns random bytes for one connection. They are derived from a secret that is read from the
+/// operating system only once, because that is slow on some systems.
 fn seed() -> io::Result<[u8; 32]> {
-    static FIRST: OnceLock<[u8; 32]> = OnceLock::new();
+    static SECRET: OnceLock<[u8; 32]> = OnceLock::new();
     static COUNT: Mutex<u64> = Mutex::new(0);
-    let first = match FIRST.get() {
-        Some(first) => first,
+    let secret = match SECRET.get() {
+        Some(secret) => secret,
         None => {
             let fresh = files::secret().map_err(|error| io::Error::other(error.to_string()))?;
-            FIRST.get_or_init(|| fresh)
+            SECRET.get_or_init(|| fresh)
         }
     };
-    let mut count = COUNT.lock().expect("count of connections");
+    let mut count = COUNT.lock().expect("connection counter lock poisoned");
     *count += 1;
-    Ok(hmac_sha256(first, &count.to_be_bytes()))
+    Ok(hmac_sha256(secret, &count.to_be_bytes()))
+}
+
+/// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
+///
+/// If nothing is to be sent or read inside TLS (`is_last`), it is enough to have seen the certificate
+/// of a server that this client can't complete a handshake with.
+pub(crate) fn judge_tls(
+    details: Option<&Tls>,
+    handshake: io::Result<()>,
+    rule: CertRule,
+    is_last: bool,
+) -> Result<(), Failure> {
+    let certificate = details.and_then(|details| details.certificate.as_ref());
+    if let Some(certificate) = certificate {
+        check_certificate(certificate, rule)?;
+    }
+
+    let Err(error) = handshake else {
+        if rule != CertRule::Warn && certificate.is_none() {
+            let text = "its certificate can't be read".to_string();
+            return Err(Failure { why: FailureKind::Unsupported, text });
+        }
+        return Ok(());
+    };
+
+    let mut failure = broken("TLS", &error);
+    // Anybody can present a copied certificate, so `trusted` needs a complete handshake.
+    let is_certificate_usable = certificate.is_some() && rule != CertRule::Trusted;
+    if is_certificate_usable && failure.why == FailureKind::Unsupported {
+        if is_last {
+            return Ok(());
+        }
+        failure.text.push_str("; without a script its certificate is checked");
+    }
+    Err(failure)
+}
+
+fn check_certificate(certificate: &Certificate, rule: CertRule) -> Result<(), Failure> {
+    let (why, problem) = match (rule, certificate.flaw, certificate.trust) {
+        (CertRule::Warn, ..) => return Ok(()),
+        (_, Some(flaw), _) => (FailureKind::Mismatch, flaw.about()),
+        (CertRule::Required, ..) | (_, _, None | Some(Trust::Trusted)) => return Ok(()),
+        (_, _, Some(trust)) if trust.is_unclear() => (FailureKind::Unsupported, trust.about()),
+        (_, _, Some(trust)) => (FailureKind::Mismatch, trust.about()),
+    };
+    Err(Failure { why, text: format!("its certificate {problem}") })
+}
+
+/// Converts an I/O error during `operation`, such as "read", into a probe's failure.
+pub fn broken(operation: &str, error: &io::Error) -> Failure {
+    let why = why_of(error);
+    let cause = match why {
+        FailureKind::Timeout => "timed out".to_string(),
+        _ => plain(&error.to_string()),
+    };
+    Failure { why, text: format!("{operation}: {cause}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind;
+
+    use super::*;
+    use crate::model::{Flaw, Wall};
+
+    #[test]
+    fn tls_results_depend_on_handshake_and_certificate() {
+        let ended = |kind: Option<ErrorKind>| kind.map_or(Ok(()), |kind| Err(kind.into()));
+        let (lacks, broken) = (Some(ErrorKind::Unsupported), Some(ErrorKind::InvalidData));
+        let (warn, required, trusted) = (CertRule::Warn, CertRule::Required, CertRule::Trusted);
+        let (none, good) = (None, Some((None, Trust::Trusted)));
+        let bad = Some((Some(Flaw::Expired), Trust::Trusted));
+        let (own, alone) = (Some((None, Trust::SelfSigned)), Some((None, Trust::NoAuthorities)));
+        for (kind, certificate, rule, is_last, why) in [
+            (None, good, warn, false, None),
+            (None, bad, warn, false, None),
+            (None, bad, required, false, Some(FailureKind::Mismatch)),
+            (None, none, warn, false, None),
+            (None, none, required, false, Some(FailureKind::Unsupported)),
+            (lacks, good, required, true, None),
+            (lacks, good, warn, false, Some(FailureKind::Unsupported)),
+            (lacks, bad, required, true, Some(FailureKind::Mismatch)),
+            (lacks, none, warn, true, Some(FailureKind::Unsupported)),
+            (broken, good, warn, true, Some(FailureKind::Mismatch)),
+            (None, own, required, false, None),
+            (None, own, trusted, false, Some(FailureKind::Mismatch)),
+            (None, alone, trusted, false, Some(FailureKind::Unsupported)),
+            (None, bad, trusted, false, Some(FailureKind::Mismatch)),
+            (None, good, trusted, false, None),
+            (None, none, trusted, false, Some(FailureKind::Unsupported)),
+            // The server did not prove that its certificate is its own.
+            (lacks, good, trusted, true, Some(FailureKind::Unsupported)),
+        ] {
+            let certificate = certificate.map(|(flaw, trust)| Certificate {
+                until: Wall(0),
+                from: None,
+                issuer: String::new(),
+                flaw,
+                trust: Some(trust),
+            });
+            let (version, cipher) = (String::new(), String::new());
+            let seen = Tls { version, cipher, certificate };
+            let judged = judge_tls(Some(&seen), ended(kind), rule, is_last);
+            let case = format!("{kind:?} {seen:?} {rule} {is_last}");
+            assert_eq!(judged.err().map(|failure| failure.why), why, "{case}");
+        }
+    }
 }

@@ -1,5 +1,78 @@
 //! The kinds of check, one module each, and the schedule that decides when they run.
+//!
+//! `run` is the only function that dispatches on [`CheckKind`]. The schedule, spool, link, timelines
+//! and alerts see only the [`Sample`] that it returns. A new kind needs a variant of that enum, a module
+//! here with a `run` function, an arm in the match below, and its keys in the configuration.
 
 pub mod network_state;
 pub mod schedule;
 pub mod tcp;
+
+use crate::base::text::cut;
+use crate::base::units::Reach;
+use crate::model::{CheckKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, micros};
+use crate::net::resolve::Resolver;
+use crate::sys::clock;
+
+/// Everything that a check of any kind needs for one probe.
+#[derive(Clone, Copy)]
+pub(crate) struct ProbeRequest<'a> {
+    pub resolver: &'a Resolver,
+    /// The addresses that this agent may contact.
+    pub reach: &'a Reach,
+    pub target: &'a Target,
+    /// The number of extra attempts that are allowed now, which may be fewer than the target's.
+    pub retries: u32,
+    /// The scheduled start, from which lateness is measured.
+    pub due: Mono,
+    /// The target has not been probed before.
+    pub is_first: bool,
+}
+
+/// Runs one probe of the target's kind, and blocks until its result is known.
+///
+/// Other code draws conclusions from these fields of the result, so every kind must set them alike:
+///
+/// - A failure of the kind `Local` or `Unsupported` makes the target unknown. Any other makes it down.
+/// - `Timeout` or `Unreachable`, with `tries` above zero and no connection, means that nothing
+///   responded. The agent then checks its own network before it blames the target.
+/// - `addr` is the address that was probed, if the target has a host name.
+///
+/// # Errors
+///
+/// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. A
+/// target that is down is a successful probe with a failed [`Sample`].
+pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
+    let kind = &request.target.kind;
+    let mut sample = match kind {
+        CheckKind::Tcp => tcp::run(request)?,
+    };
+
+    // Managers estimate packet loss from the connect time, which is only valid for TCP.
+    if !kind.uses_tcp() {
+        sample.phases.connect = None;
+    }
+    if let Some(failure) = &mut sample.failure {
+        let len = cut(&failure.text, TEXT_LEN_MAX).len();
+        failure.text.truncate(len);
+    }
+    Ok(sample)
+}
+
+/// Returns a successful result without attempts, for a probe that starts now and was due at `due`.
+/// The check fills in what it finds.
+fn start_sample(target: &Target, due: Mono) -> Sample {
+    Sample {
+        target: target.name.clone(),
+        at: clock::wall(),
+        us: 0,
+        phases: Phases::default(),
+        failure: None,
+        network: None,
+        tries: 0,
+        late_us: micros(clock::mono().since(due)),
+        addr: None,
+        slow_addr: None,
+        tls: None,
+    }
+}

@@ -15,11 +15,11 @@ use crate::base::error::Result;
 use crate::base::units::{Distance, Reach};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
-use crate::model::{Mono, Sample, Target, micros};
+use crate::model::{Mono, Sample, Target};
 use crate::net::resolve::Resolver;
 use crate::probe::network_state::Network;
 use crate::probe::schedule::{Job, Schedule};
-use crate::probe::tcp;
+use crate::probe::{self, ProbeRequest};
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::{self, lock};
@@ -110,7 +110,7 @@ impl Probing {
     }
 
     /// The first of the next `count` ticks for which no idle worker wakes.
-    fn unattended(&self, count: usize) -> Option<Mono> {
+    fn unattended(&mut self, count: usize) -> Option<Mono> {
         let awake = |at| self.idle.iter().filter(|wakes| **wakes <= at).count();
         let mut ticks = self.schedule.next_two().take(count).zip(0..);
         ticks.find(|(at, others)| awake(*at) <= *others).map(|(at, _)| at)
@@ -165,13 +165,16 @@ impl Prober {
 
     fn work(self: &Arc<Prober>) {
         while let Some(job) = self.next_job() {
-            let (resolver, reach) = (&self.resolver, &self.reach);
-            match tcp::tcp(resolver, reach, &job.target, job.retries, job.due) {
-                Ok((mut sample, visit)) => {
-                    let visit = visit.map(|v| if job.is_first { v.as_stranger() } else { v });
-                    sample.phases.close = visit.map(|v| micros(v.leave(job.target.interval)));
-                    self.done(&job, sample);
-                }
+            let request = ProbeRequest {
+                resolver: &self.resolver,
+                reach: &self.reach,
+                target: &job.target,
+                retries: job.retries,
+                due: job.due,
+                is_first: job.is_first,
+            };
+            match probe::run(request) {
+                Ok(sample) => self.done(&job, sample),
                 Err(text) => self.missed(&job, &text),
             }
         }

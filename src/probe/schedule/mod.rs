@@ -175,10 +175,14 @@ impl Schedule {
         self.due.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Returns the two earliest due times, in order.
-    pub fn next_two(&self) -> impl Iterator<Item = Mono> {
-        let mut ticks = self.due.iter().map(|tick| tick.0.0);
-        ticks.next().into_iter().chain(ticks.take(2).min())
+    /// Returns the two earliest due times, in order. It needs `&mut self` because a heap reveals its
+    /// second entry only while the first is taken out.
+    pub fn next_two(&mut self) -> impl Iterator<Item = Mono> + use<> {
+        let first = self.next_at();
+        let taken = self.due.pop();
+        let second = self.next_at();
+        self.due.extend(taken);
+        first.into_iter().chain(second)
     }
 
     /// Takes the events that have to be recorded.

@@ -11,16 +11,15 @@ pub mod script_runner;
 use std::io;
 use std::time::Duration;
 
-pub use crate::net::connection::Connection;
+pub use crate::net::connection::{Connection, broken};
 pub use interactive::Call;
 pub use open_connection::OpenConnection;
 
-use crate::base::text::cut;
+use super::{ProbeRequest, start_sample};
 use crate::base::units::Reach;
 use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls};
-use crate::model::{
-    Failure, FailureKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, Tls, Trust, Want, micros,
-};
+use crate::model::{Failure, FailureKind, Mono, Sample, Target, Want, micros};
+use crate::net::connection::judge_tls;
 use crate::net::dial::{dial, why_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
@@ -31,6 +30,19 @@ use crate::sys::clock;
 /// The part of the default script timeout that connecting may take, so that a host that is switched
 /// off is noticed as quickly as it is without a script.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Runs a scheduled probe, and closes its connection gracefully.
+pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
+    let ProbeRequest { resolver, reach, target, retries, due, is_first } = request;
+    let (mut sample, connection) = tcp(resolver, reach, target, retries, due)?;
+    if let Some(mut connection) = connection {
+        if is_first {
+            connection = connection.as_stranger();
+        }
+        sample.phases.close = Some(micros(connection.leave(target.interval)));
+    }
+    Ok(sample)
+}
 
 /// Probes a TCP target, with up to `retries` extra attempts, if `reach` allows its address.
 ///
@@ -50,24 +62,24 @@ pub fn tcp(
     due: Mono,
 ) -> Result<(Sample, Option<OpenConnection>), String> {
     let started = clock::mono();
-    let (sample, visit) = once(resolver, reach, target, retries, due)?;
+    let (sample, open) = once(resolver, reach, target, retries, due)?;
     if sample.tries == 0 {
-        return Ok((sample, visit));
+        return Ok((sample, open));
     }
 
     // Only a failed probe waits for the name server.
-    let has_failed = !sample.ok() || visit.is_none();
+    let has_failed = !sample.ok() || open.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
     if !resolver.wait_for_move(&target.address, started, until, has_failed) {
-        return Ok((sample, visit));
+        return Ok((sample, open));
     }
 
-    if let Some(visit) = visit {
-        visit.as_stranger().leave(target.interval);
+    if let Some(open) = open {
+        open.as_stranger().leave(target.interval);
     }
-    let (second, visit) = once(resolver, reach, target, retries, clock::mono())?;
-    Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, visit))
+    let (second, open) = once(resolver, reach, target, retries, clock::mono())?;
+    Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, open))
 }
 
 /// Like [`tcp`], but uses the addresses that the resolver has now, and ends within the target's
@@ -84,29 +96,29 @@ pub fn once(
 ) -> Result<(Sample, Option<OpenConnection>), String> {
     let probe = Probe { resolver, reach, target, due, started: clock::mono() };
     let offer = legacy_tls::first_offer(target);
-    let (mut sample, mut visit) = probe.attempt(retries, offer)?;
+    let (mut sample, mut open) = probe.attempt(retries, offer)?;
     if offer == Offer::Full {
         if !sample.ok() {
             legacy_tls::forget(target);
         }
-        return Ok((sample, visit));
+        return Ok((sample, open));
     }
 
     // The server has ended this connection, so it needs no graceful close.
-    if visit.take_if(|visit| visit.line.is_offer_refused).is_none() {
-        return Ok((sample, visit));
+    if open.take_if(|open| open.line.is_offer_refused).is_none() {
+        return Ok((sample, open));
     }
-    let (second, visit) = probe.attempt(0, Offer::Full)?;
+    let (second, open) = probe.attempt(0, Offer::Full)?;
     let tries = sample.tries + second.tries;
     // Without a second connection, the refusal is all that is known about the server.
-    if visit.is_some() {
+    if open.is_some() {
         sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
     }
     sample.tries = tries;
     if sample.ok() {
         legacy_tls::remember(target);
     }
-    Ok((sample, visit))
+    Ok((sample, open))
 }
 
 /// What the connections of one probe have in common.
@@ -127,7 +139,7 @@ impl Probe<'_> {
         offer: Offer,
     ) -> Result<(Sample, Option<OpenConnection>), String> {
         let target = self.target;
-        let at = clock::wall();
+        let mut sample = start_sample(target, self.due);
         let began = clock::mono();
         let deadline = self.started.after(target.timeout);
         let connect_deadline = began.after(connect_timeout(target)).min(deadline);
@@ -149,29 +161,16 @@ impl Probe<'_> {
             dialled.require_proof_of_closed_port();
         }
 
-        let has_host_name = target.address.literal().is_none();
-        let mut sample = Sample {
-            target: target.name.clone(),
-            at,
-            us: 0,
-            phases: Phases {
-                dns: dialled.dns.map(micros),
-                connect: dialled.connect.map(micros),
-                ..Phases::default()
-            },
-            failure: None,
-            tries: dialled.tries,
-            late_us: micros(self.started.since(self.due)),
-            addr: if has_host_name { dialled.addr.map(Box::new) } else { None },
-            network: None,
-            slow_addr: dialled.slow.map(Box::new),
-            tls: None,
-        };
+        sample.phases.dns = dialled.dns.map(micros);
+        sample.phases.connect = dialled.connect.map(micros);
+        sample.tries = dialled.tries;
+        sample.slow_addr = dialled.slow.map(Box::new);
+        if target.address.literal().is_none() {
+            sample.addr = dialled.addr.map(Box::new);
+        }
         let (connection, failure) = check(dialled.outcome, target, offer, deadline, &mut sample);
         sample.us = micros(clock::mono().since(began).saturating_sub(dialled.paused));
-        if let Some(Failure { why, text }) = failure {
-            sample.failure = Some(Failure { why, text: cut(&text, TEXT_LEN_MAX).to_string() });
-        }
+        sample.failure = failure;
 
         let (Some(connection), Some(addr)) = (connection, dialled.addr) else {
             return Ok((sample, None));
@@ -338,64 +337,13 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
     }
 }
 
-/// Judges a handshake by the certificate and by how it ended. When nothing is to be said inside
-/// (`is_last`), it need not succeed: the certificate is enough.
-pub(crate) fn judge_tls(
-    seen: Option<&Tls>,
-    handshake: io::Result<()>,
-    rule: CertRule,
-    is_last: bool,
-) -> Result<(), Failure> {
-    let certificate = seen.and_then(|seen| seen.certificate.as_ref());
-    let trust = certificate.and_then(|certificate| certificate.trust);
-    let trust = trust.filter(|trust| rule == CertRule::Trusted && *trust != Trust::Trusted);
-    let flaw = certificate.and_then(|certificate| certificate.flaw);
-    let flaw =
-        flaw.filter(|_| rule != CertRule::Warn).map(|flaw| (FailureKind::Mismatch, flaw.about()));
-    let why = |trust: Trust| {
-        if trust.is_unclear() { FailureKind::Unsupported } else { FailureKind::Mismatch }
-    };
-    match (handshake, flaw.or(trust.map(|trust| (why(trust), trust.about())))) {
-        (_, Some((why, about))) => Err(Failure { why, text: format!("its certificate {about}") }),
-        (Err(error), _) => {
-            let failure = broken("TLS", &error);
-            match certificate {
-                // Whoever just repeats a certificate gets as far.
-                _ if rule == CertRule::Trusted => Err(failure),
-                Some(_) if failure.why == FailureKind::Unsupported && is_last => Ok(()),
-                Some(_) if failure.why == FailureKind::Unsupported => {
-                    let text =
-                        format!("{}; without a script its certificate is checked", failure.text);
-                    Err(Failure { text, ..failure })
-                }
-                _ => Err(failure),
-            }
-        }
-        (Ok(()), _) if rule != CertRule::Warn && certificate.is_none() => {
-            let text = "its certificate can't be read".to_string();
-            Err(Failure { why: FailureKind::Unsupported, text })
-        }
-        (Ok(()), _) => Ok(()),
-    }
-}
-
-/// The failure of a connection that broke while doing this.
-pub fn broken(doing: &str, error: &io::Error) -> Failure {
-    let why = why_of(error);
-    let cause = match why {
-        FailureKind::Timeout => "timed out".to_string(),
-        _ => crate::base::error::plain(&error.to_string()),
-    };
-    Failure { why, text: format!("{doing}: {cause}") }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::script::Step;
-    use crate::model::{Certificate, Flaw, ProbeSettings, Trust, Wall};
+    use crate::model::script::{Expect, Step};
+    use crate::model::{ProbeSettings, TEXT_LEN_MAX};
     use crate::net::dial::RETRY_PAUSE;
-    use std::io::{ErrorKind, Read, Write};
+    use std::io::{Read, Write};
     use std::net::TcpListener;
 
     fn target(port: u16) -> Target {
@@ -450,49 +398,6 @@ mod tests {
         }
     }
 
-    #[test]
-    fn tls_results_depend_on_handshake_and_certificate() {
-        let ended = |kind: Option<ErrorKind>| kind.map_or(Ok(()), |kind| Err(kind.into()));
-        let (lacks, broken) = (Some(ErrorKind::Unsupported), Some(ErrorKind::InvalidData));
-        let (warn, required, trusted) = (CertRule::Warn, CertRule::Required, CertRule::Trusted);
-        let (none, good) = (None, Some((None, Trust::Trusted)));
-        let bad = Some((Some(Flaw::Expired), Trust::Trusted));
-        let (own, alone) = (Some((None, Trust::SelfSigned)), Some((None, Trust::NoAuthorities)));
-        for (kind, certificate, rule, is_last, why) in [
-            (None, good, warn, false, None),
-            (None, bad, warn, false, None),
-            (None, bad, required, false, Some(FailureKind::Mismatch)),
-            (None, none, warn, false, None),
-            (None, none, required, false, Some(FailureKind::Unsupported)),
-            (lacks, good, required, true, None),
-            (lacks, good, warn, false, Some(FailureKind::Unsupported)),
-            (lacks, bad, required, true, Some(FailureKind::Mismatch)),
-            (lacks, none, warn, true, Some(FailureKind::Unsupported)),
-            (broken, good, warn, true, Some(FailureKind::Mismatch)),
-            (None, own, required, false, None),
-            (None, own, trusted, false, Some(FailureKind::Mismatch)),
-            (None, alone, trusted, false, Some(FailureKind::Unsupported)),
-            (None, bad, trusted, false, Some(FailureKind::Mismatch)),
-            (None, good, trusted, false, None),
-            (None, none, trusted, false, Some(FailureKind::Unsupported)),
-            // The server did not prove that its certificate is its own.
-            (lacks, good, trusted, true, Some(FailureKind::Unsupported)),
-        ] {
-            let certificate = certificate.map(|(flaw, trust)| Certificate {
-                until: Wall(0),
-                from: None,
-                issuer: String::new(),
-                flaw,
-                trust: Some(trust),
-            });
-            let (version, cipher) = (String::new(), String::new());
-            let seen = Tls { version, cipher, certificate };
-            let judged = judge_tls(Some(&seen), ended(kind), rule, is_last);
-            let case = format!("{kind:?} {seen:?} {rule} {is_last}");
-            assert_eq!(judged.err().map(|failure| failure.why), why, "{case}");
-        }
-    }
-
     /// `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA`, which the client can't use.
     const CBC_SUITE: [u8; 2] = [0xc0, 0x13];
 
@@ -540,6 +445,31 @@ mod tests {
             assert_eq!(sample.tries as usize, offers.len());
             assert_eq!(sample.failure.map(|failure| failure.why), why, "{has_certificate}");
         }
+    }
+
+    #[test]
+    fn a_scheduled_probe_closes_its_connection_and_limits_the_failure_text() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut target = target(listener.local_addr().unwrap().port());
+        let expect = Expect { start: vec![vec![1; 80]], ..Expect::default() };
+        target.script.steps.push(Step::Expect(expect));
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.write_all(&[2; 80]).unwrap();
+            stream.read_to_end(&mut Vec::new())
+        });
+        let request = ProbeRequest {
+            resolver: &Resolver::default(),
+            reach: &Reach::default(),
+            target: &target,
+            retries: 0,
+            due: clock::mono(),
+            is_first: true,
+        };
+        let sample = crate::probe::run(request).unwrap();
+        assert!(sample.phases.connect.is_some() && sample.phases.close.is_some());
+        assert_eq!(sample.failure.unwrap().text.len(), TEXT_LEN_MAX);
+        server.join().unwrap().unwrap();
     }
 
     #[test]
