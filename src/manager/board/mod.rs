@@ -150,6 +150,15 @@ impl Board {
         }
     }
 
+    /// Forgets that records of `epoch` after `seq` have arrived, so that the agent's current states
+    /// count again after it was restored from a snapshot.
+    pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
+        let Some(agent) = self.agent_mut(name) else { return };
+        if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {
+            agent.newest = Some((epoch, seq));
+        }
+    }
+
     /// Takes a new record of an agent. `manager_time` converts the agent's times.
     pub fn record(
         &mut self,

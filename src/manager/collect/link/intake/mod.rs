@@ -120,6 +120,9 @@ impl Intake {
             Message::Beat { at, status } => return self.beat(at, status),
             Message::Epoch(epoch) => self.epoch = Some(epoch),
             Message::Now { epoch, seq, targets } => {
+                if self.store.try_at().is_some() {
+                    link.rewind(epoch, seq);
+                }
                 let now = link.manager.now();
                 link.manager.board().now_message(&link.name, epoch, seq, &targets, now);
                 link.manager.bell.ring();
@@ -252,6 +255,18 @@ impl Intake {
 }
 
 impl Link {
+    /// Lets the board accept the records of `epoch` after `seq`, the agent's latest, once more.
+    ///
+    /// An agent that was restored from a snapshot reuses sequence numbers. Normally it then moves
+    /// to a new epoch, but that takes a comparison with the history. While the manager's disk
+    /// fails, there is none, and the board would ignore the new results as duplicates.
+    fn rewind(&self, epoch: Epoch, seq: u64) {
+        if let Some(last) = lock(&self.inner).judged.get_mut(&epoch) {
+            *last = seq.min(*last);
+        }
+        self.manager.board().rewind(&self.name, epoch, seq);
+    }
+
     /// Whether another manager has replaced the agent's configuration. Two that both take over would go
     /// on for ever.
     pub(super) fn is_replaced(&self, applied: Option<&Revision>) -> bool {

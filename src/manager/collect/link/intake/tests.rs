@@ -543,3 +543,34 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
     // A sync begins once there are 8 KiB, and takes two seconds.
     assert_eq!(acknowledged, [(71, 51), (123, 103)]);
 }
+
+#[test]
+fn the_board_follows_a_restored_agent_while_the_disk_fails() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    files::ensure_dir(Path::new(DATA)).unwrap();
+    let fleet = Path::new("/manager/fleet.json");
+    let text = r#"{"agents":[{"name":"attic","address":"127.0.0.1:1"}],
+        "targets":[{"name":"web","address":"192.0.2.1:80"}]}"#;
+    files::replace(fleet, text.as_bytes()).unwrap();
+    let name = "main".parse().unwrap();
+    let manager = SimManager::start(Path::new(DATA), &name, fleet, false, u64::MAX).unwrap();
+
+    let epoch = Epoch(0xf);
+    let send_results = |seqs: std::ops::RangeInclusive<u64>, at: Wall| {
+        let mut session = begin(&manager, "attic", 7);
+        let now = Message::Now { epoch, seq: seqs.start() - 1, targets: Vec::new() };
+        say(&mut session, &now).unwrap();
+        say(&mut session, &Message::Epoch(epoch)).unwrap();
+        for seq in seqs {
+            let mut line = String::new();
+            Record { seq, at, body: Body::Result(result(at, false)) }.write(&mut line);
+            session.hear(line.trim_end().as_bytes()).unwrap();
+        }
+        session.settle().unwrap();
+        session.end("closed");
+        manager.latest(&"attic".parse().unwrap())[0].1
+    };
+    assert_eq!(send_results(1..=50, Wall(1_000)), Wall(1_000));
+    disk::with(|disk| disk.fail(Path::new(DATA), Some((0, disk::Failing::Broken))));
+    assert_eq!(send_results(21..=22, Wall(2_000)), Wall(2_000));
+}
