@@ -23,78 +23,81 @@ pub struct Aes {
 impl Aes {
     /// Expands a key of 16 or 32 bytes.
     pub fn new(key: &[u8]) -> Aes {
-        let words = schedule(key);
-        let round = |words: &[u32]| {
-            let block = std::array::from_fn(|at| words[at / 4].to_le_bytes()[at % 4]);
-            sliced(&[block; BLOCKS])
-        };
-        Aes { rounds: words.chunks_exact(4).map(round).collect() }
+        let mut rounds = Vec::new();
+        for words in expand_key(key).chunks_exact(4) {
+            let block = std::array::from_fn(|index| words[index / 4].to_le_bytes()[index % 4]);
+            rounds.push(to_bitsliced(&[block; BLOCKS]));
+        }
+        Aes { rounds }
     }
 
     pub fn encrypt(&self, blocks: &[Block; BLOCKS]) -> [Block; BLOCKS] {
         let last = self.rounds.len() - 1;
-        let mut state = add(&sliced(blocks), &self.rounds[0]);
+        let mut state = add(&to_bitsliced(blocks), &self.rounds[0]);
         for key in &self.rounds[1..last] {
             state = add(&mix_columns(&substitute_and_shift(&state)), key);
         }
-        blocks_of(&add(&substitute_and_shift(&state), &self.rounds[last]))
+        from_bitsliced(&add(&substitute_and_shift(&state), &self.rounds[last]))
     }
 }
 
 /// Expands the key into the little-endian words of all round keys.
-fn schedule(key: &[u8]) -> Vec<u32> {
+fn expand_key(key: &[u8]) -> Vec<u32> {
     let word = |bytes: &[u8]| u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]);
     let mut words: Vec<u32> = key.chunks_exact(4).map(word).collect();
     let len = words.len();
     let mut constant = 1;
-    for at in len..4 * (len + 7) {
-        let mut word = words[at - 1];
-        if at % len == 0 {
+    for index in len..4 * (len + 7) {
+        let mut word = words[index - 1];
+        if index % len == 0 {
             word = substitute_word(word.rotate_right(8)) ^ constant;
             // With a 128-bit key, the last round constants overflow x^7 and must be reduced.
             constant = if constant == 0x80 { 0x1b } else { constant << 1 };
-        } else if at % len == 4 {
+        } else if index % len == 4 {
             word = substitute_word(word);
         }
-        words.push(words[at - len] ^ word);
+        words.push(words[index - len] ^ word);
     }
     words
 }
 
 fn substitute_word(word: u32) -> u32 {
-    transposed(&substitute(&transposed(&[word.into(), 0, 0, 0, 0, 0, 0, 0])))[0] as u32
+    transpose(&substitute(&transpose(&[word.into(), 0, 0, 0, 0, 0, 0, 0])))[0] as u32
 }
 
-fn sliced(blocks: &[Block; BLOCKS]) -> Sliced {
+fn to_bitsliced(blocks: &[Block; BLOCKS]) -> Sliced {
     std::array::from_fn(|row| {
-        transposed(&std::array::from_fn(|word| {
-            let byte = |at: usize| blocks[at % 2 * 8 + word][at / 2 * 4 + row];
+        transpose(&std::array::from_fn(|word| {
+            let byte = |index: usize| blocks[index % 2 * 8 + word][index / 2 * 4 + row];
             u64::from_le_bytes(std::array::from_fn(byte))
         }))
     })
 }
 
 /// Converts the bitsliced state back to blocks.
-fn blocks_of(state: &Sliced) -> [Block; BLOCKS] {
+fn from_bitsliced(state: &Sliced) -> [Block; BLOCKS] {
     let rows: [[[u8; 8]; 8]; 4] =
-        std::array::from_fn(|row| transposed(&state[row]).map(u64::to_le_bytes));
+        std::array::from_fn(|row| transpose(&state[row]).map(u64::to_le_bytes));
     std::array::from_fn(|block| {
-        std::array::from_fn(|at| rows[at % 4][block % 8][at / 4 * 2 + block / 8])
+        std::array::from_fn(|index| rows[index % 4][block % 8][index / 4 * 2 + block / 8])
     })
 }
 
 /// Transposes 8x8 bit matrices: in each byte position, bit `a` of word `b` is swapped with bit `b`
 /// of word `a`.
-fn transposed(words: &Slices) -> Slices {
-    let exchanged = |words: &Slices, by: usize, low: u64| -> Slices {
-        std::array::from_fn(|at| match at & by {
-            0 => words[at] & low | (words[at + by] & low) << by,
-            _ => words[at] & !low | words[at - by] >> by & low,
-        })
-    };
-    let words = exchanged(words, 1, 0x5555_5555_5555_5555);
-    let words = exchanged(&words, 2, 0x3333_3333_3333_3333);
-    exchanged(&words, 4, 0x0f0f_0f0f_0f0f_0f0f)
+fn transpose(words: &Slices) -> Slices {
+    let words = swap_bits(words, 1, 0x5555_5555_5555_5555);
+    let words = swap_bits(&words, 2, 0x3333_3333_3333_3333);
+    swap_bits(&words, 4, 0x0f0f_0f0f_0f0f_0f0f)
+}
+
+/// One step of the transposition: swaps groups of `width` bits between words that are `width`
+/// apart. `low` selects the lower group of each pair.
+fn swap_bits(words: &Slices, width: usize, low: u64) -> Slices {
+    std::array::from_fn(|index| match index & width {
+        0 => words[index] & low | (words[index + width] & low) << width,
+        _ => words[index] & !low | words[index - width] >> width & low,
+    })
 }
 
 fn add(a: &Sliced, b: &Sliced) -> Sliced {
@@ -117,7 +120,8 @@ fn mix_columns(state: &Sliced) -> Sliced {
         let [a, b, c, d, e, f, g, h] = sums[row];
         // Multiply by x, with x^8 = x^4 + x^3 + x + 1.
         let double = [h, a ^ h, b, c ^ h, d ^ h, e, f, g];
-        let (next, rest) = (&state[(row + 1) % 4], &sums[(row + 2) % 4]);
+        let next = &state[(row + 1) % 4];
+        let rest = &sums[(row + 2) % 4];
         std::array::from_fn(|bit| double[bit] ^ next[bit] ^ rest[bit])
     })
 }
@@ -206,7 +210,7 @@ mod tests {
             ("2b7e151628aed2a6abf7158809cf4f3c", "b6630ca6"),
             ("603deb1015ca71be2b73aef0857d77811f352c073b6108d72d9810a30914dff4", "706c631e"),
         ] {
-            let words = schedule(&bytes(key));
+            let words = expand_key(&bytes(key));
             assert_eq!(hex(&words[words.len() - 1].to_le_bytes()), last);
         }
     }
@@ -215,7 +219,7 @@ mod tests {
     fn blocks_do_not_depend_on_their_neighbours() {
         let aes = Aes::new(&noise(32, 1));
         let blocks: [Block; BLOCKS] =
-            std::array::from_fn(|at| noise(16, at as u32).try_into().expect("16 bytes"));
+            std::array::from_fn(|index| noise(16, index as u32).try_into().expect("16 bytes"));
         let encrypted = aes.encrypt(&blocks);
         for (block, encrypted) in blocks.into_iter().zip(encrypted) {
             assert_eq!(aes.encrypt(&[block; BLOCKS]), [encrypted; BLOCKS]);

@@ -33,13 +33,20 @@ pub fn labels(certificate: &[u8]) -> Option<[(&'static str, String); 4]> {
 fn format_name(name: &[u8]) -> String {
     let keys =
         [(5, "SERIALNUMBER"), (3, "CN"), (11, "OU"), (10, "O"), (7, "L"), (8, "ST"), (6, "C")];
-    let part = |(number, key): &(u8, &str)| {
-        let own = attributes(name).filter(|(kind, _)| **kind == [0x55, 4, *number]);
-        let texts = own.map(|(_, (_, value))| String::from_utf8_lossy(value).replace(',', "\\,"));
-        texts.map(|text| format!("{key}={text}")).collect::<Vec<_>>().join("+")
-    };
-    let parts = keys.iter().map(part).filter(|part| !part.is_empty());
-    parts.collect::<Vec<_>>().join(",")
+    let mut parts = Vec::new();
+    for (number, key) in keys {
+        let mut values = Vec::new();
+        for (oid, (_, value)) in attributes(name) {
+            if *oid == [0x55, 4, number] {
+                let escaped = String::from_utf8_lossy(value).replace(',', "\\,");
+                values.push(format!("{key}={escaped}"));
+            }
+        }
+        if !values.is_empty() {
+            parts.push(values.join("+"));
+        }
+    }
+    parts.join(",")
 }
 
 /// Returns every name in a certificate, with its GeneralName tag.
@@ -70,14 +77,15 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
         URI => {
             let at = name.windows(3).position(|bytes| bytes == b"://")?;
             let host = name[at + 3..].split(|byte| b":/".contains(byte)).next()?;
-            (!host.is_empty()).then(|| is_host(host, tree))
+            if host.is_empty() { None } else { Some(is_host(host, tree)) }
         }
         IP_ADDRESS => {
-            let (net, mask) = tree.split_at(tree.len() / 2);
-            let mut bits = name.iter().zip(net).zip(mask);
-            let is_address = [4, 16].contains(&name.len()) && [8, 32].contains(&tree.len());
-            let is_same = name.len() == mask.len();
-            is_address.then(|| is_same && bits.all(|((a, b), mask)| (a ^ b) & mask == 0))
+            if ![4, 16].contains(&name.len()) || ![8, 32].contains(&tree.len()) {
+                return None;
+            }
+            let (network, mask) = tree.split_at(tree.len() / 2);
+            let mut bytes = name.iter().zip(network).zip(mask);
+            Some(name.len() == mask.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0))
         }
         DIRECTORY_NAME => {
             let normalize = |name| attributes(name).map(|(kind, value)| (kind, normalize(value)));

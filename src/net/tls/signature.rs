@@ -65,16 +65,19 @@ impl X509<'_> {
     }
 }
 
+/// Maps an OID's last arc to a hash, in a family where SHA-256, SHA-384 and SHA-512 are numbered
+/// consecutively from `first`.
+fn sha2_variant(arc: u8, first: u8) -> Option<Hash> {
+    let index = usize::from(arc.checked_sub(first)?);
+    [Hash::Sha256, Hash::Sha384, Hash::Sha512].get(index).copied()
+}
+
+/// Decodes a signature's `AlgorithmIdentifier`. Returns `None` if the algorithm is unsupported.
 fn scheme(algorithm: &[u8]) -> Option<Scheme> {
     let mut parts = parts(algorithm);
     let id = parts.next()?.1;
-    let hash = |last: u8, first: u8| {
-        [Hash::Sha256, Hash::Sha384, Hash::Sha512]
-            .get(usize::from(last.checked_sub(first)?))
-            .copied()
-    };
     if let Some([last]) = id.strip_prefix(ECDSA) {
-        return hash(*last, 2).map(Scheme::Ecdsa);
+        return sha2_variant(*last, 2).map(Scheme::Ecdsa);
     }
     match id.strip_prefix(RSA) {
         // RSASSA-PSS: the first parameter is the hash, and the third is the salt length.
@@ -82,12 +85,12 @@ fn scheme(algorithm: &[u8]) -> Option<Scheme> {
             let parameters = parts.next()?.1;
             let parameter = only(only(parameters, 0xa0)?, SEQUENCE)?;
             let id = self::parts(parameter).next()?.1.strip_prefix(SHA2)?;
-            let hash = hash(*id.first()?, 1)?;
+            let hash = sha2_variant(*id.first()?, 1)?;
             let salt = self::parts(parameters).find(|(kind, _)| *kind == 0xa2)?.1;
             let has_standard_salt = self::parts(salt).next()?.1 == [hash.digest(b"").len() as u8];
             has_standard_salt.then_some(Scheme::Pss(hash))
         }
-        Some([last]) => hash(*last, 11).map(Scheme::Pkcs1),
+        Some([last]) => sha2_variant(*last, 11).map(Scheme::Pkcs1),
         _ => (id == ED25519).then_some(Scheme::Ed25519),
     }
 }

@@ -11,13 +11,13 @@ pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {
     out.resize(start + bytes.len().div_ceil(3) * 4, b'=');
     let whole = bytes.chunks_exact(3);
     let rest = whole.remainder();
-    let mut fours = out[start..].chunks_exact_mut(4);
-    for (three, four) in whole.zip(&mut fours) {
-        four.copy_from_slice(&encode_group([three[0], three[1], three[2]]));
+    let mut groups = out[start..].chunks_exact_mut(4);
+    for (triple, group) in whole.zip(&mut groups) {
+        group.copy_from_slice(&encode_group([triple[0], triple[1], triple[2]]));
     }
-    if let (Some(four), [first, ..]) = (fours.next(), rest) {
+    if let (Some(group), [first, ..]) = (groups.next(), rest) {
         let last = encode_group([*first, rest.get(1).copied().unwrap_or(0), 0]);
-        four[..=rest.len()].copy_from_slice(&last[..=rest.len()]);
+        group[..=rest.len()].copy_from_slice(&last[..=rest.len()]);
     }
 }
 
@@ -34,11 +34,11 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
     let start = out.len();
     out.reserve(text.len() / 4 * 3);
     let padding = text.iter().rev().take_while(|letter| **letter == b'=').count();
-    for four in text[..text.len() - padding].chunks(4) {
+    for group in text[..text.len() - padding].chunks(4) {
         let word =
-            four.iter().fold(0, |word, letter| word << 6 | u32::from(decode_sextet(*letter)));
-        let word = word << (6 * (4 - four.len()));
-        out.extend_from_slice(&word.to_be_bytes()[1..four.len()]);
+            group.iter().fold(0, |word, letter| word << 6 | u32::from(decode_sextet(*letter)));
+        let word = word << (6 * (4 - group.len()));
+        out.extend_from_slice(&word.to_be_bytes()[1..group.len()]);
     }
     let mut reencoded = Vec::with_capacity(text.len());
     base64_encode(&out[start..], &mut reencoded);
@@ -52,8 +52,8 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
 /// Maps a 6-bit value to its character: an offset from `A`, corrected at each gap in the alphabet.
 fn encode_sextet(sextet: u8) -> u8 {
     // All ones if `sextet > last`, because the subtraction then wraps.
-    let beyond = |last: u8| (last.wrapping_sub(sextet) >> 7).wrapping_neg();
-    let jump = |last: u8, from: u8, to: u8| beyond(last) & to.wrapping_sub(from + 1);
+    let is_after = |last: u8| (last.wrapping_sub(sextet) >> 7).wrapping_neg();
+    let jump = |last: u8, from: u8, to: u8| is_after(last) & to.wrapping_sub(from + 1);
     sextet
         .wrapping_add(b'A')
         .wrapping_add(jump(25, b'Z', b'a'))
@@ -66,16 +66,16 @@ fn encode_sextet(sextet: u8) -> u8 {
 fn decode_sextet(letter: u8) -> u8 {
     // Yields zero for a character outside `first..=last`, because the subtraction then does not
     // wrap and its high byte is zero.
-    let run = |first: u8, last: u8, sextet: u8| {
+    let decode_range = |first: u8, last: u8, sextet: u8| {
         let offset = letter.wrapping_sub(first);
         let inside = (u16::from(offset).wrapping_sub(u16::from(last - first) + 1) >> 8) as u8;
         inside & offset.wrapping_add(sextet)
     };
-    run(b'A', b'Z', 0)
-        | run(b'a', b'z', 26)
-        | run(b'0', b'9', 52)
-        | run(b'+', b'+', 62)
-        | run(b'/', b'/', 63)
+    decode_range(b'A', b'Z', 0)
+        | decode_range(b'a', b'z', 26)
+        | decode_range(b'0', b'9', 52)
+        | decode_range(b'+', b'+', 62)
+        | decode_range(b'/', b'/', 63)
 }
 
 #[cfg(test)]

@@ -45,16 +45,13 @@ impl<'a> Chain<'a> {
             body.sized(1);
         }
         let mut list = Bytes(body.sized(3)?);
-        let mut next = || {
-            let certificate = list.sized(3)?;
-            if is_tls13 {
-                list.sized(2)?;
+        let mut certificates = vec![X509::read(next_entry(&mut list, is_tls13)?)?];
+        while let Some(der) = next_entry(&mut list, is_tls13) {
+            if let Some(certificate) = X509::read(der) {
+                certificates.push(certificate);
             }
-            Some(X509::read(certificate))
-        };
-        let own = next()??;
-        let others = std::iter::from_fn(next).flatten();
-        Some(Chain([own].into_iter().chain(others).collect()))
+        }
+        Some(Chain(certificates))
     }
 
     pub fn own(&self) -> &X509<'a> {
@@ -109,6 +106,16 @@ impl<'a> Chain<'a> {
     }
 }
 
+/// Reads the next certificate from the list in a Certificate message, skipping its extensions.
+fn next_entry<'a>(list: &mut Bytes<'a>, is_tls13: bool) -> Option<&'a [u8]> {
+    let certificate = list.sized(3)?;
+    if is_tls13 {
+        list.sized(2)?;
+    }
+    Some(certificate)
+}
+
+/// A depth-first search for the best certification path.
 struct PathSearch<'s, 'a> {
     sent: &'s [X509<'a>],
     authorities: &'s [X509<'s>],

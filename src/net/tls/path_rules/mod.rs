@@ -98,12 +98,6 @@ fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
         !is_leaf || signs.is_none_or(|signs| signs == max_path_len(certificate).is_some());
     let ids: Vec<&[u8]> = certificate.extensions().map(|extension| extension.id).collect();
     let has_duplicate = (1..ids.len()).any(|at| ids[..at].contains(&ids[at]));
-    let is_known = |id: &[u8]| match id.strip_prefix(&EXTENSION) {
-        Some([KEY_USAGE | ALTERNATIVE_NAMES | BASIC_CONSTRAINTS | NAME_CONSTRAINTS]) => true,
-        // Revocation and policies are not checked, so their extensions can be ignored.
-        Some([EXTENDED_KEY_USAGE | 31..=33 | 36 | 54]) => true,
-        _ => false,
-    };
     // Only a CA may have name constraints, and they must not be empty.
     let constraints =
         extension(certificate, NAME_CONSTRAINTS).map(|constraints| only(constraints, SEQUENCE));
@@ -114,7 +108,21 @@ fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
         && !certificate.issuer.is_empty()
         && has_valid_constraints
         && !has_duplicate
-        && certificate.extensions().all(|e| !e.is_critical || is_known(e.id))
+        && certificate.extensions().all(|e| !e.is_critical || is_known_extension(e.id))
+}
+
+fn is_known_extension(id: &[u8]) -> bool {
+    match id.strip_prefix(&EXTENSION) {
+        Some(
+            [
+                KEY_USAGE | ALTERNATIVE_NAMES | BASIC_CONSTRAINTS | NAME_CONSTRAINTS
+                | EXTENDED_KEY_USAGE,
+            ],
+        ) => true,
+        // Revocation and policies are not checked, so their extensions can be ignored.
+        Some([31..=33 | 36 | 54]) => true,
+        _ => false,
+    }
 }
 
 /// Returns whether a CA's name constraints (section 4.2.1.10) allow every name in `certificate`.
