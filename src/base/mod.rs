@@ -7,4 +7,5 @@ pub mod error;
 pub mod json;
 pub mod keyword;
 pub mod text;
+pub mod time_zone;
 pub mod units;

@@ -6,10 +6,8 @@ use std::str::FromStr;
 use crate::base::json::text_fields;
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
-mod time_zone;
-
-pub use time_zone::Zone;
-use time_zone::number;
+pub use crate::base::time_zone::Zone;
+use crate::base::time_zone::number;
 
 const DAY_MS: u64 = 86_400_000;
 const WEEK_MS: u64 = 7 * DAY_MS;
@@ -105,6 +103,19 @@ pub struct Weekly {
     /// The start and end times, in minutes since midnight.
     from: u16,
     to: u16,
+}
+
+impl Zone {
+    /// Converts a span from local time to UTC.
+    ///
+    /// A time that is skipped by a DST transition moves to the transition, and a repeated time
+    /// means its first occurrence. A span that would become empty keeps its duration.
+    pub fn span(&self, local: Span) -> Span {
+        let from = self.to_utc(local.from);
+        let until = self.to_utc(local.until);
+        let duration = local.until.since(local.from);
+        Span { from, until: if until > from { until } else { from.after(duration) } }
+    }
 }
 
 /// The half-open time interval `from..until`.

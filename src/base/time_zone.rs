@@ -6,12 +6,12 @@
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use super::Span;
-use crate::base::units::{civil, days_until};
-use crate::model::{NAME_LEN_MAX, Wall};
+use crate::base::units::{Wall, civil, days_until};
 
 const EXPECTED: &str =
     "expected a time zone such as \"Europe/Berlin\", or \"<+02>-2\" for two hours ahead of UTC";
+/// Maximum length of a zone name.
+const NAME_LEN_MAX: usize = 128;
 const DAY_S: i64 = 86_400;
 
 /// A time zone: its standard and daylight saving (DST) offsets in seconds east of UTC, and the
@@ -66,17 +66,6 @@ impl Zone {
         Zone::of_rule(std::str::from_utf8(last).ok()?)
     }
 
-    /// Converts a span from local time to UTC.
-    ///
-    /// A time that is skipped by a DST transition moves to the transition, and a repeated time
-    /// means its first occurrence. A span that would become empty keeps its duration.
-    pub fn span(&self, local: Span) -> Span {
-        let from = self.to_utc(local.from);
-        let until = self.to_utc(local.until);
-        let duration = local.until.since(local.from);
-        Span { from, until: if until > from { until } else { from.after(duration) } }
-    }
-
     /// Parses a POSIX `TZ` rule.
     pub fn of_rule(text: &str) -> Option<Zone> {
         let (zones, transitions) = text.split_once(',').unwrap_or((text, ""));
@@ -101,7 +90,7 @@ impl Zone {
     }
 
     /// Returns the first instant at which the local time is `local` or later.
-    fn to_utc(&self, local: Wall) -> Wall {
+    pub(crate) fn to_utc(&self, local: Wall) -> Wall {
         let local = (local.0 / 1000) as i64;
         let late = local - self.standard.min(self.dst);
         let moments = [local - self.standard.max(self.dst), late];
@@ -181,7 +170,7 @@ fn parse_transition(text: &str) -> Option<Transition> {
 }
 
 /// Parses an unsigned decimal number that lies within `range`.
-pub fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
+pub(crate) fn number<T: FromStr + PartialOrd>(digits: &str, range: RangeInclusive<T>) -> Option<T> {
     let is_number = digits.bytes().all(|b| b.is_ascii_digit());
     digits.parse().ok().filter(|number| is_number && range.contains(number))
 }
