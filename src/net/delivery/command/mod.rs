@@ -9,7 +9,7 @@
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf, absolute};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use super::webhook_formats::value;
@@ -17,8 +17,8 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
 use crate::base::units::duration_text;
-use crate::model::Mono;
 use crate::model::alert::{Notification, PLACEHOLDERS};
+use crate::sys::child_process::{kill, wait};
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
 
@@ -28,8 +28,6 @@ const VARIABLE_BYTES_MAX: usize = 16 * 1024;
 const EXIT_NOT_FOUND: i32 = 127;
 /// The `ENOEXEC` error number on Unix.
 const ENOEXEC: i32 = 8;
-/// How often to check whether the program has exited.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the program `argv[0]` in `dir` until it exits or `timeout` expires. A relative path is
 /// resolved against `dir`, and a bare name is looked up in `PATH`.
@@ -98,34 +96,6 @@ fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
         );
     }
     error
-}
-
-/// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
-fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
-    loop {
-        let status = child.try_wait()?;
-        if status.is_some() || clock::mono() >= deadline {
-            return Ok(status);
-        }
-        clock::sleep(POLL_INTERVAL);
-    }
-}
-
-/// Kills the child and its process group. The child must not have been reaped yet, or its ID could
-/// already belong to another process.
-fn kill(child: &mut Child) {
-    // The standard library cannot signal a process group, so use the shell's `kill` builtin
-    // (without `--`, which some shells reject). In a container without a shell, only the child is
-    // killed.
-    #[cfg(unix)]
-    let _ = Command::new("/bin/sh")
-        .args(["-c", &format!("kill -KILL -{}", child.id())])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    // Bound the wait: a killed process can linger, for example on a hung network file system.
-    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(POLL_INTERVAL)));
 }
 
 /// Returns one environment variable per template placeholder, except `json`. Empty values are

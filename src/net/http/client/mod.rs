@@ -10,7 +10,7 @@ use crate::base::units::{HttpUrl, duration_text, micros, parse_http_date, parse_
 use crate::model::Wall;
 use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
-use crate::probe::tcp::Connection;
+use crate::net::connection::Connection;
 use crate::sys::clock;
 
 /// How long the rest of an answer is waited for, once its status is known: it may ask for a pause.
