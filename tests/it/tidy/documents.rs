@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use super::{files, root};
+use super::{root, tracked_files};
 
 /// The text of every document, by its path. Help texts are included.
 fn documents() -> BTreeMap<String, String> {
-    let found =
-        [files(&["docs"], "md"), files(&["docs/help"], "txt"), vec![root().join("README.md")]];
-    let named = found.concat().into_iter().map(|path| {
-        let name = path.strip_prefix(root()).unwrap().to_str().unwrap().replace('\\', "/");
-        (name, fs::read_to_string(&path).unwrap())
-    });
-    named.collect()
+    let mut documents = BTreeMap::new();
+    for path in tracked_files(root()) {
+        if path.ends_with(".md") || path.starts_with("docs/help/") {
+            let text = fs::read_to_string(root().join(&path)).unwrap();
+            documents.insert(path, text);
+        }
+    }
+    documents
 }
 
 /// The text without its blocks of code.

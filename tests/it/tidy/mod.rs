@@ -1,102 +1,132 @@
-//! Checks the repository's own rules: see `docs/inside/style.md`. `source` reads a file, and
-//! `rules` checks it. Each rule has a test with files that break it, because a rule that finds
-//! nothing would always pass.
+//! Checks the repository's own rules, which `docs/inside/style.md` describes.
+//!
+//! Only tracked files are checked. Each rule is also tested on input that breaks it, because a rule
+//! that detects nothing would always pass.
 
+mod architecture;
 mod documents;
-mod house;
 mod rules;
 mod source;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::process::Command;
 use std::sync::OnceLock;
 
-use rules::Layers;
 use source::Source;
 
-/// What may be at the top of the repository. Names that start with a dot are also allowed, and
-/// those in `.gitignore`: people make such files when they follow the README.
-const TOP: [&str; 7] =
+/// The entries allowed at the top level of the repository, in addition to dot files.
+const TOP_LEVEL: [&str; 7] =
     ["Cargo.toml", "Cargo.lock", "Makefile", "README.md", "docs", "src", "tests"];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The files with this extension in these directories and below, sorted by path.
-fn files(dirs: &[&str], ending: &str) -> Vec<PathBuf> {
-    let mut waiting: Vec<PathBuf> = dirs.iter().map(|dir| root().join(dir)).collect();
-    let mut files: Vec<PathBuf> = Vec::new();
-    while let Some(dir) = waiting.pop() {
-        for entry in fs::read_dir(dir).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                waiting.push(path);
-            } else if path.extension().is_some_and(|e| e == ending) {
-                files.push(path);
-            }
-        }
+/// Returns the paths that git tracks under `dir`, or `None` if `dir` is not a git checkout.
+fn list_with_git(dir: &Path) -> Option<Vec<String>> {
+    let output = Command::new("git").args(["ls-files", "-z"]).current_dir(dir).output().ok()?;
+    if !output.status.success() || output.stdout.is_empty() {
+        return None;
     }
-    files.sort();
-    files
+    let listing = String::from_utf8_lossy(&output.stdout);
+    Some(listing.split_terminator('\0').map(String::from).collect())
 }
 
-/// Every Rust file under `src` and `tests`.
+/// Returns the paths under the known top-level entries of `dir`.
+fn list_without_git(dir: &Path) -> Vec<String> {
+    let mut pending = Vec::from(TOP_LEVEL.map(String::from));
+    let mut paths = Vec::new();
+    while let Some(path) = pending.pop() {
+        let Ok(entries) = fs::read_dir(dir.join(&path)) else {
+            paths.push(path);
+            continue;
+        };
+        for entry in entries {
+            pending.push(format!("{path}/{}", entry.unwrap().file_name().to_string_lossy()));
+        }
+    }
+    paths
+}
+
+/// Returns the sorted relative paths of the repository's files. A source archive has no list of
+/// tracked files, so there the known directories are searched instead.
+fn tracked_files(dir: &Path) -> Vec<String> {
+    let mut paths = list_with_git(dir).unwrap_or_else(|| list_without_git(dir));
+    paths.retain(|path| dir.join(path).is_file());
+    paths.sort();
+    paths
+}
+
+/// Returns every tracked Rust file.
 fn sources() -> &'static [Source] {
     static SOURCES: OnceLock<Vec<Source>> = OnceLock::new();
-    let read = |path: &PathBuf| {
-        let name = path.strip_prefix(root()).unwrap().to_str().unwrap();
-        Source::new(&name.replace('\\', "/"), &fs::read_to_string(path).unwrap())
-    };
-    SOURCES.get_or_init(|| files(&["src", "tests"], "rs").iter().map(read).collect())
+    SOURCES.get_or_init(|| {
+        let mut sources = Vec::new();
+        for path in tracked_files(root()).iter().filter(|path| path.ends_with(".rs")) {
+            sources.push(Source::new(path, &fs::read_to_string(root().join(path)).unwrap()));
+        }
+        assert!(sources.len() > 20, "found too few files");
+        sources
+    })
+}
+
+#[track_caller]
+fn assert_no_complaints(complaints: &[String]) {
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+fn unknown_top_level_files(dir: &Path) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for path in tracked_files(dir) {
+        let name = path.split('/').next().unwrap();
+        if !name.starts_with('.') && !TOP_LEVEL.contains(&name) {
+            complaints.push(format!("{path} does not belong at the top level"));
+        }
+    }
+    complaints
 }
 
 #[test]
 fn every_file_follows_the_rules() {
-    let sources = sources();
-    assert!(sources.len() > 20, "found too few files");
     let mut complaints = Vec::new();
-    for source in sources {
-        for rule in rules::ALL {
-            complaints.extend(rule(source));
-        }
+    for source in sources() {
+        complaints.extend(rules::ALL.iter().flat_map(|rule| rule(source)));
     }
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
-}
-
-#[test]
-fn modules_use_only_modules_before_them_on_the_map() {
-    let sources = sources();
-    let mut complaints = Vec::new();
-    for (map, above) in [("src/lib.rs", ""), ("src/manager/mod.rs", "manager::")] {
-        let map = sources.iter().find(|source| source.path == map).unwrap();
-        let layers = Layers::read(&map.raw, above);
-        complaints.extend(layers.unlisted(map));
-        complaints.extend(sources.iter().flat_map(|source| layers.check(source)));
-    }
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+    assert_no_complaints(&complaints);
 }
 
 #[test]
 fn only_tests_have_dependencies() {
     let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let complaints = rules::dependencies(&manifest);
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+    assert_no_complaints(&rules::dependencies(&manifest));
 }
 
 #[test]
 fn the_top_level_has_only_known_files() {
-    let ignored = fs::read_to_string(root().join(".gitignore")).unwrap();
-    let is_ignored = |name: &str| {
-        let mut patterns = ignored.lines().filter_map(|line| line.strip_prefix('/'));
-        patterns.any(|pattern| match pattern.strip_prefix('*') {
-            Some(end) => name.ends_with(end),
-            None => name == pattern,
-        })
-    };
-    for entry in fs::read_dir(root()).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        let known = name.starts_with('.') || TOP.contains(&name.as_str()) || is_ignored(&name);
-        assert!(known, "{name} does not belong at the top level");
+    assert_no_complaints(&unknown_top_level_files(root()));
+}
+
+#[test]
+fn a_stray_file_counts_only_once_it_is_tracked() {
+    let dir = tempfile::tempdir().unwrap();
+    for name in ["README.md", "notes.txt"] {
+        fs::write(dir.path().join(name), "").unwrap();
     }
+    assert_eq!(tracked_files(dir.path()), ["README.md"]);
+
+    // The rest applies only where git is installed.
+    if Command::new("git").arg("--version").output().is_err() {
+        return;
+    }
+    run_git(dir.path(), &["init"]);
+    run_git(dir.path(), &["add", "README.md"]);
+    assert_no_complaints(&unknown_top_level_files(dir.path()));
+    run_git(dir.path(), &["add", "notes.txt"]);
+    assert_eq!(unknown_top_level_files(dir.path()).len(), 1);
+}
+
+fn run_git(dir: &Path, args: &[&str]) {
+    let output = Command::new("git").args(args).current_dir(dir).output().unwrap();
+    assert!(output.status.success(), "git {args:?}: {output:?}");
 }

@@ -1,6 +1,7 @@
-//! A Rust file as the rules see it. Comments and the inside of literals are blanked, so that a word
-//! there does not count as a use. Every other byte stays at its place. The tests of the file are
-//! known, as other rules apply to them.
+//! A Rust source file, prepared for text searches.
+//!
+//! Comments and literals are replaced with spaces, so that they produce no matches and all byte
+//! offsets stay valid. Product code and test code are kept apart, because different rules apply.
 
 /// A file of the repository.
 pub struct Source {
@@ -31,15 +32,21 @@ impl Source {
         &self.code[..self.tests_at]
     }
 
-    /// The modules and items that the product uses, from the top of the crate, and where:
-    /// `use crate::a::{self, b::C}` uses `a::self` and `a::b::C`.
-    pub fn uses(&self) -> Vec<(usize, String)> {
-        let inside = self.path.trim_start_matches("src/").trim_end_matches(".rs");
-        let own: Vec<&str> =
-            inside.split('/').filter(|name| !["mod", "lib"].contains(name)).collect();
+    /// Returns the path of the file's module, such as `net::dial`. It is empty for the crate root.
+    pub fn module(&self) -> String {
+        let relative = self.path.trim_start_matches("src/").trim_end_matches(".rs");
+        let names = relative.split('/').filter(|name| !["mod", "lib"].contains(name));
+        names.collect::<Vec<_>>().join("::")
+    }
+
+    /// Returns the offset and absolute path of each module or item that the product code refers to.
+    /// For example, `use crate::a::{self, b::C}` yields `a::self` and `a::b::C`.
+    pub fn dependencies(&self) -> Vec<(usize, String)> {
+        let module = self.module();
+        let own: Vec<&str> = module.split("::").collect();
         let code = self.product();
         let mut all = Vec::new();
-        for at in uses(code, "crate::").chain(uses(code, "super::")) {
+        for at in occurrences(code, "crate::").chain(occurrences(code, "super::")) {
             let mut after = &code[at..];
             let mut base = if after.starts_with("crate") { Vec::new() } else { own.clone() };
             while let Some(rest) = after.strip_prefix("super::") {
@@ -56,18 +63,18 @@ impl Source {
         all
     }
 
-    /// The code of the tests. For a place in it, use [`Source::complain_in_tests`].
+    /// The code of the tests. For an offset in it, use [`Source::complain_in_tests`].
     pub fn tests(&self) -> &str {
         &self.code[self.tests_at..]
     }
 
-    /// A complaint about the place `at` of the whole file.
+    /// A complaint about the offset `at` of the whole file.
     pub fn complain(&self, at: usize, text: &str) -> String {
         let line = 1 + self.code[..at].matches('\n').count();
         format!("{}:{line}: {text}", self.path)
     }
 
-    /// A complaint about the place `at` of [`Source::tests`].
+    /// A complaint about the offset `at` of [`Source::tests`].
     pub fn complain_in_tests(&self, at: usize, text: &str) -> String {
         self.complain(self.tests_at + at, text)
     }
@@ -84,7 +91,8 @@ fn tests_at(code: &str) -> usize {
     marks.into_iter().find(is_tests).map_or(code.len(), |(at, _)| at)
 }
 
-/// Calls `each` for every path that begins with `base` and goes on as `text` begins. Returns what follows.
+/// Calls `each` for every path in the use tree at the start of `text`, prefixed with `base`.
+/// Returns the rest of `text`.
 fn expand<'t>(base: &str, text: &'t str, each: &mut dyn FnMut(String)) -> &'t str {
     let text = text.trim_start();
     if let Some(mut rest) = text.strip_prefix('{') {
@@ -107,8 +115,8 @@ fn expand<'t>(base: &str, text: &'t str, each: &mut dyn FnMut(String)) -> &'t st
     }
 }
 
-/// Every place of `word` in `code` where it is not the end of a longer word.
-pub fn uses<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
+/// Returns the offsets of `word` in `code`, except where it is the end of a longer word.
+pub fn occurrences<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
     let found = code.match_indices(word).map(|(at, _)| at);
     let in_word = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
     found.filter(move |at| {
@@ -222,9 +230,9 @@ fn comments_and_literals_are_blanked() {
 fn every_path_that_a_file_uses_is_found() {
     let code = "use crate::a::{b, c::{D, e::F}, g as h,\n};\nsuper::x(super::super::Y::new);\n\
         pub(in crate::q) fn f() { mycrate::z() }\n#[cfg(test)]\nmod tests { use crate::t; }";
-    let of = |path| Source::new(path, code).uses().into_iter().map(|(_, path)| path);
-    let mut found: Vec<String> = of("src/m/n/o.rs").collect();
+    let paths = |path| Source::new(path, code).dependencies().into_iter().map(|(_, path)| path);
+    let mut found: Vec<String> = paths("src/m/n/o.rs").collect();
     found.sort();
     assert_eq!(found, ["a::b", "a::c::D", "a::c::e::F", "a::g", "m::Y::new", "m::n::x", "q"]);
-    assert!(of("src/m/n/mod.rs").any(|path| path == "m::x"));
+    assert!(paths("src/m/n/mod.rs").any(|path| path == "m::x"));
 }
