@@ -17,5 +17,11 @@ pub mod probe;
 pub mod server;
 pub mod sys;
 
+#[cfg(not(test))]
+mod compat;
 #[cfg(test)]
 mod sim;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_root::*;

@@ -49,6 +49,10 @@ use prober::Prober;
 use recorder::Recorder;
 use spool::{RunPart, Spool};
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_agent::*;
+
 /// How to join a manager.
 const INVITE: &str = "run tcpmon-manager invite NAME on the manager's host";
 /// Most connections at once, of whatever kind. A manager may have another one when it reconnects.

@@ -1,18 +1,7 @@
-//! The `tcpmon-manager` program: connects to all agents, stores their records, decides what is up
-//! and what is down, and notifies people.
+//! The `tcpmon-manager` program: it connects to the agents, stores their records, decides which
+//! targets are up or down, and sends alerts.
 //!
-//! A module may use only those above it in this list, as in `src/lib.rs`.
-//!
-//! ```text
-//! rules    silences  fleet_file  judge
-//! now      board
-//! disk     store
-//! work     shared  collect  alerts  exporter  core
-//! text     show
-//! past     past
-//! views    web
-//! program  command
-//! ```
+//! The submodules are declared in groups from the bottom up, and none uses a later group.
 
 pub mod evaluate;
 pub mod fleet_file;
@@ -39,3 +28,7 @@ pub use command::{COMMANDS, main};
 
 #[cfg(test)]
 pub mod simulated;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager::*;

@@ -34,6 +34,10 @@ pub mod stats;
 pub use certificate::{Certificate, Flaw, Tls, Trust};
 pub use check_kind::CheckKind;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_model::*;
+
 /// Maximum length of a target, agent or manager name, in bytes.
 pub const NAME_LEN_MAX: usize = 128;
 pub const INTERVAL_MIN: Duration = Duration::from_millis(100);

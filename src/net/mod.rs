@@ -17,3 +17,7 @@ pub mod resolve;
 pub mod stream;
 pub mod tls;
 pub(crate) mod trust_cache;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_net::*;

@@ -14,6 +14,10 @@ use crate::model::{CheckKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, micros
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_probe::*;
+
 /// Everything that a check of any kind needs for one probe.
 #[derive(Clone, Copy)]
 pub(crate) struct ProbeRequest<'a> {

@@ -8,3 +8,7 @@ mod coverage;
 pub mod dispatcher;
 pub mod receiver;
 pub mod rehearse;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_alerts::*;

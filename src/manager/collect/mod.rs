@@ -2,3 +2,7 @@
 
 pub mod link;
 pub mod retention;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_collect::*;

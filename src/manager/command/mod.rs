@@ -29,6 +29,10 @@ use crate::base::text;
 use crate::sys::cli::{self, Args, Fail, Program};
 use crate::sys::files;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command::*;
+
 /// Runs a command and returns the text to print on stdout.
 pub type Command = fn(&Args) -> Result<String, Fail>;
 

@@ -7,3 +7,7 @@ pub mod invitations;
 pub mod replay;
 pub mod run_log;
 pub mod tail;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_store::*;

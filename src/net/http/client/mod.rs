@@ -8,9 +8,9 @@ use super::reply::reason;
 use crate::base::error::{Context, Error, Result, plain};
 use crate::base::units::{HttpUrl, duration_text, micros, parse_http_date, parse_seconds};
 use crate::model::Wall;
+use crate::net::connection::Connection;
 use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
-use crate::net::connection::Connection;
 use crate::sys::clock;
 
 /// How long the rest of an answer is waited for, once its status is known: it may ask for a pause.
