@@ -68,3 +68,28 @@ fn events_are_numbered_and_only_the_latest_are_kept() {
     assert_eq!(b.events_after(last - 2).len(), 2);
     assert!(b.events_after(last).is_empty());
 }
+
+#[test]
+fn stale_addresses_cause_one_event_and_label_only_their_targets() {
+    let mut board = Board::default();
+    board.watch(&[(name("attic"), vec![])]);
+    let one = LinkState { unresolved: 1, stale: vec![name("shop")], ..linked(0) };
+    let two = LinkState { unresolved: 2, stale: vec![name("mail"), name("shop")], ..linked(0) };
+    assert!(one.caveat_for(&name("shop")).unwrap().contains("last known address"));
+    assert_eq!(one.caveat_for(&name("mail")), None);
+
+    board.set_link(&name("attic"), linked(0), at(0));
+    let earlier = board.events_after(0).len();
+    for (second, link) in [(30, one), (40, two), (50, linked(0))] {
+        board.set_link(&name("attic"), link, at(second));
+    }
+    let events: Vec<_> = board.events_after(0).iter().map(|event| event.text.clone()).collect();
+    assert_eq!(
+        events[earlier..],
+        [
+            "agent attic cannot resolve the names of 1 target: no name server gives an answer; \
+             still probing the last known addresses of shop",
+            "agent attic works again after 20s",
+        ]
+    );
+}

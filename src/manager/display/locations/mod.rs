@@ -141,9 +141,12 @@ fn merge_cells<'c>(cells: impl Iterator<Item = &'c Cell> + Clone) -> Option<Cell
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
     let reason = row.why.map(reason);
+    let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
+    let is_withheld = limitations.is_some_and(|limitations| limitations.withholds(target.name));
     let (class, text) = match row.state {
         _ if agent.is_lost && agent.is_connected() => (Class::Unreachable, "no network"),
         _ if agent.is_lost => (Class::Unreachable, "away"),
+        _ if is_withheld => (Class::Unreachable, "needs upgrade"),
         State::Up => (Class::Up, ""),
         State::Slow => (Class::Slow, ""),
         State::Down => (Class::Down, reason.unwrap_or("recovering")),
@@ -193,8 +196,12 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
     notes.push(fault.clone());
     notes.push(cause(target.text));
 
+    let caveat = caveat(target, agents);
+    let has_caveat = caveat.is_some();
+    notes.extend(caveat);
+
     if fault.is_empty() {
-        let is_new = target.rows.iter().all(|row| row.at.is_none());
+        let is_new = !has_caveat && target.rows.iter().all(|row| row.at.is_none());
         let first_within = target.rows.iter().map(|row| row.first_within).min();
         if let (true, Some(within)) = (is_new, first_within) {
             notes.push(format!("first result within {}", duration_text(within)));
@@ -218,6 +225,15 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
 
     notes.retain(|note| !note.is_empty());
     notes.join(", ")
+}
+
+/// Describes the first agent that can't check `target` as configured, because it is too old or
+/// can't resolve the target's name.
+fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
+    agents.iter().find_map(|agent| {
+        let caveat = agent.link.as_ref()?.caveat_for(target.name)?;
+        Some(format!("{} {caveat}", agent.name))
+    })
 }
 
 /// Describes the agents that can't provide results, such as `attic has lost its network`. Returns
