@@ -1,4 +1,5 @@
-//! One agent's history, record by record: the timeline of each row, why it failed, and its certificate.
+//! Replays one agent's history into per-row state: the timeline, the causes of outages, the latest
+//! certificate and probe statistics.
 
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
@@ -11,20 +12,24 @@ use crate::model::record::Record;
 use crate::model::stats::Counts;
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Wall};
 
-/// Of so many changes of a row, the cause of one outage is kept.
+/// A row keeps one outage cause for every this many state changes that it may keep.
 const CHANGES_PER_CAUSE: usize = 20;
 
+/// The state accumulated from one history for one target. `C` collects the probe statistics.
 #[derive(Default)]
 pub struct PastRow<C> {
     timeline: RowTimeline,
+    /// Whether the row was stale at the last call to [`PastRow::take_changed`].
     is_stale: bool,
-    /// When each outage began and the failure that decided it; then the first failure of each other kind.
+    /// For each outage, its start and the failure that triggered it, followed by the first failure
+    /// of each other kind during that outage.
     pub causes: Vec<(Wall, Failure)>,
-    /// The latest that was seen.
+    /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
     pub counts: C,
 }
 
+/// The replay state of one history: its rows, by target name.
 pub struct Walk<C> {
     records: RowSorter,
     pub rows: ByName<Box<PastRow<C>>>,
@@ -37,7 +42,9 @@ impl<C: Counts> Walk<C> {
         Walk { records, rows: ByName::default() }
     }
 
-    /// Takes the next record. Results from after `now`, as clocks differ, count as from now.
+    /// Applies the next record of the history.
+    ///
+    /// Because of clock skew, a result can be dated after `now`. The statistics count it at `now`.
     pub fn take(
         &mut self,
         scope: &Scope,
@@ -48,55 +55,60 @@ impl<C: Counts> Walk<C> {
     ) {
         let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
         let is_estimate = clocks.is_estimate(epoch, record.seq);
-        let find = |target: &Name, then| scope.target(target, then);
         let has_restarted = self.records.take(
             record,
             manager_time,
-            find,
-            |(_, of)| of.host,
-            &mut put(&mut self.rows, scope, is_estimate, now),
+            |target, at| scope.target(target, at),
+            |(_, target)| target.host,
+            &mut row_updater(&mut self.rows, scope, is_estimate, now),
         );
         if has_restarted {
-            let made = manager_time(record.at);
-            self.rows.values_mut().for_each(|row| row.timeline.silent_until(made));
+            let restarted_at = manager_time(record.at);
+            for row in self.rows.values_mut() {
+                row.timeline.silent_until(restarted_at);
+            }
         }
     }
 
-    /// Takes what summaries still hold back.
+    /// Applies the results that are still buffered at the end of the history.
     pub fn catch_up(&mut self, scope: &Scope, now: Wall) {
-        let mut each = put(&mut self.rows, scope, false, now);
-        self.records.finish(|target, then| scope.target(target, then), &mut each);
+        let mut update_row = row_updater(&mut self.rows, scope, false, now);
+        self.records.finish(|target, at| scope.target(target, at), &mut update_row);
     }
 }
 
-fn put<'w, C: Counts>(
+/// Returns a callback that applies a [`RowRecord`] to its row, creating the row if necessary.
+fn row_updater<'w, C: Counts>(
     rows: &'w mut ByName<Box<PastRow<C>>>,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,
 ) -> impl FnMut((&'w Name, &'w ScopeTarget), Wall, RowRecord, Option<&Sample>) {
-    move |(target, of), at, said, sample| {
-        let from = match said {
+    move |(name, target), at, record, sample| {
+        let scheduled_from = match record {
             RowRecord::Began { resumed: false, .. } => at,
             _ => scope.read.from,
         };
-        // The fleet's name takes no memory of its own.
-        let new = || PastRow::new(scope, target, from).into();
-        let row = rows.entry(target.clone()).or_insert_with(new);
-        row.timeline.take_record(at, said);
+        // `name` comes from the fleet, so the clone shares its allocation.
+        let row = rows
+            .entry(name.clone())
+            .or_insert_with(|| Box::new(PastRow::new(scope, name, scheduled_from)));
+        row.timeline.take_record(at, record);
         row.timeline.keep_latest(scope.changes_max);
-        if let RowRecord::Result { answered_us, connect_us } = said {
+
+        if let RowRecord::Result { answered_us, connect_us } = record {
             let at = at.min(now);
-            if scope.window.contains(at) && !of.excluded.contains(at) {
+            if scope.window.contains(at) && !target.excluded.contains(at) {
                 row.counts.add(at, now, answered_us, is_estimate);
                 if connect_us.is_some() {
                     row.counts.connected(row.timeline.loss().is_new());
                 }
             }
         }
+
         let Some(sample) = sample else { return };
         if let Some(failure) = &sample.failure {
-            row.note_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
+            row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
         }
         if let Some(tls) = &sample.tls {
             row.certificate = tls.certificate.clone().map(Box::new);
@@ -105,35 +117,45 @@ fn put<'w, C: Counts>(
 }
 
 impl<C: Counts> PastRow<C> {
-    /// Without results. It is supposed to be probed from `from` on.
+    /// Creates a row without results that is scheduled to be probed starting at `from`.
     pub fn new(scope: &Scope, target: &Name, from: Wall) -> PastRow<C> {
         let rules = scope.targets[target].rules.clone();
         let timeline = RowTimeline::new(scope.read, rules, Some(from));
         PastRow { timeline, is_stale: true, ..PastRow::default() }
     }
 
-    /// Keeps the latest result's failure if it is another cause of an outage. Keeps at most so many.
-    fn note_cause(&mut self, failure: &Failure, most: usize) {
-        if let Some((State::Down, since)) = self.timeline.decided() {
-            let mut own = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
-            // If the agent's network is back, the target may still fail, for another reason.
-            let at = if own.peek().is_some() { self.timeline.last } else { Some(since) };
-            let is_new = own.all(|(_, known)| known.why != failure.why);
-            self.causes.extend(at.filter(|_| is_new).map(|at| (at, failure.clone())));
-            self.causes.drain(..self.causes.len().saturating_sub(most));
+    /// Records the latest result's failure if the row is down and the current outage has not had
+    /// this kind of failure before. Only the newest `max_causes` entries are kept.
+    fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
+        let Some((State::Down, since)) = self.timeline.decided() else { return };
+        let mut current = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
+
+        // An outage can have several causes. For example, the agent's network may recover while the
+        // target keeps failing for another reason.
+        let at = if current.peek().is_some() { self.timeline.last } else { Some(since) };
+        if let Some(at) = at {
+            if current.all(|(_, known)| known.why != failure.why) {
+                self.causes.push((at, failure.clone()));
+            }
         }
+        self.causes.drain(..self.causes.len().saturating_sub(max_causes));
     }
 
-    /// Whether its timeline has changed since the last call.
+    /// Returns whether the timeline or its staleness has changed since the last call, and clears
+    /// the dirty flag.
     pub fn take_changed(&mut self, now: Wall) -> bool {
         let age = self.timeline.last.map(|last| now.since(last));
         let is_stale = age.is_none_or(|age| age > stale_after(self.timeline.interval));
         let has_changed = std::mem::take(&mut self.timeline.changed);
-        std::mem::replace(&mut self.is_stale, is_stale) != is_stale || has_changed
+        let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
+        has_changed || was_stale != is_stale
     }
 
-    /// Its timeline as of `now`. If it is not `due`, the agent may not have reported yet that it probes
-    /// this target no more.
+    /// Returns the row's timeline as of `now`.
+    ///
+    /// `is_due` is whether the fleet still assigns the target to this agent. If not, the schedule
+    /// ends with the last result, because the agent may not yet have reported that it stopped
+    /// probing.
     pub fn timeline(&self, is_due: bool, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();
         if !is_due {

@@ -1,8 +1,8 @@
-//! What is kept of each target for a year, in the file `days.json`, as records are deleted sooner: its
-//! probes by day, and when it was up and down.
+//! Long-term statistics in `days.json`: a year of daily probe counts and the latest state changes
+//! of each target. They outlive the records, whose retention is shorter.
 //!
-//! Always: a day's probes come from one place, its records or this file, whichever counts more. So no day
-//! counts twice.
+//! A day's counts come either from the records or from this file, whichever has more probes. They
+//! are never added together, so no probe is counted twice.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
@@ -17,28 +17,32 @@ use crate::model::{Name, Wall};
 use crate::sys::files;
 
 const FILE: &str = "days.json";
-/// Days kept of a target: the latest, whatever the clock says; and changes.
+/// The maximum number of days kept per target. The newest are kept, regardless of the current time.
 const DAYS_MAX: usize = 366;
+/// The maximum number of state changes kept per target.
 const CHANGES_MAX: usize = 1_000;
+/// The letter that encodes each state in the file.
 const LETTERS: [(char, State); 4] =
     [('u', State::Up), ('s', State::Slow), ('d', State::Down), ('x', State::Stale)];
 
-/// The probes of all agents together, by the number of the day since 1970.
+/// Probe counts summed over all agents, keyed by days since the Unix epoch.
 pub type Days = BTreeMap<u64, Probes>;
 
-/// The file. Without one, nothing is saved.
+/// The contents of `days.json`. The default value stands for a missing file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Saved {
-    /// By name.
+    /// Sorted by name after loading, for binary search.
     targets: Vec<SavedTarget>,
-    /// Until when their changes are known.
+    /// The time up to which the saved state changes are complete.
     until: Option<Wall>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct SavedTarget {
     name: Name,
+    /// Daily probe counts, encoded by [`encode_days`].
     days: String,
+    /// State changes, encoded by [`encode_changes`].
     changes: Option<String>,
 }
 
@@ -46,13 +50,14 @@ object_fields!(Saved: targets, until);
 object_fields!(SavedTarget: name, days, changes);
 
 impl Saved {
-    /// Reads the file in a data directory, with targets as they are called now. A damaged one counts as none.
+    /// Loads the file from the data directory and applies the renames in `names`. A missing or
+    /// corrupt file is treated as empty.
     pub fn load(data: &Path, names: &NameHistory) -> Saved {
         let saved: Saved = files::load(&data.join(FILE)).ok().flatten().unwrap_or_default();
         saved.called(names)
     }
 
-    /// The same without what is forgotten, with targets as they are called now.
+    /// Drops the targets that have been forgotten and gives the others their current names.
     pub fn called(mut self, names: &NameHistory) -> Saved {
         let until = self.until.unwrap_or_default();
         self.targets.retain(|target| !names.has_forgotten(&target.name, until));
@@ -63,59 +68,76 @@ impl Saved {
         self
     }
 
-    /// Renames a damaged file, so that another can be written.
+    /// Moves the file aside if it is corrupt, so that a new one can be written.
     pub fn check(data: &Path) -> Result<()> {
-        files::load_own::<Saved>(&data.join(FILE), "the days of targets").map(drop)
+        files::load_own::<Saved>(&data.join(FILE), "daily statistics").map(drop)
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
         files::keep(&data.join(FILE), self)
     }
 
-    /// What is known `until` then of each target, and what was of those that have left: they may come back.
+    /// Builds the next version of the file from the current `targets`, whose data is complete up to
+    /// `until`.
+    ///
+    /// Targets that have left the fleet are carried over for a year, in case they are added again.
     pub fn next<'n>(
         &self,
         until: Wall,
         targets: impl Iterator<Item = (&'n Name, Days, Vec<StateChange>)>,
     ) -> Saved {
-        let target = |(name, days, changes): (&Name, Days, Vec<StateChange>)| {
+        let mut saved = Vec::new();
+        let mut current = HashSet::new();
+        for (name, days, changes) in targets {
             let latest = &changes[changes.len().saturating_sub(CHANGES_MAX)..];
-            let changes = Some(changes_text(latest));
-            SavedTarget { name: name.clone(), days: days_text(&days), changes }
-        };
-        let mut targets: Vec<SavedTarget> = targets.map(target).collect();
-        let listed: HashSet<Name> = targets.iter().map(|target| target.name.clone()).collect();
-        let year = (until.0 / Series::Days.size().0).saturating_sub(DAYS_MAX as u64);
-        let is_left = |old: &&SavedTarget| {
-            let last = read_days(&old.days).last_key_value().map_or(0, |(day, _)| *day);
-            !listed.contains(&old.name) && last > year
-        };
-        targets.extend(self.targets.iter().filter(is_left).cloned());
-        Saved { targets, until: Some(until) }
+            saved.push(SavedTarget {
+                name: name.clone(),
+                days: encode_days(&days),
+                changes: Some(encode_changes(latest)),
+            });
+            current.insert(name);
+        }
+
+        let cutoff_day = (until.0 / Series::Days.size().0).saturating_sub(DAYS_MAX as u64);
+        for old in &self.targets {
+            if current.contains(&old.name) {
+                continue;
+            }
+            let last_day = decode_days(&old.days).last_key_value().map_or(0, |(day, _)| *day);
+            if last_day > cutoff_day {
+                saved.push(old.clone());
+            }
+        }
+        Saved { targets: saved, until: Some(until) }
     }
 
     fn target(&self, name: &Name) -> Option<&SavedTarget> {
-        let place = self.targets.binary_search_by(|target| target.name.cmp(name));
-        place.ok().map(|place| &self.targets[place])
+        let index = self.targets.binary_search_by(|target| target.name.cmp(name)).ok()?;
+        Some(&self.targets[index])
     }
 
-    /// The timeline of a target, of which `known` is certain only from `from` on.
+    /// Splices a target's saved state changes with `known`, which was computed from records and is
+    /// reliable only from `from` onwards.
     pub fn timeline(&self, target: &Name, known: &[StateChange], from: Wall) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return known.to_vec() };
-        let (from, mut all) = (from.min(until), read_changes(saved));
-        all.retain(|(at, _)| *at < from);
-        let next = known.partition_point(|(at, _)| *at <= from);
-        let then = next.checked_sub(1).map_or(State::Stale, |last| known[last].1);
-        all.push((from, then));
-        all.extend(&known[next..]);
-        all.dedup_by_key(|(_, state)| *state);
-        all
+        let splice_at = from.min(until);
+
+        let mut changes = decode_changes(saved);
+        changes.retain(|(at, _)| *at < splice_at);
+
+        let next = known.partition_point(|(at, _)| *at <= splice_at);
+        let state_at_splice = next.checked_sub(1).map_or(State::Stale, |last| known[last].1);
+        changes.push((splice_at, state_at_splice));
+        changes.extend(&known[next..]);
+        changes.dedup_by_key(|(_, state)| *state);
+        changes
     }
 
-    /// The days of a target, with those that its records count.
+    /// Merges a target's saved days into `counted`, the days counted from its records. For each
+    /// day, the source with more probes wins.
     pub fn days(&self, target: &Name, mut counted: Days) -> Days {
-        let saved = self.target(target).map(|target| read_days(&target.days));
+        let saved = self.target(target).map(|target| decode_days(&target.days));
         for (day, saved) in saved.unwrap_or_default() {
             let known = counted.entry(day).or_default();
             if known.probes < saved.probes {
@@ -129,35 +151,45 @@ impl Saved {
     }
 }
 
-/// A letter for each state, and in hexadecimal how many milliseconds after the last one it began.
-fn changes_text(changes: &[StateChange]) -> String {
-    let mut last = 0;
-    let word = |(at, state): &StateChange| {
+/// Encodes each change as a word: the state's letter, then the milliseconds since the previous
+/// change in hexadecimal.
+fn encode_changes(changes: &[StateChange]) -> String {
+    let mut words = Vec::new();
+    let mut previous_ms = 0;
+    for (at, state) in changes {
         let letter =
             LETTERS.iter().find(|(_, known)| known == state).map_or('x', |(letter, _)| *letter);
-        format!("{letter}{:x}", at.0 - std::mem::replace(&mut last, at.0))
-    };
-    changes.iter().map(word).collect::<Vec<String>>().join(" ")
+        words.push(format!("{letter}{:x}", at.0 - previous_ms));
+        previous_ms = at.0;
+    }
+    words.join(" ")
 }
 
-fn read_changes(text: &str) -> Vec<StateChange> {
-    let mut last = 0u64;
-    let change = |word: &str| {
-        let (_, state) = LETTERS.iter().find(|(letter, _)| word.starts_with(*letter))?;
-        last = last.saturating_add(u64::from_str_radix(&word[1..], 16).ok()?);
-        Some((Wall(last), *state))
-    };
-    text.split(' ').filter_map(change).collect()
+/// Decodes the output of [`encode_changes`], skipping malformed words.
+fn decode_changes(text: &str) -> Vec<StateChange> {
+    let mut changes = Vec::new();
+    let mut at_ms = 0u64;
+    for word in text.split(' ') {
+        let Some((_, state)) = LETTERS.iter().find(|(letter, _)| word.starts_with(*letter)) else {
+            continue;
+        };
+        let Ok(delta_ms) = u64::from_str_radix(&word[1..], 16) else { continue };
+        at_ms = at_ms.saturating_add(delta_ms);
+        changes.push((Wall(at_ms), *state));
+    }
+    changes
 }
 
-fn read_days(text: &str) -> Days {
-    let (mut days, mut day) = (Days::new(), 0);
+/// Decodes the output of [`encode_days`]. Malformed numbers are read as zero.
+fn decode_days(text: &str) -> Days {
+    let mut days = Days::new();
+    let mut day = 0;
     for word in text.split(' ') {
         if let Some(number) = word.strip_prefix('+') {
             day = u32::from_str_radix(number, 16).unwrap_or_default().into();
             continue;
         }
-        // Earlier versions also wrote how many were lost while the target was muted.
+        // Older versions wrote a third count (probes lost while muted), which is ignored.
         let mut counts = word.split('.').map(|n| u32::from_str_radix(n, 16).unwrap_or(0));
         let probes = counts.next().unwrap_or(0);
         let lost = counts.next().unwrap_or(0).min(probes);
@@ -169,17 +201,23 @@ fn read_days(text: &str) -> Days {
     days
 }
 
-/// For each day `probes.lost` in hexadecimal, without a zero at the end, and `+` with its number where it
-/// does not follow the one before.
-fn days_text(days: &Days) -> String {
-    let mut next = 0;
-    let word = |(day, bar): (&u64, &Probes)| {
-        let jump = if *day == next { String::new() } else { format!("+{day:x} ") };
-        next = day + 1;
-        let lost = if bar.lost > 0 { format!(".{:x}", bar.lost) } else { String::new() };
-        format!("{jump}{:x}{lost}", bar.probes)
-    };
-    days.iter().map(word).collect::<Vec<String>>().join(" ")
+/// Encodes each day as `probes.lost` in hexadecimal, omitting `.lost` if it is zero. A day that
+/// does not follow the previous one is preceded by the word `+<day number>`.
+fn encode_days(days: &Days) -> String {
+    let mut words = Vec::new();
+    let mut next_day = 0;
+    for (&day, &Probes { probes, lost }) in days {
+        if day != next_day {
+            words.push(format!("+{day:x}"));
+        }
+        if lost > 0 {
+            words.push(format!("{probes:x}.{lost:x}"));
+        } else {
+            words.push(format!("{probes:x}"));
+        }
+        next_day = day + 1;
+    }
+    words.join(" ")
 }
 
 #[cfg(test)]
@@ -230,7 +268,7 @@ mod tests {
         };
         for (saved, until, known, from, expected) in [
             ("u  d u   ", 9, "u d u   d", 7, "u  d u  d"),
-            // An outage goes on.
+            // An outage continues across the splice.
             ("u  d     ", 9, "u d    u ", 7, "u  d   u "),
             ("u  d     ", 9, "u d      ", 3, "u d      "),
             // Nothing was saved for a while.
@@ -240,7 +278,7 @@ mod tests {
             let target = SavedTarget {
                 name: web.clone(),
                 days: String::new(),
-                changes: Some(changes_text(&changes(saved))),
+                changes: Some(encode_changes(&changes(saved))),
             };
             let file = Saved { targets: vec![target], until: Some(Wall(until * 1_000)) };
             let mut expected = changes(expected);
@@ -253,7 +291,7 @@ mod tests {
         }
         let known = changes("u d");
         assert_eq!(Saved::default().timeline(&web, &known, Wall(2_000)), known);
-        assert_eq!(read_changes("u5 q7 d é x1"), [(Wall(5), State::Up), (Wall(6), State::Stale)]);
+        assert_eq!(decode_changes("u5 q7 d é x1"), [(Wall(5), State::Up), (Wall(6), State::Stale)]);
     }
 
     #[test]
@@ -264,15 +302,15 @@ mod tests {
         assert_eq!((year.len(), first), (366, Some(TODAY + 35)));
         let target = |no| SavedTarget {
             name: format!("a-rather-long-name-{no}").parse().unwrap(),
-            days: days_text(&year),
+            days: encode_days(&year),
             changes: None,
         };
         let bytes = Saved { targets: (0..500).map(target).collect(), until: None }.json().len();
         assert!(bytes < 2 * 1024 * 1024, "{bytes}");
-        assert_eq!(read_days(&days_text(&year)), year);
-        // Even in a damaged file, no day has more lost probes than probes. Three counts are of an earlier
-        // version.
-        let damaged = read_days("+zz 5.9.7 x +4e20 .1 7..3");
+        assert_eq!(decode_days(&encode_days(&year)), year);
+        // Even in a damaged file, no day has more lost probes than probes. Three counts are of an
+        // earlier version.
+        let damaged = decode_days("+zz 5.9.7 x +4e20 .1 7..3");
         assert_eq!(damaged, Days::from([(0, probes(5, 5)), (TODAY + 1, probes(7, 0))]));
     }
 }

@@ -1,7 +1,7 @@
-//! What the histories say of some time: for reports, the pages, badges and metrics.
+//! Queries over stored records, for reports, the status page, badges and metrics.
 //!
 //! ```text
-//! histories ─► one agent's rows (walk) ─► all targets (window) ─► uptime, outages, trends
+//! histories ─► per-agent rows (agent_rows) ─► all targets (window) ─► uptime, outages, trends
 //! ```
 
 mod agent_rows;

@@ -1,7 +1,8 @@
-//! What became of each target lately, for pages, badges, the API and metrics.
+//! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
-//! A thread reads the last ninety days of the histories, and then follows them. When the fleet changes, or
-//! records turn out to be of other times, it reads them anew, and answers from before meanwhile.
+//! A background thread replays the last 90 days of every history and then tails them. When the
+//! fleet changes, or a clock correction moves the timestamps of stored records, the thread replays
+//! everything again. Until it finishes, queries are answered from the previous data.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -29,21 +30,24 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES};
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-const SAVE_EVERY: Duration = Duration::from_secs(3600);
-/// After this time the window ends, and all is read anew, as there are older records than needed.
-const READ_EVERY: Duration = Duration::from_secs(30 * 86_400);
-/// Records of an epoch that are taken at a time, and of all together.
-const LOT: usize = 2_000;
-const LOTS: usize = 5 * LOT;
-/// Changes that are kept of a row. An agent could make up any number.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
+/// How far the window extends into the future. When it ends, the histories are reloaded, which
+/// drops data that is no longer needed.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
+/// The maximum number of records read from one epoch in one poll.
+const RECORDS_PER_EPOCH: usize = 2_000;
+/// The maximum number of records read from all histories in one poll.
+const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
+/// The maximum number of state changes kept per row. Without a limit, an agent could exhaust
+/// memory.
 const CHANGES_MAX: usize = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
-const COUNTERS: &str = "counters.json";
-/// The windows whose uptime is shown, with their days.
+const COUNTERS_FILE: &str = "counters.json";
+/// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
 
-/// How a target was in an hour or a day.
+/// One bar of a chart: a target's uptime and probe counts for an hour or a day.
 #[derive(Debug, Clone, Default)]
 pub struct Bar {
     pub uptime: Uptime,
@@ -57,201 +61,237 @@ impl Bar {
     }
 }
 
+/// The statistics accumulated from all histories.
 #[derive(Default)]
 pub struct Summed {
     pub past: Past<Charts>,
-    /// The histories have been read once.
+    /// Whether the initial replay has finished.
     pub is_complete: bool,
+    /// Rate-limits calls to [`Past::settle`].
     settling: Cached<()>,
     pub counters: Counters,
-    /// Numbers without a record.
+    /// The number of sequence numbers for which no record is stored.
     pub missing: u64,
 }
 
-/// What metrics count. It is saved, so that the counts go on after a restart, with what was recorded meanwhile.
+/// The counters behind the metrics.
+///
+/// They are saved together with their read positions, so that after a restart they resume and
+/// include the records stored since the last save.
 #[derive(Clone, Default)]
 pub struct Counters {
-    /// The last record of each run that was counted.
+    /// The last sequence number counted in each run.
     counted: Positions,
-    /// By agent and target.
+    /// The counters of each row, keyed by agent and target.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
 }
 
 object_fields!(Counters: counted, rows);
 
-/// What is worked out anew only after fifty times as long as that took: for many targets seldom, for a few
-/// whenever it is asked for.
+/// A cached value whose lifetime is proportional to the time it took to compute.
+///
+/// For a small fleet the value is effectively always fresh. For a large one it is recomputed rarely
+/// enough to bound the CPU cost.
 #[derive(Default)]
-pub struct Cached<T>(Arc<T>, Mono);
+pub struct Cached<T> {
+    value: Arc<T>,
+    expires: Mono,
+}
 
-/// Work takes at most 2 % of a core.
-const REST: u32 = 50;
+/// A value is cached for this multiple of its computation time, which limits the work to 2% of a
+/// core.
+const COOLDOWN_FACTOR: u32 = 50;
 
 impl<T> Cached<T> {
-    pub fn get(&mut self, work_out: impl FnOnce() -> T) -> Arc<T> {
-        let began = clock::mono();
-        if began >= self.1 {
-            self.0 = Arc::new(work_out());
-            self.1 = clock::mono().after(clock::mono().since(began) * REST);
+    /// Returns the cached value, first replacing it with the result of `compute` if it has expired.
+    pub fn get(&mut self, compute: impl FnOnce() -> T) -> Arc<T> {
+        let start = clock::mono();
+        if start >= self.expires {
+            self.value = Arc::new(compute());
+            self.expires = clock::mono().after(clock::mono().since(start) * COOLDOWN_FACTOR);
         }
-        Arc::clone(&self.0)
+        Arc::clone(&self.value)
     }
 }
 
+/// The shared statistics and the reader that keeps them up to date.
 #[derive(Default)]
 pub struct Trends {
     sums: Mutex<Summed>,
-    reader: Mutex<Following>,
+    reader: Mutex<HistoryReader>,
 }
 
 impl Trends {
-    /// The figures now. Lock them for a moment only.
+    /// Locks and returns the current statistics. Hold the guard only briefly.
     pub fn sums(&self) -> MutexGuard<'_, Summed> {
-        self.sums.lock().expect("trends")
+        self.sums.lock().expect("trends lock poisoned")
     }
 
-    /// Takes what is new in the histories, and works out all timelines up to `now`, or a moment before.
+    /// Reads newly stored records and brings all timelines up to `now`. The recomputation is
+    /// rate-limited (see [`Cached`]), so the timelines may lag slightly.
     pub fn settle(&self, core: &Core, now: Wall) {
-        // Nobody waits while the thread reads.
+        // Don't block the caller while the background thread is reading.
         if let Ok(mut reader) = self.reader.try_lock() {
-            let read = reader.read_on(core, self, now);
-            read.err().into_iter().for_each(|error| core.failed(error.to_string()));
+            if let Err(error) = reader.read_new(core, self, now) {
+                core.failed(error.to_string());
+            }
         }
         let Summed { past, settling, .. } = &mut *self.sums();
         settling.get(|| past.settle(now));
     }
 
+    /// Spawns the background thread that keeps the statistics up to date.
     pub fn start(core: &Arc<Core>) -> Result<Arc<Trends>> {
         let trends = Arc::new(Trends::default());
-        let (core, following) = (Arc::clone(core), Arc::clone(&trends));
-        threads::start("trends", STACK_BYTES, move || following.follow(&core))?;
+        let core = Arc::clone(core);
+        let shared = Arc::clone(&trends);
+        threads::start("trends", STACK_BYTES, move || shared.run(&core))?;
         Ok(trends)
     }
 
-    fn follow(&self, core: &Core) {
-        let failed = |error: Error| core.failed(error.to_string());
-        Saved::check(core.data()).err().into_iter().for_each(failed);
+    /// Runs the background thread, which polls the histories and saves periodically.
+    fn run(&self, core: &Core) {
+        if let Err(error) = Saved::check(core.data()) {
+            core.failed(error.to_string());
+        }
         let mut save_at = Mono(0);
         loop {
-            let done = self.reader.lock().expect("reader").read(core, self);
-            match done {
+            let has_more = self.reader.lock().expect("reader lock poisoned").read(core, self);
+            match has_more {
                 Ok(true) => continue,
                 Ok(false) if clock::mono() >= save_at => {
-                    save_at = clock::mono().after(SAVE_EVERY);
+                    save_at = clock::mono().after(SAVE_INTERVAL);
                     self.save(core);
                 }
                 Ok(false) => {}
-                Err(error) => failed(error),
+                Err(error) => core.failed(error.to_string()),
             }
-            clock::sleep(LOOK_EVERY);
+            clock::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Saves what is known of targets whose records may be deleted, and the counters.
+    /// Saves the long-term statistics and the counters. Does nothing until the initial replay has
+    /// finished.
     pub fn save(&self, core: &Core) {
         let mut sums = self.sums();
-        if sums.is_complete {
-            let (fleet, rows) = (core.fleet(), &mut sums.counters.rows);
-            rows.retain(|(agent, target), _| fleet.probed_by(agent).any(|of| of.name == *target));
-            let (saved, counters) = (sums.past.left_over(core.now()), sums.counters.clone());
-            let saved = saved.called(&fleet.edits.names);
-            drop(sums);
-            let counted = files::keep(&core.data().join(COUNTERS), &counters);
-            let failed = [saved.save(core.data()), counted].into_iter().filter_map(Result::err);
-            failed.for_each(|error| core.failed(error.to_string()));
+        if !sums.is_complete {
+            return;
+        }
+        let fleet = core.fleet();
+        sums.counters
+            .rows
+            .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
+        let saved = sums.past.long_term_stats(core.now()).called(&fleet.edits.names);
+        let counters = sums.counters.clone();
+        // Release the lock before writing to disk.
+        drop(sums);
+
+        let counters_result = files::keep(&core.data().join(COUNTERS_FILE), &counters);
+        for result in [saved.save(core.data()), counters_result] {
+            if let Err(error) = result {
+                core.failed(error.to_string());
+            }
         }
     }
 }
 
+/// Feeds stored records into [`Trends`].
 #[derive(Default)]
-struct Following {
-    /// `None` until the histories have been read once.
+struct HistoryReader {
+    /// The position for incremental reads, or `None` before the initial replay.
     tail: Option<Tail>,
-    /// How often times had changed when they were.
+    /// The manager's count of timestamp corrections at the last replay.
     retold: usize,
     names: NamesSeen,
     clocks: AllClocks,
 }
 
-impl Following {
-    /// Reads all, or reads on, a lot of each history. Returns whether there is more.
+impl HistoryReader {
+    /// Reloads all histories if the loaded data is outdated, and otherwise reads the next batch of
+    /// new records. Returns whether there may be more to read.
     fn read(&mut self, core: &Core, trends: &Trends) -> Result<bool> {
-        let (fleet, now, retold) = (core.fleet(), core.now(), core.retold.load(Ordering::Relaxed));
-        let is_good =
-            |past: &Past<Charts>| Arc::ptr_eq(&past.fleet, &fleet) && now < past.scope.window.until;
-        if retold == self.retold && is_good(&trends.sums().past) {
-            return self.read_on(core, trends, now);
+        let fleet = core.fleet();
+        let now = core.now();
+        let retold = core.retold.load(Ordering::Relaxed);
+        if retold == self.retold && trends.sums().past.is_current(&fleet, now) {
+            return self.read_new(core, trends, now);
         }
-        self.read_all(core, trends, fleet, now)?;
+        self.reload(core, trends, fleet, now)?;
         self.retold = retold;
         Ok(true)
     }
 
-    /// Reads the last ninety days anew, and has the tail go on from there. Counters take only what they lack.
-    fn read_all(
-        &mut self,
-        core: &Core,
-        trends: &Trends,
-        fleet: Arc<Fleet>,
-        now: Wall,
-    ) -> Result<()> {
-        // Some records may be deleted by now: `Past::read` takes what they said from what is saved here.
+    /// Replays the last 90 days from scratch and positions the tail at their end. The counters
+    /// receive only records that they have not counted yet.
+    fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
+        // Save first: some records may have been deleted since the last replay, and `Past::read`
+        // fills in that period from the saved file.
         trends.save(core);
         if self.tail.is_none() {
             trends.sums().counters = Counters::load(core.data())?;
         }
-        let window = Span { from: Series::Days.begins(now), until: now.after(READ_EVERY) };
+        let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // What is too old to be read counts as read.
-        let mut read =
-            ReadSoFar { last: positions(core.data(), scope.read.from)?, ..ReadSoFar::default() };
+        // Records from before the window are skipped, so the positions start after them.
+        let mut progress = ReplayProgress {
+            last: positions(core.data(), scope.read.from)?,
+            ..ReplayProgress::default()
+        };
         let counted = trends.sums().counters.counted.clone();
         let mut past = Past::read(core.data(), &fleet, scope, now, |scope, agent, run, record| {
-            read.note(run, record.span());
+            progress.advance(run, record.span());
             if counted.get(&run).is_none_or(|last| record.seq > *last) {
                 trends.sums().counters.take(agent, run, record, scope);
             }
         })?;
         past.settle(now);
         let mut sums = trends.sums();
-        (sums.past, sums.missing, sums.is_complete) = (past, read.missing, true);
-        sums.counters.counted.clone_from(&read.last);
-        self.tail = Some(Tail::new(core.data(), read.last));
+        sums.past = past;
+        sums.missing = progress.missing;
+        sums.is_complete = true;
+        sums.counters.counted.clone_from(&progress.last);
+        self.tail = Some(Tail::new(core.data(), progress.last));
         Ok(())
     }
 
-    fn read_on(&mut self, core: &Core, trends: &Trends, now: Wall) -> Result<bool> {
-        let (names, clocks, mut count) = (&mut self.names, &mut self.clocks, 0);
+    /// Reads one batch of newly stored records. Returns whether there may be more.
+    fn read_new(&mut self, core: &Core, trends: &Trends, now: Wall) -> Result<bool> {
         let Some(tail) = &mut self.tail else { return Ok(false) };
-        tail.poll(LOT, |heard| {
+        let mut count = 0;
+        tail.poll(RECORDS_PER_EPOCH, |entry| {
             let mut sums = trends.sums();
-            let record = heard.line.map(|line| Record::parse_checked(line, names));
+            let record = entry.line.map(|line| Record::parse_checked(line, &mut self.names));
             let Some(Ok(record)) = record else {
-                sums.missing += heard.span.count();
+                sums.missing += entry.span.count();
                 return ControlFlow::Continue(());
             };
-            let clocks = clocks.of(core.data(), heard.agent, heard.id);
-            sums.past.take((heard.agent, heard.id), clocks, heard.epoch, &record, now);
+            let clocks = self.clocks.of(core.data(), entry.agent, entry.id);
+            sums.past.take((entry.agent, entry.id), clocks, entry.epoch, &record, now);
             let Summed { past, counters, .. } = &mut *sums;
-            counters.take(heard.agent, (heard.id, heard.epoch), &record, &past.scope);
+            counters.take(entry.agent, (entry.id, entry.epoch), &record, &past.scope);
             count += 1;
-            if count < LOTS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if count < RECORDS_PER_POLL {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
         })
     }
 }
 
-/// How far each run is read, and how many numbers had no record.
+/// Tracks the read position in each run during a replay, and counts missing records.
 #[derive(Default)]
-struct ReadSoFar {
+struct ReplayProgress {
     last: Positions,
+    /// The run of the previous record.
     run: Option<RunId>,
     missing: u64,
 }
 
-impl ReadSoFar {
-    fn note(&mut self, run: RunId, span: SeqSpan) {
+impl ReplayProgress {
+    fn advance(&mut self, run: RunId, span: SeqSpan) {
         let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // What is before the first record of a run was deleted.
+        // Records before the first one of a run were deleted, so they don't count as missing.
         if self.run.replace(run) == Some(run) {
             self.missing += span.first.saturating_sub(last + 1);
         }
@@ -259,57 +299,82 @@ impl ReadSoFar {
 }
 
 impl Past<Charts> {
-    /// The probes of a target in each hour or day, from one agent or all together.
-    pub fn probes(&self, of: &Name, agent: Option<&Name>, by: Series, now: Wall) -> Vec<Probes> {
+    /// Returns whether this data was built for `fleet` and its window has not ended.
+    fn is_current(&self, fleet: &Arc<Fleet>, now: Wall) -> bool {
+        Arc::ptr_eq(&self.fleet, fleet) && now < self.scope.window.until
+    }
+
+    /// Returns a target's probe counts per hour or day, from `agent` or summed over all agents.
+    pub fn probes(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        by: Series,
+        now: Wall,
+    ) -> Vec<Probes> {
         let mut all = vec![Probes::default(); by.size().1];
-        let agents = self.agents_of(of).filter(|name| agent.is_none_or(|agent| agent == *name));
-        for row in agents.flat_map(|agent| self.rows_of(of, agent)) {
-            let bars = all.iter_mut().zip(row.counts.probes(by, now));
-            bars.for_each(|(sum, bar)| sum.add(bar));
+        let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
+        for row in agents.flat_map(|agent| self.rows_of(target, agent)) {
+            for (sum, probes) in all.iter_mut().zip(row.counts.probes(by, now)) {
+                sum.add(probes);
+            }
         }
         all
     }
 
-    /// The same with the uptime. A day whose records are gone has the counts that were saved.
+    /// Returns a target's uptime and probe counts per hour or day.
+    ///
+    /// For a day whose records have been deleted, the saved probe counts stand in for the uptime.
     pub fn bars(&self, target: &Name, agent: Option<&Name>, by: Series, now: Wall) -> Vec<Bar> {
-        let is_saved = (by, agent) == (Series::Days, None);
-        let days = if is_saved { self.days(target, now) } else { Days::new() };
-        let (bar_ms, first) = (by.size().0, by.begins(now).0 / by.size().0);
-        // Looked up once, as there are ninety bars.
+        let has_saved_days = by == Series::Days && agent.is_none();
+        let days = if has_saved_days { self.days(target, now) } else { Days::new() };
+        let bar_ms = by.size().0;
+        let first = by.begins(now).0 / bar_ms;
+        // Look these up once rather than for each of up to 90 bars.
         let changes = self.changes(target, agent, by.begins(now));
-        let of = self.scope.targets.get(target);
-        let bar = |(no, probes): (u64, Probes)| {
-            let span = Span { from: Wall(no * bar_ms), until: Wall((no + 1) * bar_ms).min(now) };
-            let uptime = of.map(|of| Uptime::new(span, &of.excluded, &changes)).unwrap_or_default();
-            let is_gone = probes.probes == 0 && uptime.known_ms == 0;
-            let Some(saved) = days.get(&no).filter(|_| is_gone) else {
-                return Bar { uptime, probes };
+        let scoped = self.scope.targets.get(target);
+
+        let mut bars = Vec::with_capacity(by.size().1);
+        for (index, probes) in (first..).zip(self.probes(target, agent, by, now)) {
+            let span =
+                Span { from: Wall(index * bar_ms), until: Wall((index + 1) * bar_ms).min(now) };
+            let uptime = match scoped {
+                Some(scoped) => Uptime::new(span, &scoped.excluded, &changes),
+                None => Uptime::default(),
             };
-            let (known_ms, down_ms) = (saved.probes.into(), saved.lost.into());
-            Bar { uptime: Uptime { known_ms, down_ms, ..uptime }, probes: *saved }
-        };
-        (first..).zip(self.probes(target, agent, by, now)).map(bar).collect()
+            let mut bar = Bar { uptime, probes };
+            if bar.probes.probes == 0 && bar.uptime.known_ms == 0 {
+                if let Some(saved) = days.get(&index) {
+                    bar.uptime.known_ms = saved.probes.into();
+                    bar.uptime.down_ms = saved.lost.into();
+                    bar.probes = *saved;
+                }
+            }
+            bars.push(bar);
+        }
+        bars
     }
 
+    /// Returns the uptime over the last `days` days, overall or as seen by `agent`.
     pub fn uptime_of(&self, target: &Name, agent: Option<&Name>, days: u32, now: Wall) -> Uptime {
         self.uptime(target, agent, Span { from: now.before(DAY * days), until: now })
     }
 
-    /// Since when something is known of a target.
+    /// Returns the earliest time at which the target's state is known.
     pub fn since(&self, target: &Name) -> Option<Wall> {
         let changes = self.changes(target, None, self.scope.read.from);
         changes.iter().find(|(_, state)| state.answers().is_some()).map(|(at, _)| *at)
     }
 
-    /// The days of a target for a year, also those whose records are gone.
+    /// Returns up to a year of daily probe counts, including days whose records have been deleted.
     pub fn days(&self, target: &Name, now: Wall) -> Days {
         let first = Series::Days.begins(now).0 / Series::Days.size().0;
         let counted = (first..).zip(self.probes(target, None, Series::Days, now));
         self.saved.days(target, counted.filter(|(_, bar)| bar.probes > 0).collect())
     }
 
-    /// What is left of targets when their records are deleted.
-    fn left_over(&mut self, now: Wall) -> Saved {
+    /// Builds the long-term statistics that remain after records are deleted.
+    fn long_term_stats(&mut self, now: Wall) -> Saved {
         self.settle(now);
         let targets = self.fleet.targets.iter().map(|FleetTarget { name, .. }| {
             (name, self.days(name, now), self.changes(name, None, Wall(0)).into_owned())
@@ -319,31 +384,51 @@ impl Past<Charts> {
 }
 
 impl Counters {
-    /// Those that were saved. Without any, counting begins now.
+    /// Loads the saved counters. If there are none, counting starts at the current end of each
+    /// history.
     fn load(data: &Path) -> Result<Counters> {
-        let saved = files::load(&data.join(COUNTERS)).ok().flatten();
+        let saved = files::load(&data.join(COUNTERS_FILE)).ok().flatten();
         let counted = positions(data, Wall::LAST)?;
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
 
-    /// Takes the next record of a run.
+    /// Counts the next record of a run.
     fn take(&mut self, agent: &Name, run: RunId, record: &Record, scope: &Scope) {
         self.counted.insert(run, record.seq);
-        let mut add = |target: &Name, change: &dyn Fn(&mut Tally)| {
-            // The fleet's name takes no memory of its own.
-            if let Some((target, _)) = scope.target(target, record.at) {
-                let row = self.rows.entry((agent.clone(), target.clone())).or_default();
-                change(Arc::make_mut(row));
-            }
-        };
         match &record.body {
-            Body::Result(sample) => add(&sample.target, &|row| row.add(sample)),
-            Body::Skip { target, count, why } => add(target, &|row| row.skip(*count, *why)),
-            Body::Summary { of, .. } => {
-                of.iter().for_each(|sums| add(&sums.target, &|row| row.add_summary(sums)));
+            Body::Result(sample) => {
+                if let Some(tally) = self.tally(agent, &sample.target, record.at, scope) {
+                    tally.add(sample);
+                }
+            }
+            Body::Skip { target, count, why } => {
+                if let Some(tally) = self.tally(agent, target, record.at, scope) {
+                    tally.skip(*count, *why);
+                }
+            }
+            Body::Summary { of: summaries, .. } => {
+                for summary in summaries {
+                    if let Some(tally) = self.tally(agent, &summary.target, record.at, scope) {
+                        tally.add_summary(summary);
+                    }
+                }
             }
             _ => {}
         }
+    }
+
+    /// Returns the counters for the target that was named `target` at time `at`, creating them if
+    /// necessary. Returns `None` if the target is not in `scope`.
+    fn tally(
+        &mut self,
+        agent: &Name,
+        target: &Name,
+        at: Wall,
+        scope: &Scope,
+    ) -> Option<&mut Tally> {
+        // Use the fleet's copy of the name, so that the key shares its allocation.
+        let (name, _) = scope.target(target, at)?;
+        Some(Arc::make_mut(self.rows.entry((agent.clone(), name.clone())).or_default()))
     }
 }
 
@@ -361,7 +446,7 @@ mod tests {
     use std::path::Path;
 
     impl Trends {
-        /// Reads all histories, and returns their figures.
+        /// Reads all histories and returns their statistics.
         pub fn of(core: &Core) -> Arc<Trends> {
             let trends = Arc::new(Trends::default());
             while trends.reader.lock().unwrap().read(core, &trends).unwrap() {}
@@ -412,7 +497,7 @@ mod tests {
                 }
             });
             let mut past: Past<Charts> = past.unwrap();
-            past.left_over(NOW).save(data).unwrap();
+            past.long_term_stats(NOW).save(data).unwrap();
             past.outages(window, |_| true).len()
         };
         assert_eq!([0, 8, 0, 4, 0].map(&mut read), [6; 5]);

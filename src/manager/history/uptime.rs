@@ -1,8 +1,9 @@
-//! Uptime: what the outages leave of the time in which it was known whether a target answers. Reports,
-//! the pages, badges, the API and metrics all ask here.
+//! Computes uptime and outages from a timeline. Reports, the status page, badges, the API and
+//! metrics all use this calculation.
 //!
-//! Pure. An outage ends with the first answer. Times without results, and excluded times, neither end
-//! nor lengthen it. One that began before the window counts from the window's start.
+//! Uptime is the share of observed time in which the target was not down. An outage ends with the
+//! first successful probe. Unobserved and excluded periods neither end an outage nor add to its
+//! duration. An outage that began before the window is counted from the start of the window.
 
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::StateChange;
@@ -10,58 +11,72 @@ use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Share, Spans};
 
-/// When a target was down, within a window.
+/// One outage of a target, clipped to a window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DownSpan {
     pub from: Wall,
-    /// The first answer; `None` if there was none.
+    /// The time of the first successful probe, or `None` if the outage did not end in the window.
     pub until: Option<Wall>,
-    /// How long that is known.
+    /// The observed downtime in milliseconds, without unobserved and excluded periods.
     pub ms: u64,
 }
 
-/// See the module text. That of several targets is the down time of all by their known time.
+/// Observed time, downtime and outages within a window.
+///
+/// For several targets, observed time and downtime are summed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Uptime {
-    /// How long it was up, slow or down.
+    /// The observed time, in which the state was up, slow or down.
     pub known_ms: u64,
-    /// Of that, how long it was down.
+    /// The part of `known_ms` in which the state was down.
     pub down_ms: u64,
-    /// How long it was down in excluded times, which do not count.
+    /// Downtime during excluded maintenance. It is not part of `known_ms` or `down_ms`.
     pub excluded_ms: u64,
-    /// Oldest first; of several targets, one after the other.
+    /// The outages, oldest first. Merging concatenates the lists without sorting them.
     pub outages: Vec<DownSpan>,
 }
 
 impl Uptime {
-    /// That of a target or a row within the window, out of its timeline.
+    /// Computes the uptime within `window` from the state changes of a target or a row.
     pub fn new(window: Span, excluded: &Spans, changes: &[StateChange]) -> Uptime {
-        let mut all = Uptime::default();
         let first = changes.partition_point(|(at, _)| *at <= window.from).saturating_sub(1);
         let changes = changes[first..].iter().take_while(|(at, _)| *at < window.until);
-        let (mut from, mut state) = (window.from, State::Stale);
-        for (at, to) in changes.copied().chain([(window.until, State::Stale)]) {
-            let at = at.max(from);
-            let excluded_ms = excluded.overlap_ms(from, at);
-            all.put(from, at.0 - from.0 - excluded_ms, state);
-            all.excluded_ms += if state == State::Down { excluded_ms } else { 0 };
-            (from, state) = (at, to);
+
+        let mut uptime = Uptime::default();
+        let mut from = window.from;
+        let mut state = State::Stale;
+        // The extra change closes the last period at the end of the window.
+        for (at, next_state) in changes.copied().chain([(window.until, State::Stale)]) {
+            let until = at.max(from);
+            let excluded_ms = excluded.overlap_ms(from, until);
+            uptime.add_period(from, until.0 - from.0 - excluded_ms, state);
+            if state == State::Down {
+                uptime.excluded_ms += excluded_ms;
+            }
+            from = until;
+            state = next_state;
         }
-        all
+        uptime
     }
 
-    /// From `from` on, it was in this state for so long.
-    fn put(&mut self, from: Wall, ms: u64, state: State) {
-        let Some(answers) = state.answers().filter(|_| ms > 0) else { return };
+    /// Accounts for `ms` milliseconds spent in `state`, starting at `from`.
+    fn add_period(&mut self, from: Wall, ms: u64, state: State) {
+        let Some(is_up) = state.answers() else { return };
+        if ms == 0 {
+            return;
+        }
         self.known_ms += ms;
-        let open = self.outages.last_mut().filter(|last| last.until.is_none());
-        match (answers, open) {
-            (true, Some(open)) => open.until = Some(from),
+        if !is_up {
+            self.down_ms += ms;
+        }
+
+        let ongoing = self.outages.last_mut().filter(|last| last.until.is_none());
+        match (is_up, ongoing) {
+            (true, Some(outage)) => outage.until = Some(from),
             (true, None) => {}
-            (false, Some(open)) => open.ms += ms,
+            (false, Some(outage)) => outage.ms += ms,
             (false, None) => self.outages.push(DownSpan { from, until: None, ms }),
         }
-        self.down_ms += if answers { 0 } else { ms };
     }
 
     pub fn merge(&mut self, other: &Uptime) {
@@ -71,6 +86,7 @@ impl Uptime {
         self.outages.extend(&other.outages);
     }
 
+    /// Returns the share of observed time in which the target was not down.
     pub fn share(&self) -> Share {
         Share(self.known_ms - self.down_ms, self.known_ms)
     }
@@ -79,10 +95,12 @@ impl Uptime {
         self.outages.iter().map(|outage| outage.ms).max()
     }
 
-    /// The mean time to recovery: of the outages that ended.
+    /// Returns the mean time to recovery (MTTR) of the outages that have ended, or `None` if none
+    /// has.
     pub fn mttr_ms(&self) -> Option<u64> {
         let ended = self.outages.iter().filter(|outage| outage.until.is_some());
-        ended.clone().map(|outage| outage.ms).sum::<u64>().checked_div(ended.count() as u64)
+        let total_ms: u64 = ended.clone().map(|outage| outage.ms).sum();
+        total_ms.checked_div(ended.count() as u64)
     }
 }
 
@@ -94,7 +112,7 @@ pub mod tests {
     use crate::manager::evaluate::timeline::Timeline;
     use crate::model::DownWhen;
 
-    /// A letter for each second: `u` up, `s` slow, `d` down, `?` unknown, `.` not measured.
+    /// Parses one letter per second: `u` up, `s` slow, `d` down, `?` unknown, `.` not measured.
     fn changes(text: &str) -> Vec<StateChange> {
         let state = |c| match c {
             'u' => State::Up,
@@ -107,8 +125,12 @@ pub mod tests {
         seconds.map(|(i, c)| (Wall(i as u64 * 1_000), state(c))).collect()
     }
 
-    /// The [`sums`] of the outages in the seconds 2 to 12.
-    fn of(rule: DownWhen, agents: &[&str], excluded: &[(u64, u64)]) -> (u64, u64, u64, u64) {
+    /// Returns the [`sums`] of the outages between seconds 2 and 12.
+    fn outage_sums(
+        rule: DownWhen,
+        agents: &[&str],
+        excluded: &[(u64, u64)],
+    ) -> (u64, u64, u64, u64) {
         let window = Span { from: Wall(2_000), until: Wall(12_000) };
         let span = |&(from, until): &(u64, u64)| Span {
             from: Wall(from * 1_000),
@@ -123,7 +145,8 @@ pub mod tests {
         sums(&Uptime::new(window, &excluded, &of_target(&when(rule), &rows).changes))
     }
 
-    /// How many outages there are, seconds of the longest, how many ended, and their seconds.
+    /// Returns the number of outages, the longest one in seconds, the number that have ended, and
+    /// the total duration of those in seconds.
     pub fn sums(uptime: &Uptime) -> (u64, u64, u64, u64) {
         let outages = &uptime.outages;
         assert_eq!(uptime.down_ms, outages.iter().map(|o| o.ms).sum::<u64>());
@@ -153,7 +176,7 @@ pub mod tests {
             ("uuudd.......", (1, 2, 0, 0)),
             ("uuuddsssdduu", (2, 2, 2, 4)),
         ] {
-            assert_eq!(of(DownWhen::Majority, &[seen], &[]), expected, "{seen}");
+            assert_eq!(outage_sums(DownWhen::Majority, &[seen], &[]), expected, "{seen}");
         }
     }
 
@@ -171,13 +194,13 @@ pub mod tests {
             (AtLeast(2), 3, (1, 2, 1, 2)),
             (AtLeast(3), 3, (0, 0, 0, 0)),
         ] {
-            assert_eq!(of(rule, &seen[..agents], &[]), expected, "{rule:?} {agents}");
+            assert_eq!(outage_sums(rule, &seen[..agents], &[]), expected, "{rule:?} {agents}");
         }
         // An agent does not count while it has no results.
         for (other, expected) in
             [("uuuu....uuuu", (1, 3, 1, 3)), ("uuuuuuuuu...", (0, 0, 0, 0)), ("", (1, 4, 1, 4))]
         {
-            assert_eq!(of(All, &[seen[0], other], &[]), expected, "{other}");
+            assert_eq!(outage_sums(All, &[seen[0], other], &[]), expected, "{other}");
         }
     }
 
@@ -191,11 +214,11 @@ pub mod tests {
             (&[(8, 12)], (1, 5, 0, 0)),
             (&[(2, 4), (5, 6), (8, 9)], (1, 3, 1, 3)),
         ] {
-            let got = of(DownWhen::Majority, &seen, excluded);
+            let got = outage_sums(DownWhen::Majority, &seen, excluded);
             assert_eq!(got, expected, "{excluded:?}");
         }
         // An answer within an excluded time does not end the outage.
-        let got = of(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
+        let got = outage_sums(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
         assert_eq!(got, (1, 4, 1, 4));
     }
 }

@@ -1,7 +1,9 @@
-//! What the histories say of some time: the timelines of rows and targets, and what is counted beside
-//! them. `report` reads one for its window. The pages have one that goes on with each record.
+//! The timelines and statistics of all rows and targets over a time window, built from stored
+//! records.
 //!
-//! Always: both answer the same, as both take the same records in the same order.
+//! The `report` command builds a [`Past`] once for its window. The status page keeps one and
+//! updates it with each new record. Both give the same answers, because both apply the same records
+//! in the same order.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -11,7 +13,7 @@ use std::sync::Arc;
 
 use super::agent_rows::{PastRow, Walk};
 use super::daily_stats::Saved;
-use super::scope::{Scope, ScopeTarget};
+use super::scope::Scope;
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::manager::evaluate::fleet_timelines::{Verdicts, of_target};
@@ -29,21 +31,22 @@ use crate::model::record::Record;
 use crate::model::stats::{Counts, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Timed, Wall};
 
-/// Most outages in a list; the oldest are dropped.
+/// The maximum number of outages in a list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
 
+/// An outage of a target, with its cause and the agents that observed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
     pub target: Name,
-    /// If it began before the window, the beginning of the window.
+    /// The start of the outage, or of the window if the outage began earlier.
     pub from: Wall,
-    /// The first answer; `None` while it lasts.
+    /// The time of the first successful probe, or `None` if the outage is ongoing.
     pub until: Option<Wall>,
-    /// How long it is known to have lasted.
+    /// The observed downtime in milliseconds.
     pub ms: u64,
-    /// The failure that it began with, if one is known; its text is from outside, not escaped.
+    /// The failure that started the outage, if known. Its text is untrusted and not escaped.
     pub cause: Option<Failure>,
-    /// Which agents saw it, by name.
+    /// The agents that saw the target down, sorted by name.
     pub agents: Vec<Name>,
 }
 
@@ -53,50 +56,59 @@ struct RowName {
     agent: Name,
 }
 
+/// The evaluated history of a fleet within a [`Scope`]. `C` collects each row's probe statistics.
 #[derive(Default)]
 pub struct Past<C> {
     pub scope: Scope,
     pub fleet: Arc<Fleet>,
-    /// By agent. Another machine may have had its name.
+    /// The replay state by agent name and ID. Several machines may have used the same name.
     walks: HashMap<Name, BTreeMap<Id, Walk<C>>>,
-    /// By agent: when its oldest record was made, if others were deleted.
+    /// For each agent with deleted records, the time of its oldest remaining record.
     certain_from: BTreeMap<Name, Wall>,
-    /// Numbered in this order in plan and verdicts.
+    /// All rows, sorted. `plan` and `verdicts` number the rows in this order.
     rows: Vec<RowName>,
-    /// How many rows the histories had when these were listed. None ever goes, so another number means new rows.
-    listed: Option<usize>,
+    /// The number of rows in `walks` when `rows` was last rebuilt. Rows are never removed, so a
+    /// different count means that there are new rows.
+    listed_row_count: Option<usize>,
     plan: Plan,
     verdicts: Verdicts,
+    /// Long-term statistics, which cover the time for which records have been deleted.
     pub saved: Saved,
 }
 
 impl<C: Counts> Past<C> {
-    /// Reads what each agent has recorded until `now`, also those that have left the fleet. `each` gets every record, too.
+    /// Replays the stored histories of all agents, including agents that have left the fleet.
+    ///
+    /// Every record is also passed to `on_record`. Call [`Past::settle`] before querying timelines.
     pub fn read(
         data: &Path,
         fleet: &Arc<Fleet>,
         scope: Scope,
         now: Wall,
-        mut each: impl FnMut(&Scope, &Name, RunId, &Record),
+        mut on_record: impl FnMut(&Scope, &Name, RunId, &Record),
     ) -> Result<Past<C>> {
-        let (fleet, saved) = (Arc::clone(fleet), Saved::load(data, &fleet.edits.names));
-        let mut past = Past { scope, fleet, saved, ..Past::default() };
+        let saved = Saved::load(data, &fleet.edits.names);
+        let mut past = Past { scope, fleet: Arc::clone(fleet), saved, ..Past::default() };
         for (agent, id, dir) in replay::histories(data)? {
             let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
             let mut walk = Walk::new(&past.fleet, &agent);
             replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
                 walk.take(&past.scope, &clocks, epoch, &record, now);
-                each(&past.scope, &agent, (id, epoch), &record);
+                on_record(&past.scope, &agent, (id, epoch), &record);
             })?;
             walk.catch_up(&past.scope, now);
-            // Some may have been deleted meanwhile. What is left now was read.
-            let cut = cut_at(data, id, &dir, &clocks)?;
-            past.certain_from.extend(cut.map(|from| (agent.clone(), from)));
+
+            // Check for deletions only after the replay. Records can be deleted while we read, but
+            // whatever remains now has certainly been read.
+            if let Some(from) = retained_since(data, id, &dir, &clocks)? {
+                past.certain_from.insert(agent.clone(), from);
+            }
             past.walks.entry(agent).or_default().insert(id, walk);
         }
         Ok(past)
     }
 
+    /// Applies a record that was stored after [`Past::read`].
     pub fn take(
         &mut self,
         (agent, id): (&Name, Id),
@@ -110,15 +122,15 @@ impl<C: Counts> Past<C> {
         walk.take(&self.scope, clocks, epoch, record, now);
     }
 
-    /// Works out all timelines up to `now`: anew only where a row has changed, or fallen silent.
+    /// Brings all timelines up to `now`, recomputing only rows that have changed or gone stale.
     pub fn settle(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
         let count =
             self.walks.values().flat_map(BTreeMap::values).map(|walk| walk.rows.len()).sum();
-        if self.listed != Some(count) {
-            self.listed = Some(count);
-            self.list_rows();
-            // The verdicts begin anew, so they need every row.
+        if self.listed_row_count != Some(count) {
+            self.listed_row_count = Some(count);
+            self.rebuild_rows();
+            // The verdicts were reset, so every row has to be set again.
             changed.clone_from(&self.rows);
         }
         for RowName { target, agent } in changed {
@@ -129,6 +141,7 @@ impl<C: Counts> Past<C> {
         self.verdicts.update(&self.plan, now);
     }
 
+    /// Returns the rows that have changed since the last call, and clears their dirty flags.
     fn take_changed_rows(&mut self, now: Wall) -> Vec<RowName> {
         let mut changed = Vec::new();
         for (agent, walks) in &mut self.walks {
@@ -141,17 +154,17 @@ impl<C: Counts> Past<C> {
         changed
     }
 
-    /// Lists the rows that have records or should have, and begins their verdicts anew.
-    fn list_rows(&mut self) {
-        let walked = self.walks.iter().flat_map(|(agent, walks)| {
+    /// Rebuilds the list of rows that have records or are configured, and resets the verdicts.
+    fn rebuild_rows(&mut self) {
+        let recorded = self.walks.iter().flat_map(|(agent, walks)| {
             let targets = walks.values().flat_map(|walk| walk.rows.keys());
             targets.map(|target| RowName { target: target.clone(), agent: agent.clone() })
         });
-        let due = self.fleet.agents.iter().flat_map(|agent| {
+        let configured = self.fleet.agents.iter().flat_map(|agent| {
             let targets = self.fleet.probed_by(&agent.name);
-            targets.map(|of| RowName { target: of.name.clone(), agent: agent.name.clone() })
+            targets.map(|target| RowName { target: target.name.clone(), agent: agent.name.clone() })
         });
-        self.rows = walked.chain(due).collect();
+        self.rows = recorded.chain(configured).collect();
         self.rows.sort();
         self.rows.dedup();
         self.rows.shrink_to_fit();
@@ -159,17 +172,21 @@ impl<C: Counts> Past<C> {
         self.verdicts = Verdicts::new(&self.plan);
     }
 
-    /// The timeline of a row, out of all histories of its agent.
+    /// Returns the timeline of a row, merged from all histories with the agent's name.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
-        let place = self.scope.targets[target].place;
-        let is_due = self.fleet.targets.get(place).is_some_and(|target| target.probed_by(agent));
-        let silent =
-            || PastRow::<C>::new(&self.scope, target, self.scope.read.from).timeline(true, now);
-        let rows = self.rows_of(target, agent).map(|row| row.timeline(is_due, now));
-        rows.reduce(join).unwrap_or_else(silent)
+        let index = self.scope.targets[target].place;
+        let is_due = self.fleet.targets.get(index).is_some_and(|target| target.probed_by(agent));
+        let timelines = self.rows_of(target, agent).map(|row| row.timeline(is_due, now));
+        match timelines.reduce(merge_timelines) {
+            Some(timeline) => timeline,
+            // The row is configured but has no records.
+            None => {
+                PastRow::<C>::new(&self.scope, target, self.scope.read.from).timeline(true, now)
+            }
+        }
     }
 
-    /// What each history of an agent says of a target.
+    /// Returns the target's row from each history with the agent's name.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &PastRow<C>> {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
@@ -180,14 +197,17 @@ impl<C: Counts> Past<C> {
         rows.find(|row| self.rows[*row].agent == *agent)
     }
 
-    /// The agents that have probed a target, or should.
+    /// Returns the agents that have probed the target or are configured to.
     pub fn agents_of(&self, target: &Name) -> impl Iterator<Item = &Name> {
         let rows = self.plan.target_no(target).map(|no| self.plan.rows_of(no));
         rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
-    /// When a target was up and down from `since` on, or as one agent saw it. Without the records of an
-    /// agent, the others might make it another outage: then what was saved counts.
+    /// Returns the state changes of a target, or of its row for `agent`, valid from `since`
+    /// onwards.
+    ///
+    /// Once an agent's records have been deleted, the remaining agents alone could produce
+    /// different outages. For that period, the target's saved timeline is used instead.
     pub fn changes(
         &self,
         target: &Name,
@@ -198,96 +218,127 @@ impl<C: Counts> Past<C> {
             Some(agent) => self.row_no(target, agent).map(|row| self.verdicts.row(row)),
             None => self.plan.target_no(target).map(|no| self.verdicts.target(no)),
         };
-        let known = timeline.map_or(&[][..], |timeline| &timeline.changes);
-        let certain = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
-        let from = certain.copied().fold(self.scope.read.from, Wall::max);
-        match agent {
-            None if since < from => self.saved.timeline(target, known, from).into(),
-            _ => known.into(),
+        let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
+
+        let retained = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
+        let complete_from = retained.copied().fold(self.scope.read.from, Wall::max);
+        if agent.is_none() && since < complete_from {
+            Cow::Owned(self.saved.timeline(target, changes, complete_from))
+        } else {
+            Cow::Borrowed(changes)
         }
     }
 
-    /// The uptime of a target within a window, or of what one agent saw of it.
+    /// Returns the uptime of a target within `window`, overall or as seen by `agent`.
     pub fn uptime(&self, target: &Name, agent: Option<&Name>, window: Span) -> Uptime {
         let changes = self.changes(target, agent, window.from);
-        let uptime = |of: &ScopeTarget| Uptime::new(window, &of.excluded, &changes);
-        self.scope.targets.get(target).map(uptime).unwrap_or_default()
+        match self.scope.targets.get(target) {
+            Some(scoped) => Uptime::new(window, &scoped.excluded, &changes),
+            None => Uptime::default(),
+        }
     }
 
-    /// The outages of a target as an agent measured them, whatever their cause was.
+    /// Returns the outages of a target as `agent` measured them, including suppressed ones.
     pub fn measured_outages(&self, target: &Name, agent: &Name) -> Vec<DownSpan> {
         let row = self.row_no(target, agent).map(|row| &*self.verdicts.measured[row].changes);
         let excluded = &self.scope.targets[target].excluded;
         Uptime::new(self.scope.window, excluded, row.map_or(&[], |changes| changes)).outages
     }
 
-    /// Agents of the fleet whose records from before some time within the window were deleted.
+    /// Returns the fleet's agents whose records were deleted up to a time within the window, each
+    /// with the time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
-        let within = |from: Wall| self.scope.window.from < from && from < Wall::LAST;
-        let is_listed = |agent: &Name| self.fleet.agents.iter().any(|known| known.name == *agent);
-        let mut all = self.certain_from.clone();
-        all.retain(|agent, from| within(*from) && is_listed(agent));
-        all.into_iter().collect()
+        let mut deleted = Vec::new();
+        for (agent, &from) in &self.certain_from {
+            let is_in_window = self.scope.window.from < from && from < Wall::LAST;
+            if is_in_window && self.fleet.agents.iter().any(|known| known.name == *agent) {
+                deleted.push((agent.clone(), from));
+            }
+        }
+        deleted
     }
 
-    /// For how long a target was to be probed within the window, by one agent or by any.
+    /// Returns how long the target was scheduled to be probed within the window, by `agent` or by
+    /// any agent. Excluded maintenance does not count.
     pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>) -> u64 {
-        let rows = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
-        let spans =
-            rows.filter_map(|agent| Some(&self.verdicts.measured[self.row_no(target, agent)?]));
-        let spans = Spans::new(spans.flat_map(|row| row.scheduled.iter().copied()).collect());
+        let mut scheduled = Vec::new();
+        for name in self.agents_of(target) {
+            if agent.is_some_and(|agent| agent != name) {
+                continue;
+            }
+            if let Some(row) = self.row_no(target, name) {
+                scheduled.extend(&self.verdicts.measured[row].scheduled);
+            }
+        }
+
         let excluded = &self.scope.targets[target].excluded;
-        let within =
-            Vec::from(spans).into_iter().filter_map(|span| span.overlap(self.scope.window));
-        let ms = |Span { from, until }| until.0 - from.0 - excluded.overlap_ms(from, until);
-        within.map(ms).sum()
+        let mut total_ms = 0;
+        // `Spans` merges overlaps, so time covered by several agents is counted once.
+        for span in Vec::from(Spans::new(scheduled)) {
+            if let Some(Span { from, until }) = span.overlap(self.scope.window) {
+                total_ms += until.0 - from.0 - excluded.overlap_ms(from, until);
+            }
+        }
+        total_ms
     }
 
-    /// The outages of a window, the newest first, of the targets that are asked for.
-    pub fn outages(&self, window: Span, is_asked: impl Fn(&Name) -> bool) -> Vec<Outage> {
+    /// Returns the outages of the selected targets within `window`, newest first, up to
+    /// [`OUTAGES_MAX`].
+    pub fn outages(&self, window: Span, is_selected: impl Fn(&Name) -> bool) -> Vec<Outage> {
         let mut all: Vec<(DownSpan, &Name)> = Vec::new();
         let names = self.fleet.targets.iter().map(|target| &target.name);
-        for name in names.filter(|name| is_asked(name)) {
+        for name in names.filter(|name| is_selected(name)) {
             let outages = self.uptime(name, None, window).outages;
             all.extend(outages.into_iter().map(|outage| (outage, name)));
         }
         all.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
         all.truncate(OUTAGES_MAX);
-        all.into_iter().map(|(outage, target)| self.described(outage, target, window)).collect()
+        all.into_iter()
+            .map(|(outage, target)| self.describe_outage(outage, target, window))
+            .collect()
     }
 
-    fn described(&self, outage: DownSpan, target: &Name, window: Span) -> Outage {
+    /// Adds to an outage the agents that observed it and the failure recorded closest to its start.
+    fn describe_outage(&self, outage: DownSpan, target: &Name, window: Span) -> Outage {
         let DownSpan { from, until, ms } = outage;
         let span = Span { from, until: until.unwrap_or(window.until) };
-        let is_down = |(at, state): (Span, State)| {
-            state == State::Down && at.from < span.until && span.from < at.until
-        };
-        let saw = |agent: &&Name| {
-            let row = self.row_no(target, agent).map(|row| self.verdicts.row(row));
-            row.is_some_and(|row| row.stretches().any(is_down))
-        };
-        let agents: Vec<Name> = self.agents_of(target).filter(saw).cloned().collect();
+        let agents: Vec<Name> = self
+            .agents_of(target)
+            .filter(|agent| self.saw_down(target, agent, span))
+            .cloned()
+            .collect();
+
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
-        let causes = rows.flat_map(|row| &row.causes);
-        let cause = causes.min_by_key(|(since, _)| since.0.abs_diff(from.0));
-        let cause = cause.map(|(_, failure)| failure.clone());
+        let closest = rows.flat_map(|row| &row.causes).min_by_key(|(at, _)| at.0.abs_diff(from.0));
+        let cause = closest.map(|(_, failure)| failure.clone());
         Outage { target: target.clone(), from, until, ms, cause, agents }
+    }
+
+    /// Returns whether `agent` saw the target down at any time during `span`.
+    fn saw_down(&self, target: &Name, agent: &Name, span: Span) -> bool {
+        let Some(row) = self.row_no(target, agent) else { return false };
+        self.verdicts.row(row).stretches().any(|(period, state)| {
+            state == State::Down && period.from < span.until && span.from < period.until
+        })
     }
 }
 
-/// When the oldest record of a history was made, if others were deleted: [`Wall::LAST`] if all were.
-fn cut_at(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Option<Wall>> {
+/// Returns the time of a history's oldest remaining record.
+///
+/// The result is `None` if no records were ever deleted, and [`Wall::LAST`] if all of them were.
+fn retained_since(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Option<Wall>> {
     let (runs, _) = Runs::read(&run_log::path(data, id))?;
     if runs.oldest_first().iter().all(|run| run.deleted.last == 0) {
         return Ok(None);
     }
     let oldest = replay::epochs(dir)?.into_iter().flatten().next();
-    Ok(oldest.and_then(|oldest| replay::begins(dir, &oldest, clocks)).or(Some(Wall::LAST)))
+    let start = oldest.and_then(|oldest| replay::begins(dir, &oldest, clocks));
+    Ok(Some(start.unwrap_or(Wall::LAST)))
 }
 
-/// Joins what two machines with the same name measured.
-fn join(a: Timeline, b: Timeline) -> Timeline {
-    // If one has no results at a time, the other counts.
+/// Merges the timelines of two machines that have used the same agent name.
+fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
+    // Wherever one timeline has no results, the other one decides.
     let both = of_target(&Timed::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
     Timeline { scheduled, ..both }

@@ -1,10 +1,9 @@
-//! `tcpmon-manager report`: how available and how fast each target was over some time,
-//! out of the history. Needs no agent and no manager.
+//! The `tcpmon-manager report` command: availability and latency of each target over a period. It
+//! reads only stored records, so no agent or manager needs to be running.
 //!
-//! A target's numbers are the sums over its rows. Its period begins with the window, or later if
-//! the agent began to probe it later, and ends when the agent stopped. Time without results in
-//! between lowers `observed`, and nothing else. Outages come from the target's timeline, as in the
-//! live view.
+//! A target's probe statistics are summed over its rows. Its period is the part of the window in
+//! which an agent was scheduled to probe it. Gaps without results in that period lower `observed`
+//! and affect nothing else. Outages come from the target's timeline, as they do in the live view.
 
 mod print;
 
@@ -23,28 +22,29 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{Counts, Histogram, Share};
 use crate::model::{Certificate, Name, Wall};
 
-/// How far back a report looks when nothing is said.
+/// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
-/// The figures of a row, or of several.
+/// The statistics of one row, or the sum of several.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Numbers {
     pub counted: Counted,
     pub uptime: Uptime,
-    /// For how long it was to be probed.
+    /// The time for which probing was scheduled.
     pub scheduled_ms: u64,
-    /// The latest that was seen; of several, the one that matters most.
+    /// The most recently seen certificate. For several rows, this is the [`worst`] one.
     pub certificate: Option<Certificate>,
 }
 
+/// Probe counts and latencies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counted {
     pub probes: u64,
-    /// How many probes have an estimated time, as the agent's host had no clock.
+    /// The number of probes whose timestamp is estimated because the agent's clock was not set.
     pub estimated: u64,
-    /// Of the probes that were answered.
+    /// The latencies of successful probes.
     pub latencies: Histogram,
-    /// In how many of their connections a packet was repeated.
+    /// The share of connections that needed a retransmission.
     pub loss: Share,
 }
 
@@ -52,11 +52,13 @@ impl Counts for Counted {
     fn add(&mut self, _at: Wall, _now: Wall, answered_us: Option<u64>, is_estimate: bool) {
         self.probes += 1;
         self.estimated += u64::from(is_estimate);
-        answered_us.into_iter().for_each(|us| self.latencies.add(us));
+        if let Some(us) = answered_us {
+            self.latencies.add(us);
+        }
     }
 
-    fn connected(&mut self, is_repeated: bool) {
-        self.loss = [self.loss, Share(is_repeated.into(), 1)].into_iter().sum();
+    fn connected(&mut self, was_retransmitted: bool) {
+        self.loss = [self.loss, Share(was_retransmitted.into(), 1)].into_iter().sum();
     }
 }
 
@@ -72,15 +74,14 @@ impl Counted {
         Share(self.probes - self.latencies.count(), self.probes)
     }
 
-    /// The 50th, 95th and 99th percentile and the largest latency.
+    /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.
     fn quantiles(&self) -> [Option<u64>; 4] {
-        let l = &self.latencies;
-        [l.quantile(0.50), l.quantile(0.95), l.quantile(0.99), l.quantile(1.0)]
+        [0.50, 0.95, 0.99, 1.0].map(|quantile| self.latencies.quantile(quantile))
     }
 }
 
 impl Numbers {
-    /// For how much of that time it is known whether it answers.
+    /// Returns the share of scheduled time in which the state was known.
     fn observed(&self) -> Share {
         Share(self.uptime.known_ms, self.scheduled_ms)
     }
@@ -98,9 +99,9 @@ pub struct TargetReport {
     pub name: Name,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
-    /// The sums over its agents, and the outages of their verdict.
+    /// Probe statistics summed over all agents, with the uptime of the target's combined timeline.
     pub all: Numbers,
-    /// By name.
+    /// Statistics per agent, sorted by name.
     pub agents: Vec<(Name, Numbers)>,
 }
 
@@ -108,17 +109,20 @@ pub struct TargetReport {
 pub struct Report {
     pub since: Wall,
     pub until: Wall,
-    /// In the fleet's order.
+    /// The targets, in fleet file order.
     pub targets: Vec<TargetReport>,
-    /// The sums over the targets of each group, by name.
+    /// Totals per group, sorted by name.
     pub groups: Vec<(Name, Numbers)>,
+    /// Totals per tag, sorted by name.
     pub tags: Vec<(Name, Numbers)>,
-    /// The newest first.
+    /// The outages, newest first.
     pub outages: Vec<Outage>,
-    /// Agents whose records from before this time were deleted, if it is within the report's.
+    /// Agents with deleted records in the report's window, each with the time of its oldest
+    /// remaining record.
     pub deleted: Vec<(Name, Wall)>,
 }
 
+/// Builds the report for `since..until` from the histories in the data directory `data`.
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
     let scope = Scope::new(Span { from: since, until }, fleet, usize::MAX)?;
     let mut past = Past::read(data, fleet, scope, until, |_, _, _, _| {})?;
@@ -127,8 +131,8 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
     Ok(Report {
         since,
         until,
-        groups: sums(&targets, |target| target.group.as_slice()),
-        tags: sums(&targets, |target| &target.tags),
+        groups: totals_by(&targets, |target| target.group.as_slice()),
+        tags: totals_by(&targets, |target| &target.tags),
         outages: past.outages(past.scope.window, |_| true),
         deleted: past.deleted(),
         targets,
@@ -136,22 +140,26 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
 }
 
 impl Report {
-    /// Leaves only a part of the fleet.
+    /// Restricts the report to the targets and agents in `part`, and recomputes the totals.
     pub fn cut(mut self, part: &Part) -> Report {
         self.targets.retain(|target| part.has_target(&target.name));
-        let agents = self.targets.iter_mut().map(|target| &mut target.agents);
-        agents.for_each(|agents| agents.retain(|(agent, _)| part.has_agent(agent)));
+        for target in &mut self.targets {
+            target.agents.retain(|(agent, _)| part.has_agent(agent));
+        }
+
         self.outages.retain(|outage| part.has_target(&outage.target));
-        let seen_by = self.outages.iter_mut().map(|outage| &mut outage.agents);
-        seen_by.for_each(|agents| agents.retain(|agent| part.has_agent(agent)));
+        for outage in &mut self.outages {
+            outage.agents.retain(|agent| part.has_agent(agent));
+        }
+
         self.deleted.retain(|(agent, _)| part.has_agent(agent));
-        self.groups = sums(&self.targets, |target| target.group.as_slice());
-        self.tags = sums(&self.targets, |target| &target.tags);
+        self.groups = totals_by(&self.targets, |target| target.group.as_slice());
+        self.tags = totals_by(&self.targets, |target| &target.tags);
         self
     }
 }
 
-/// The outages of `since..until`, the newest first.
+/// Returns the outages in `since..until`, newest first.
 #[cfg(test)]
 pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Vec<Outage>> {
     Ok(run(data, fleet, since, until)?.outages)
@@ -159,30 +167,42 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
 
 fn target_report(past: &Past<Counted>, target: &FleetTarget) -> TargetReport {
     let FleetTarget { name, group, tags, .. } = target.clone();
-    let numbers = |agent: Option<&Name>| Numbers {
-        uptime: past.uptime(&name, agent, past.scope.window),
-        scheduled_ms: past.scheduled_ms(&name, agent),
-        ..Numbers::default()
-    };
-    let (mut all, mut agents) = (numbers(None), Vec::new());
+    let mut all = availability(past, &name, None);
+    let mut agents = Vec::new();
     for agent in past.agents_of(&name) {
-        let mut own = numbers(Some(agent));
-        own.uptime.outages = past.measured_outages(&name, agent);
+        let mut numbers = availability(past, &name, Some(agent));
+        numbers.uptime.outages = past.measured_outages(&name, agent);
         for row in past.rows_of(&name, agent) {
-            own.counted.merge(&row.counts);
-            own.certificate = row.certificate.as_deref().cloned().or(own.certificate);
+            numbers.counted.merge(&row.counts);
+            if let Some(certificate) = row.certificate.as_deref() {
+                numbers.certificate = Some(certificate.clone());
+            }
         }
-        all.counted.merge(&own.counted);
-        all.certificate = worst(all.certificate.iter().chain(&own.certificate)).cloned();
-        agents.push((agent.clone(), own));
+
+        all.counted.merge(&numbers.counted);
+        all.certificate = worst(all.certificate.iter().chain(&numbers.certificate)).cloned();
+        agents.push((agent.clone(), numbers));
     }
     TargetReport { name, group, tags, all, agents }
 }
 
-fn sums(targets: &[TargetReport], of: impl Fn(&TargetReport) -> &[Name]) -> Vec<(Name, Numbers)> {
+/// Returns statistics with only uptime and scheduled time filled in, for one agent or for all.
+fn availability(past: &Past<Counted>, target: &Name, agent: Option<&Name>) -> Numbers {
+    Numbers {
+        uptime: past.uptime(target, agent, past.scope.window),
+        scheduled_ms: past.scheduled_ms(target, agent),
+        ..Numbers::default()
+    }
+}
+
+/// Sums the statistics of the targets by label (group or tag), sorted by label.
+fn totals_by(
+    targets: &[TargetReport],
+    labels: impl Fn(&TargetReport) -> &[Name],
+) -> Vec<(Name, Numbers)> {
     let mut sums: BTreeMap<Name, Numbers> = BTreeMap::new();
     for target in targets {
-        for name in of(target) {
+        for name in labels(target) {
             sums.entry(name.clone()).or_default().merge(&target.all);
         }
     }

@@ -1,8 +1,8 @@
-//! A report as a text for people and as JSON.
+//! Formats a report as plain text or as JSON.
 
 use std::time::Duration;
 
-use super::{Numbers, Report, TargetReport};
+use super::{Counted, Numbers, Report, TargetReport};
 use crate::base::json::{Object, document};
 use crate::base::text::table::below;
 use crate::base::units::{count_text, counted, duration_text, latency_text, timestamp};
@@ -24,65 +24,98 @@ impl Report {
         })
     }
 
+    /// Formats the report as a series of tables. Empty tables are omitted.
     pub fn text(&self) -> String {
-        let moment = |at: Wall| timestamp(at)[..19].replace('T', " ");
-        let (window, until) = (window_text(self.until.since(self.since)), moment(self.until));
-        let mut out = format!("Last {window} until {until} UTC\n");
+        let window = window_text(self.until.since(self.since));
+        let mut out = format!("Last {window} until {} UTC\n", time_text(self.until));
         if self.targets.is_empty() {
             return out + "\nThe fleet has no targets.\n";
         }
-        let rows = |of: &[(Name, Numbers)]| of.iter().map(|(name, sum)| row(name, sum)).collect();
-        let targets = self.targets.iter().map(|t| row(&t.name, &t.all)).collect();
-        let all = [("TARGET", targets), ("GROUP", rows(&self.groups)), ("TAG", rows(&self.tags))];
-        out.extend(all.map(|(title, rows)| table_of(title, rows)));
-        let is_up = |t: &TargetReport| t.all.uptime.down_ms == 0;
-        out += &self.parts("FAILED PROBES", |t| is_up(t).then(|| t.all.counted.failed()));
-        out += &self.parts("PACKET LOSS", |t| Some(t.all.counted.loss));
-        let apart = |t: &&TargetReport| {
-            let worst = t.agents.iter().map(|(_, numbers)| numbers.uptime.down_ms).max();
-            worst > Some(t.all.uptime.down_ms + millis(PARTLY_AFTER))
-        };
-        let places = self.targets.iter().filter(apart).flat_map(|t| {
-            t.agents.iter().map(|(agent, Numbers { uptime, .. })| {
-                let longest = uptime.longest_ms().map_or("-".to_string(), length_text);
-                let part = in_percent(uptime.share().hundredths());
-                [t.name.to_string(), agent.to_string(), part, longest]
-            })
-        });
-        let outage = |outage: &Outage| {
-            let goes_on = if outage.until.is_none() { ", goes on" } else { "" };
-            let (from, lasted) = (moment(outage.from), length_text(outage.ms) + goes_on);
-            let cause = outage.cause.as_ref().map(|failure| cause(&failure.text));
-            [outage.target.to_string(), from, lasted, cause.unwrap_or_default()]
-        };
-        let outages = self.outages.iter().map(outage).collect();
-        out += &below(["OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], outages);
-        out += &below(["PARTLY UP", "AGENT", "UPTIME", "LONGEST"], places.collect());
-        let left = |t: &TargetReport| {
-            Some([t.name.to_string(), short(t.all.certificate.as_ref()?, self.until)])
-        };
-        out += &below(["CERTIFICATE", "LEFT"], self.targets.iter().filter_map(left).collect());
+
+        let target_rows = self.targets.iter().map(|target| row(&target.name, &target.all));
+        out += &stats_table("TARGET", target_rows.collect());
+        for (title, totals) in [("GROUP", &self.groups), ("TAG", &self.tags)] {
+            out += &stats_table(title, totals.iter().map(|(name, sum)| row(name, sum)).collect());
+        }
+
+        let never_down = self.targets.iter().filter(|target| target.all.uptime.down_ms == 0);
+        out += &share_table("FAILED PROBES", never_down, Counted::failed);
+        out += &share_table("PACKET LOSS", self.targets.iter(), |counted| counted.loss);
+
+        let outage_rows = self.outages.iter().map(outage_row).collect();
+        out += &below(["OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], outage_rows);
+        out += &self.partly_up_table();
+        out += &self.certificate_table();
+
         for (agent, from) in &self.deleted {
-            let from = moment(*from);
+            let from = time_text(*from);
             out += &format!("\nRecords of {agent} from before {from} UTC were deleted.\n");
         }
-        let estimated = self.targets.iter().map(|target| target.all.counted.estimated).sum::<u64>();
+        let estimated: u64 = self.targets.iter().map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {
-            out += "\nEstimated times of probes, as the agent's host had no clock: ";
+            out += "\nProbes with estimated times, because the agent's clock was not set: ";
             out += &(count_text(estimated) + "\n");
         }
         out
     }
 
-    /// The targets of which some probes were so, and how many. A single one shows.
-    fn parts(&self, title: &str, of: impl Fn(&TargetReport) -> Option<Share>) -> String {
-        let row = |t: &TargetReport| {
-            let Share(count, all) = of(t).filter(|part| part.0 > 0)?;
-            let part = in_percent(Share(all - count, all).missing());
-            Some([t.name.to_string(), count_text(count), part])
-        };
-        below([title, "COUNT", "PART"], self.targets.iter().filter_map(row).collect())
+    /// Lists per-agent uptime for the targets that some agent saw down for noticeably longer than
+    /// the target as a whole was down.
+    fn partly_up_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            let threshold_ms = target.all.uptime.down_ms + millis(PARTLY_AFTER);
+            if target.agents.iter().all(|(_, numbers)| numbers.uptime.down_ms <= threshold_ms) {
+                continue;
+            }
+            for (agent, Numbers { uptime, .. }) in &target.agents {
+                rows.push([
+                    target.name.to_string(),
+                    agent.to_string(),
+                    percent_text(uptime.share().hundredths()),
+                    or_dash(uptime.longest_ms().map(length_text)),
+                ]);
+            }
+        }
+        below(["PARTLY UP", "AGENT", "UPTIME", "LONGEST"], rows)
     }
+
+    fn certificate_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            if let Some(certificate) = &target.all.certificate {
+                rows.push([target.name.to_string(), short(certificate, self.until)]);
+            }
+        }
+        below(["CERTIFICATE", "LEFT"], rows)
+    }
+}
+
+/// Lists the count and percentage of affected probes for each target that has any. The percentage
+/// is rounded up, so a single affected probe never shows as zero.
+fn share_table<'r>(
+    title: &str,
+    targets: impl Iterator<Item = &'r TargetReport>,
+    affected: impl Fn(&Counted) -> Share,
+) -> String {
+    let mut rows = Vec::new();
+    for target in targets {
+        let Share(count, total) = affected(&target.all.counted);
+        if count > 0 {
+            let percentage = percent_text(Share(total - count, total).missing());
+            rows.push([target.name.to_string(), count_text(count), percentage]);
+        }
+    }
+    below([title, "COUNT", "PART"], rows)
+}
+
+fn outage_row(outage: &Outage) -> [String; 4] {
+    let mut lasted = length_text(outage.ms);
+    if outage.until.is_none() {
+        lasted += ", ongoing";
+    }
+    let reason = outage.cause.as_ref().map(|failure| cause(&failure.text));
+    [outage.target.to_string(), time_text(outage.from), lasted, reason.unwrap_or_default()]
 }
 
 fn write_target(o: &mut Object<'_>, target: &TargetReport) {
@@ -112,27 +145,25 @@ fn write_numbers(o: &mut Object<'_>, name: &Name, numbers: &Numbers) {
         .field("estimated", &Some(counted.estimated).filter(|probes| *probes > 0));
 }
 
-fn table_of(first: &str, rows: Vec<[String; 11]>) -> String {
+fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
     let titles = [
-        first, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
+        title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
         "MAX",
     ];
     below(titles, rows)
 }
 
 fn row(name: &Name, numbers: &Numbers) -> [String; 11] {
-    let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_string());
     let Numbers { counted, uptime, .. } = numbers;
     let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(latency_text)));
-    let length = |ms: Option<u64>| or_dash(ms.map(length_text));
     [
         name.to_string(),
         count_text(counted.probes),
-        in_percent(uptime.share().hundredths()),
-        in_percent(numbers.observed().hundredths()),
+        percent_text(uptime.share().hundredths()),
+        percent_text(numbers.observed().hundredths()),
         count_text(uptime.outages.len() as u64),
-        length(uptime.longest_ms()),
-        length(uptime.mttr_ms()),
+        or_dash(uptime.longest_ms().map(length_text)),
+        or_dash(uptime.mttr_ms().map(length_text)),
         p50,
         p95,
         p99,
@@ -140,32 +171,49 @@ fn row(name: &Name, numbers: &Numbers) -> [String; 11] {
     ]
 }
 
-/// A window as people say it: `24 hours`, `7 days`, rounded.
+/// Formats the length of a window, rounded to a single unit, such as `24 hours` or `7 days`.
 fn window_text(window: Duration) -> String {
-    let round = |unit: u64| ((window.as_secs() + unit / 2) / unit) as usize;
-    match window.as_secs() {
-        0..7_200 => counted(round(60), "minute"),
-        7_200..259_200 => counted(round(3_600), "hour"),
-        _ => counted(round(86_400), "day"),
-    }
+    let seconds = window.as_secs();
+    let (unit_seconds, unit) = match seconds {
+        0..7_200 => (60, "minute"),
+        7_200..259_200 => (3_600, "hour"),
+        _ => (86_400, "day"),
+    };
+    counted(((seconds + unit_seconds / 2) / unit_seconds) as usize, unit)
 }
 
-/// A length of time in its two largest units or so: what is smaller is cut off.
+/// Formats a duration, truncated to at most two units, such as `23h59m`.
 fn length_text(ms: u64) -> String {
-    let [second, minute, hour, day] = [1_000, 60_000, 3_600_000, 86_400_000];
-    let units = [(day, hour), (hour, minute), (second, second)];
-    let unit = units.iter().find(|(from, _)| ms >= *from).map_or(1, |(_, unit)| *unit);
-    duration_text(Duration::from_millis(ms / unit * unit))
+    const SECOND: u64 = 1_000;
+    const MINUTE: u64 = 60 * SECOND;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+
+    let precision = match ms {
+        DAY.. => HOUR,
+        HOUR.. => MINUTE,
+        SECOND.. => SECOND,
+        _ => 1,
+    };
+    duration_text(Duration::from_millis(ms / precision * precision))
 }
 
-fn in_percent(hundredths: Option<u64>) -> String {
-    hundredths.map_or("-".to_string(), |part| format!("{} %", percent(part)))
+/// Formats a time as `YYYY-MM-DD hh:mm:ss` in UTC.
+fn time_text(at: Wall) -> String {
+    timestamp(at)[..19].replace('T', " ")
+}
+
+fn percent_text(hundredths: Option<u64>) -> String {
+    or_dash(hundredths.map(|hundredths| format!("{} %", percent(hundredths))))
+}
+
+fn or_dash(text: Option<String>) -> String {
+    text.unwrap_or_else(|| "-".to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manager::history::report::Counted;
     use crate::manager::history::uptime::{DownSpan, Uptime};
     use crate::model::Wall;
 
@@ -193,7 +241,7 @@ mod tests {
         let mut numbers = Numbers { counted, uptime, scheduled_ms: 1, ..Numbers::default() };
         numbers.counted.latencies.add(123_456);
         let name = "printer-basement".parse().unwrap();
-        let text = table_of("TARGET", vec![row(&name, &numbers)]);
+        let text = stats_table("TARGET", vec![row(&name, &numbers)]);
         let widest = text.lines().map(str::len).max();
         assert!(widest <= Some(100), "{widest:?}\n{text}");
     }

@@ -1,4 +1,4 @@
-//! Agents whose clocks are wrong, or were set.
+//! Reports for agents whose clocks are wrong or were stepped.
 
 use super::*;
 use crate::manager::store::agent_state::AgentState;

@@ -1,5 +1,5 @@
-//! Compares the report with the live view. Both get the same results, but the live view gets some
-//! of them late, as links break. In the end both have the same outages.
+//! Compares the report with the live view. Both receive the same results, but link failures delay
+//! some of them for the live view. In the end, both must list the same outages.
 
 use super::*;
 use crate::manager::board::{Board, Condition, LinkState};

@@ -1,4 +1,4 @@
-//! Reports on histories that the tests write, so the right numbers are known.
+//! Reports on synthetic histories, for which the correct statistics are known.
 
 mod clocks;
 mod list;
