@@ -1,9 +1,10 @@
-//! The exports of a running manager. Each has a thread that follows the histories on disk and sends
-//! results, and a file with its progress.
+//! Exports results to InfluxDB. Each export has a thread that tails the histories on disk and sends
+//! their results, and a file that records its progress.
 //!
-//! Always: progress is only made when the receiver has taken the results. Results that retention
-//! deleted before that are counted as missed, and those that the receiver refused as refused. After
-//! a restart, the last few seconds may be sent again.
+//! Delivery is at least once: the read position advances only after the receiver has responded to a
+//! batch, and it is saved periodically, so the last few seconds may be sent again after a restart.
+//! Records that retention deleted before they were sent are counted as missed. Results that the
+//! receiver rejected permanently are counted as refused.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -29,36 +30,44 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-/// How often new results are looked for, and how often the place is saved at most.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
-const SAVE_EVERY: Duration = Duration::from_secs(10);
-/// A delivery has about this many records.
+/// How often the histories are checked for new results.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The minimum time between two saves of the progress file.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+/// The approximate maximum number of records in a batch.
 const BATCH_RECORDS: usize = 5_000;
-/// And at most about this many bytes, as a summary has thousands of results.
+/// The approximate maximum size of a batch. One summary record can expand to thousands of results.
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
-/// InfluxDB answers so to lines that it can't take ("Write data", about responses).
+/// The status codes with which InfluxDB rejects invalid lines (see the responses under "Write data"
+/// in its API documentation).
 const REFUSALS: Refusals = Refusals { content: &[400, 422], everything: &[] };
 
+/// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// `None` before the first look.
+    /// The last exported record of each run, or `None` before the first poll.
     places: Option<Positions>,
+    /// The number of results that the receiver has accepted.
     pub delivered: u64,
-    /// Numbers that were deleted before they went out.
+    /// The number of records that were deleted or unreadable before they could be sent.
     pub missed: u64,
+    /// The number of results that the receiver has rejected permanently.
     pub refused: u64,
     pub delivered_at: Option<Wall>,
+    /// While deliveries fail, the time of the first failure and the latest error.
     pub failing: Option<(Wall, String)>,
 }
 
 object_fields!(Progress: places, delivered, missed, refused, delivered_at, failing);
 
+/// An export's configuration and progress, for display.
 pub type ExportRow = (ExportRule, Progress);
 
-fn path(data: &Path, name: &Name) -> PathBuf {
+fn progress_path(data: &Path, name: &Name) -> PathBuf {
     data.join("exports").join(format!("{name}.json"))
 }
 
+/// The running exports, by name.
 #[derive(Debug, Default)]
 pub struct Exports(Mutex<BTreeMap<Name, Arc<Export>>>);
 
@@ -66,22 +75,25 @@ pub struct Exports(Mutex<BTreeMap<Name, Arc<Export>>>);
 struct Export {
     rule: ExportRule,
     progress: Mutex<Progress>,
-    /// Locked while the file is written, so that none is written once it is removed.
+    /// Whether the export has been stopped. The lock is held while the progress file is written, so
+    /// that a stopped export can't recreate a file that has been removed.
     stopped: Mutex<bool>,
 }
 
 impl Exports {
-    /// Follows a new fleet. A changed export goes on from what is on disk, a removed one is forgotten.
-    /// Returns lines for the log.
+    /// Starts and stops exports to match `rules`, and returns messages for the log.
+    ///
+    /// A changed export resumes from its saved progress. The progress of a removed export is
+    /// deleted.
     pub fn set_rules(&self, manager: &Arc<Shared>, rules: &[ExportRule]) -> Result<Vec<String>> {
         let mut exports = lock(&self.0);
         exports.retain(|_, export| {
-            let stays = rules.contains(&export.rule);
-            *lock(&export.stopped) = !stays;
-            stays
+            let is_unchanged = rules.contains(&export.rule);
+            *lock(&export.stopped) = !is_unchanged;
+            is_unchanged
         });
-        let has = |name: &str| rules.iter().any(|rule| rule.name.as_str() == name);
-        let notices = manager.forget_removed("export", has)?;
+        let notices = manager
+            .forget_removed("export", |name| rules.iter().any(|rule| rule.name.as_str() == name))?;
         for rule in rules {
             if !exports.contains_key(&rule.name) {
                 exports.insert(rule.name.clone(), Export::start(manager, rule)?);
@@ -90,158 +102,201 @@ impl Exports {
         Ok(notices)
     }
 
+    /// Returns a snapshot of all exports, sorted by name.
     pub fn rows(&self) -> Vec<ExportRow> {
-        let row = |export: &Arc<Export>| (export.rule.clone(), lock(&export.progress).clone());
-        lock(&self.0).values().map(row).collect()
+        lock(&self.0)
+            .values()
+            .map(|export| (export.rule.clone(), lock(&export.progress).clone()))
+            .collect()
     }
 }
 
-/// What the thread of an export has under way.
+/// The working state of an export thread: its read position and the batch being sent.
 struct Outbox {
     tail: Tail,
     names: NamesSeen,
     clocks: AllClocks,
-    /// What is about to be sent, how many results that is, and what was missed before it.
+    /// The unsent part of the batch, in InfluxDB line protocol.
     text: String,
+    /// The number of results in the batch.
     results: u64,
+    /// The number of records that were missed while the batch was collected.
     missed: u64,
-    /// How much the receiver takes at once.
+    /// The maximum request size. It is halved whenever the receiver rejects a request as too large.
     part_bytes: usize,
-    /// How many of these results it has refused for good, and why the last ones.
+    /// The number of results in the batch that were rejected permanently, and the latest reason.
     refused: Option<(u64, Error)>,
 }
 
 impl Export {
     fn start(manager: &Arc<Shared>, rule: &ExportRule) -> Result<Arc<Export>> {
         files::ensure_dir(&manager.data().join("exports"))?;
-        let progress = path(manager.data(), &rule.name);
-        let progress = files::load_own(&progress, "an export's progress")?.unwrap_or_default();
+        let path = progress_path(manager.data(), &rule.name);
+        let progress = files::load_own(&path, "an export's progress")?.unwrap_or_default();
         let export = Arc::new(Export {
             rule: rule.clone(),
             progress: Mutex::new(progress),
             stopped: Mutex::default(),
         });
-        let (running, manager) = (Arc::clone(&export), Arc::clone(manager));
-        let work = move || running.run(&manager);
-        threads::start(&format!("export-{}", rule.name), STACK_BYTES, work)?;
+
+        let running = Arc::clone(&export);
+        let manager = Arc::clone(manager);
+        threads::start(&format!("export-{}", rule.name), STACK_BYTES, move || {
+            running.run(&manager)
+        })?;
         Ok(export)
     }
 
-    /// The thread of an export. It ends when the fleet file does not have it any more.
+    /// Runs the export's thread until the export is changed or removed from the fleet file.
     fn run(&self, manager: &Shared) {
-        let (mut reader, mut failures, mut save_at) = (None, 0u32, Mono(0));
+        let mut outbox = None;
+        let mut failures = 0u32;
+        let mut save_at = Mono(0);
         while !*lock(&self.stopped) {
-            let rest = match self.turn(manager, &mut reader) {
+            let delay = match self.send_batch(manager, &mut outbox) {
                 Ok(has_more) => {
                     failures = 0;
-                    if has_more { Duration::ZERO } else { LOOK_EVERY }
+                    if has_more { Duration::ZERO } else { POLL_INTERVAL }
                 }
                 Err(Failed { error, next }) => {
-                    self.failed(manager, error.to_string());
+                    self.record_failure(manager, error.to_string());
                     failures += 1;
-                    let asked = if let Retry::Again(pause) = next { pause } else { Duration::ZERO };
-                    back_off(failures, clock::random()).max(asked)
+                    let retry_after =
+                        if let Retry::Again(pause) = next { pause } else { Duration::ZERO };
+                    back_off(failures, clock::random()).max(retry_after)
                 }
             };
             if clock::mono() >= save_at {
                 self.save(manager);
-                save_at = clock::mono().after(SAVE_EVERY);
+                save_at = clock::mono().after(SAVE_INTERVAL);
             }
-            clock::sleep(rest);
+            clock::sleep(delay);
         }
     }
 
-    /// Sends the batch that was not taken yet, or else the next one. Returns whether there is more.
-    fn turn(&self, manager: &Shared, reader: &mut Option<Outbox>) -> Result<bool, Failed> {
-        let reader = match reader {
-            Some(reader) => reader,
-            None => reader.insert(self.begin(manager)?),
+    /// Retries the pending batch, or else collects and sends the next one. Returns whether there
+    /// may be more to send.
+    fn send_batch(&self, manager: &Shared, outbox: &mut Option<Outbox>) -> Result<bool, Failed> {
+        let outbox = match outbox {
+            Some(outbox) => outbox,
+            None => outbox.insert(self.open_outbox(manager)?),
         };
-        let has_more = reader.results > 0 || self.collect(manager, reader)?;
-        self.deliver(manager, reader)?;
-        self.taken(manager, reader);
+        let has_more = outbox.results > 0 || self.collect(manager, outbox)?;
+        self.deliver(manager, outbox)?;
+        self.commit_batch(manager, outbox);
         Ok(has_more)
     }
 
-    /// Where to continue. A new export begins as configured.
-    fn begin(&self, manager: &Shared) -> Result<Outbox> {
+    /// Creates an outbox at the saved position. A new export starts at its configured `since`, or
+    /// at the end of the histories.
+    fn open_outbox(&self, manager: &Shared) -> Result<Outbox> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
-        let known = lock(&self.progress).places.clone();
-        let places = known.map_or_else(|| positions(manager.data(), since), Ok)?;
-        let (tail, names) = (Tail::new(manager.data(), places), NamesSeen::default());
-        let (clocks, text) = (AllClocks::default(), String::new());
-        let part_bytes = usize::MAX;
-        Ok(Outbox { tail, names, clocks, text, results: 0, missed: 0, part_bytes, refused: None })
+        let saved = lock(&self.progress).places.clone();
+        let start = match saved {
+            Some(saved) => saved,
+            None => positions(manager.data(), since)?,
+        };
+        Ok(Outbox {
+            tail: Tail::new(manager.data(), start),
+            names: NamesSeen::default(),
+            clocks: AllClocks::default(),
+            text: String::new(),
+            results: 0,
+            missed: 0,
+            part_bytes: usize::MAX,
+            refused: None,
+        })
     }
 
-    fn collect(&self, manager: &Shared, reader: &mut Outbox) -> Result<bool> {
-        let Outbox { tail, names, clocks, text, results, missed, .. } = reader;
+    /// Reads the next batch into the outbox. Returns whether there may be more records.
+    fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
+        let Outbox { tail, names, clocks, text, results, missed, .. } = outbox;
         let fleet = manager.fleet();
-        let groups = fleet.targets.iter().filter_map(|of| Some((&of.name, of.group.as_ref()?)));
-        let groups: HashMap<&Name, &Name> = groups.collect();
-        let called = |name: &Name, then| {
-            let name = fleet.edits.names.now(name, then);
+        let groups: HashMap<&Name, &Name> = fleet
+            .targets
+            .iter()
+            .filter_map(|target| Some((&target.name, target.group.as_ref()?)))
+            .collect();
+        let current_name_and_group = |name: &Name, at| {
+            let name = fleet.edits.names.now(name, at);
             (name.clone(), groups.get(name).copied().cloned())
         };
-        // Whoever gets only groups hears of no other agents.
-        let groups_alone = self.rule.targets.iter().all(Pattern::is_group);
-        let part = if groups_alone { fleet.part(&self.rule.targets) } else { Part::default() };
-        let each = (BATCH_RECORDS / tail.places.len().max(1)).max(10);
-        tail.poll(each, |heard| {
-            let record = heard.line.map(|line| Record::parse_checked(line, names));
-            // Lines that can't be read count as missed, too.
+        // An export that is limited to groups must not reveal agents outside those groups.
+        let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
+        let part = if has_only_groups { fleet.part(&self.rule.targets) } else { Part::default() };
+
+        let records_per_run = (BATCH_RECORDS / tail.places.len().max(1)).max(10);
+        tail.poll(records_per_run, |entry| {
+            let record = entry.line.map(|line| Record::parse_checked(line, names));
+            // Unparsable lines count as missed, like deleted ones.
             let Some(Ok(record)) = record else {
-                *missed += heard.span.count();
+                *missed += entry.span.count();
                 return ControlFlow::Continue(());
             };
-            let clocks = clocks.of(manager.data(), heard.agent, heard.id);
-            let manager_time = |at| clocks.manager_time(heard.epoch, record.seq, at);
-            if part.has_agent(heard.agent) {
-                *results += self.rule.write(text, heard.agent, &record, manager_time, called);
+            let clocks = clocks.of(manager.data(), entry.agent, entry.id);
+            let manager_time = |at| clocks.manager_time(entry.epoch, record.seq, at);
+            if part.has_agent(entry.agent) {
+                *results += self.rule.write(
+                    text,
+                    entry.agent,
+                    &record,
+                    manager_time,
+                    current_name_and_group,
+                );
             }
             let is_full = text.len() >= BATCH_BYTES;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })
     }
 
-    /// Sends the batch, in as many parts as the receiver wants. Errors: why the rest has to be sent
-    /// again.
-    fn deliver(&self, manager: &Shared, reader: &mut Outbox) -> Result<(), Failed> {
+    /// Sends the batch, splitting it into smaller requests if the receiver demands it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a request has to be retried. The unsent lines stay in the outbox.
+    fn deliver(&self, manager: &Shared, outbox: &mut Outbox) -> Result<(), Failed> {
         let ExportRule { url, token_file, timeout, .. } = &self.rule;
-        let read = |file: &String| files::read_token(&manager.fleet().base.join(file));
-        let token =
-            token_file.as_ref().map(read).transpose()?.map(|token| format!("Token {token}"));
+        let token = match token_file {
+            Some(file) => {
+                let token = files::read_token(&manager.fleet().base.join(file))?;
+                Some(format!("Token {token}"))
+            }
+            None => None,
+        };
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
         headers.extend(token.as_deref().map(|token| ("Authorization", token)));
-        while !reader.text.is_empty() {
-            let part = whole_lines(&reader.text, reader.part_bytes);
-            let (bytes, len, lines) = (part.as_bytes(), part.len(), part.lines().count());
-            match http::post(&manager.resolver, url, &headers, bytes, *timeout, REFUSALS) {
+        while !outbox.text.is_empty() {
+            let part = whole_lines(&outbox.text, outbox.part_bytes);
+            let len = part.len();
+            let lines = part.lines().count();
+            match http::post(&manager.resolver, url, &headers, part.as_bytes(), *timeout, REFUSALS)
+            {
                 Err(Failed { next: Retry::Less, .. }) if lines > 1 => {
-                    reader.part_bytes = len / 2;
+                    outbox.part_bytes = len / 2;
                     continue;
                 }
                 Err(Failed { error, next: Retry::Less | Retry::SomethingElse }) => {
-                    let before = reader.refused.take().map_or(0, |(count, _)| count);
-                    reader.refused = Some((before + lines as u64, error));
+                    let before = outbox.refused.take().map_or(0, |(count, _)| count);
+                    outbox.refused = Some((before + lines as u64, error));
                 }
                 accepted => accepted?,
             }
-            reader.text.drain(..len);
+            outbox.text.drain(..len);
         }
         Ok(())
     }
 
-    /// Counts a batch as delivered or refused.
-    fn taken(&self, manager: &Shared, reader: &mut Outbox) {
-        let refusal = reader.refused.take();
+    /// Adds a completed batch to the progress, and logs refusals, missed records and recovery from
+    /// a failure.
+    fn commit_batch(&self, manager: &Shared, outbox: &mut Outbox) {
+        let refusal = outbox.refused.take();
         let refused = refusal.as_ref().map_or(0, |(count, _)| *count);
-        let delivered = std::mem::take(&mut reader.results) - refused;
-        let missed = std::mem::take(&mut reader.missed);
+        let delivered = std::mem::take(&mut outbox.results) - refused;
+        let missed = std::mem::take(&mut outbox.missed);
         let now = manager.now();
         let mut progress = lock(&self.progress);
-        let failing = progress.failing.take().filter(|_| refusal.is_none());
-        progress.places = Some(reader.tail.places.clone());
+        let was_failing = progress.failing.take();
+        progress.places = Some(outbox.tail.places.clone());
         progress.missed += missed;
         progress.refused += refused;
         progress.delivered += delivered;
@@ -249,19 +304,24 @@ impl Export {
             progress.delivered_at = Some(now);
         }
         drop(progress);
-        let notice = |text| manager.notice(format!("export {}: {text}", self.rule.name));
-        if let Some((_, error)) = refusal {
-            notice(format!("refused results: {refused}: {error}"));
+
+        let name = &self.rule.name;
+        if let Some((_, error)) = &refusal {
+            manager.notice(format!("export {name}: refused results: {refused}: {error}"));
         }
         if missed > 0 {
-            notice(format!("missed records: {missed}, deleted before they were sent"));
+            manager.notice(format!(
+                "export {name}: missed records: {missed}, deleted before they were sent"
+            ));
         }
-        if let Some((since, _)) = failing {
-            notice(format!("delivered after {}", age_text(now.since(since))));
+        if let (Some((since, _)), None) = (was_failing, refusal) {
+            manager
+                .notice(format!("export {name}: delivered after {}", age_text(now.since(since))));
         }
     }
 
-    fn failed(&self, manager: &Shared, error: String) {
+    /// Records a failed delivery. Only the first of consecutive failures is logged.
+    fn record_failure(&self, manager: &Shared, error: String) {
         let mut progress = lock(&self.progress);
         let since = progress.failing.as_ref().map(|(since, _)| *since);
         progress.failing = Some((since.unwrap_or(manager.now()), error.clone()));
@@ -271,19 +331,21 @@ impl Export {
         }
     }
 
+    /// Writes the progress file, unless the export has been stopped.
     fn save(&self, manager: &Shared) {
         let progress = lock(&self.progress).clone();
         let stopped = lock(&self.stopped);
         if *stopped {
             return;
         }
-        if let Err(error) = files::keep(&path(manager.data(), &self.rule.name), &progress) {
+        if let Err(error) = files::keep(&progress_path(manager.data(), &self.rule.name), &progress)
+        {
             manager.failed(error.to_string());
         }
     }
 }
 
-/// As many lines as have at most so many bytes, but at least one.
+/// Returns the longest prefix of whole lines that fits in `bytes_max`, but at least one line.
 fn whole_lines(text: &str, bytes_max: usize) -> &str {
     let last = cut(text, bytes_max).rfind('\n').or_else(|| text.find('\n'));
     last.map_or(text, |end| &text[..=end])

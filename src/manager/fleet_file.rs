@@ -1,5 +1,7 @@
-//! The fleet file on disk, with the key files that it names. Loading it checks both. The data
-//! directory has a copy of what was in force last, for a manager that starts with a damaged file.
+//! Reads, validates and updates the fleet file, and checks the key files that it refers to.
+//!
+//! The data directory holds a copy of the last fleet file that was applied, so that a manager can
+//! still start if the file has become invalid. It also holds the history of edits to the fleet.
 
 use std::path::{Path, PathBuf, absolute};
 
@@ -12,64 +14,100 @@ use crate::model::config::{
 use crate::model::maintenance::{Maintenance, Zone};
 use crate::sys::files::{self, Deed, Holder, KeyFile, Owner};
 
+/// Reads the fleet file as its owner. The output is `None` if the file does not exist.
 pub const READ: Deed = Deed("@read", |path, _| {
-    files::exists(path).then(|| files::read_bounded(path, FLEET_BYTES_MAX)).transpose()
-});
-/// Replaces what is in a file, if that is still the first part of the input, whose length comes before it.
-pub const REPLACE: Deed = Deed("@replace", |path, input| {
-    let parts = input
-        .split_first_chunk()
-        .map(|(len, both)| both.split_at_checked(usize::from_le_bytes(*len)));
-    let (before, after) = parts.flatten().ok_or_else(|| Error::new("expected two texts"))?;
-    files::save(path, before, after).map(|is_saved| is_saved.then(Vec::new))
+    if !files::exists(path) {
+        return Ok(None);
+    }
+    files::read_bounded(path, FLEET_BYTES_MAX).map(Some)
 });
 
-/// In the data directory: how the fleet file used last was before.
-const EDITS: &str = "fleet.edits";
+/// Replaces the fleet file as its owner, provided that it still has the expected content.
+///
+/// The input is the length of the expected content as a little-endian `usize`, the expected
+/// content, and the new content. The output is `None` if the file has changed in the meantime.
+pub const REPLACE: Deed = Deed("@replace", |path, input| {
+    let contents = input
+        .split_first_chunk()
+        .and_then(|(len, rest)| rest.split_at_checked(usize::from_le_bytes(*len)));
+    let Some((expected, new)) = contents else {
+        return Err(Error::new("expected the old and the new content"));
+    };
+    let is_saved = files::save(path, expected, new)?;
+    Ok(is_saved.then(Vec::new))
+});
+
+/// The file in the data directory that holds the fleet's edit history.
+const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
-/// Where systems have their time zones. The largest has 4 KB.
-const ZONES: &str = "/usr/share/zoneinfo";
+/// The system's time zone database.
+const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
+/// The size limit for a time zone file. The largest real one is about 4 KB.
 const ZONE_BYTES_MAX: usize = 64 << 10;
-const ZONE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
+/// An example of a POSIX time zone rule, for error messages.
+const EXAMPLE_ZONE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
 
-/// Reads a fleet file and checks it with its key files. Errors: every problem, as a line that starts
-/// with the file's name.
+/// Reads and validates a fleet file, including its key files if `rule` requires them.
+///
+/// # Errors
+///
+/// The error lists every problem on its own line, prefixed with the file's path.
 pub fn check(path: &Path, rule: KeyRule) -> Result<Fleet> {
-    checked(&bytes_of(path)?, path, rule_for(path, rule))
+    checked(&bytes_of(path)?, path, effective_key_rule(path, rule))
 }
 
+/// Reads the content of a fleet file, which must exist.
 pub fn bytes_of(path: &Path) -> Result<Vec<u8>> {
-    let none = || Error::new(format!("read {}: no such file or directory", path.display()));
-    READ.on(path, b"")?.ok_or_else(none)
+    READ.on(path, b"")?
+        .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
-/// Root does not open the key files that another user names.
-fn rule_for(path: &Path, rule: KeyRule) -> KeyRule {
-    Owner::of(path).map_or(rule, |_| KeyRule::Waived)
+/// Waives the key check if root is working on another user's fleet file, because root must not open
+/// paths that the user chose.
+fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
+    if Owner::of(path).is_some() { KeyRule::Waived } else { rule }
 }
 
-/// Checks what is in a fleet file. Errors: as [`check`].
+/// Parses and validates `bytes` as the content of the fleet file at `path`. Errors are reported as
+/// by [`check`].
 pub fn checked(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet> {
-    let checked = parse_fleet(bytes, rule).and_then(|mut fleet| {
-        fleet.base = base_of(path).to_path_buf();
-        let mut found = key_problems(&fleet, rule);
-        load_zones(&mut fleet.maintenance, &mut found);
-        if found.is_empty() { Ok(fleet) } else { Err(problems_at(bytes, found)) }
-    });
-    let space = |problem: &Problem| if problem.line == 0 { " " } else { "" };
-    let line = |problem: Problem| format!("{}:{}{problem}", path.display(), space(&problem));
-    let text = |problems: Vec<_>| problems.into_iter().map(line).collect::<Vec<_>>().join("\n");
-    Ok(checked.map_err(text)?)
+    let mut fleet = parse_fleet(bytes, rule).map_err(|problems| list_problems(path, problems))?;
+    fleet.base = base_of(path).to_path_buf();
+
+    let mut problems = key_problems(&fleet, rule);
+    load_zones(&mut fleet.maintenance, &mut problems);
+    if !problems.is_empty() {
+        return Err(list_problems(path, problems_at(bytes, problems)));
+    }
+    Ok(fleet)
 }
 
-/// Reads a fleet file without its key files.
+/// Combines the problems of a fleet file into an error with one line per problem.
+fn list_problems(path: &Path, problems: Vec<Problem>) -> Error {
+    let mut lines = Vec::new();
+    for problem in problems {
+        // A problem with a position starts with `line:column:`, which directly follows the path.
+        let space = if problem.line == 0 { " " } else { "" };
+        lines.push(format!("{}:{space}{problem}", path.display()));
+    }
+    Error::from(lines.join("\n"))
+}
+
+/// Reads and validates a fleet file without checking its key files.
 pub fn read(path: &Path) -> Result<Fleet> {
     check(path, KeyRule::Waived)
 }
 
-/// Changes a fleet file, or creates it. With any problem nothing has changed. Errors: what `change`
-/// said, and every problem of the file. If others change it meanwhile, `change` begins again.
+/// Applies `change` to a fleet file, creating the file if it does not exist.
+///
+/// If another process modifies the file in the meantime, `change` is called again on the new
+/// content.
+///
+/// # Errors
+///
+/// Fails if `change` does, or if the fleet is invalid before or after the change. The file is then
+/// left untouched.
 pub fn change<T>(
     path: &Path,
     rule: KeyRule,
@@ -77,28 +115,32 @@ pub fn change<T>(
 ) -> Result<T> {
     loop {
         let bytes = READ.on(path, b"")?;
-        let read = |bytes: &[u8]| checked(bytes, path, KeyRule::Waived);
-        let before = bytes.as_deref().map_or_else(|| Ok(Fleet::default()), read)?;
+        let before = match &bytes {
+            Some(bytes) => checked(bytes, path, KeyRule::Waived)?,
+            None => Fleet::default(),
+        };
         let mut fleet = before.clone();
-        let done = change(&mut fleet)?;
+        let output = change(&mut fleet)?;
         if fleet == before {
-            return Ok(done);
+            return Ok(output);
         }
         let text = fleet.to_json();
         if text.len() > FLEET_BYTES_MAX {
-            let most = size_text(FLEET_BYTES_MAX as u64);
-            return Err(Error::new(format!("{} would be larger than {most}", path.display())));
+            let limit = size_text(FLEET_BYTES_MAX as u64);
+            return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
         }
-        checked(text.as_bytes(), path, rule_for(path, rule))?;
-        let before = bytes.unwrap_or_default();
-        let input = [&before.len().to_le_bytes(), &before[..], text.as_bytes()].concat();
+        checked(text.as_bytes(), path, effective_key_rule(path, rule))?;
+
+        let expected = bytes.unwrap_or_default();
+        let input = [&expected.len().to_le_bytes(), &expected[..], text.as_bytes()].concat();
         if REPLACE.on(path, &input)?.is_some() {
-            return Ok(done);
+            return Ok(output);
         }
     }
 }
 
-/// Reads the fleet file of the manager on `data` as that manager has it in force.
+/// Reads a fleet file together with the edit history in `data`, as the manager that uses this data
+/// directory sees it.
 pub fn in_force(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
     let bytes = bytes_of(path)?;
     let mut fleet = checked(&bytes, path, KeyRule::Waived)?;
@@ -106,106 +148,128 @@ pub fn in_force(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
     Ok(fleet)
 }
 
-/// Has a fleet remember how it was before, by what is in the data directory. `bytes` are its file's.
+/// Attaches the edit history from the data directory to `fleet`, which was parsed from `bytes`.
+///
+/// If `bytes` differs from the saved copy, the difference is added as an edit made at `now`.
 pub fn remember(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
-    let text = files::read_bounded(&data.join(EDITS), EDITS_BYTES_MAX).unwrap_or_default();
-    let text = String::from_utf8_lossy(&text).into_owned();
-    let copy = files::read_bounded(&copy_place(data), FLEET_BYTES_MAX).ok();
-    let before = copy.filter(|copy| copy != bytes);
-    match before.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok()) {
-        Some(mut before) => {
-            before.edits = Edits::read(text, &before, now).into();
-            set_edits(fleet, fleet.edits_since(&before, now));
+    let history = files::read_bounded(&data.join(EDITS_FILE), EDITS_BYTES_MAX).unwrap_or_default();
+    let history = String::from_utf8_lossy(&history).into_owned();
+    let previous = match files::read_bounded(&copy_place(data), FLEET_BYTES_MAX) {
+        Ok(copy) if copy != bytes => parse_fleet(&copy, KeyRule::Waived).ok(),
+        _ => None,
+    };
+
+    let edits = match previous {
+        Some(mut previous) => {
+            previous.edits = Edits::read(history, &previous, now).into();
+            fleet.edits_since(&previous, now)
         }
-        None => set_edits(fleet, Edits::read(text, fleet, now)),
-    }
+        None => Edits::read(history, fleet, now),
+    };
+    set_edits(fleet, edits);
 }
 
+/// Sets the fleet's edit history, after loading the time zones of its past maintenance windows.
 pub fn set_edits(fleet: &mut Fleet, mut edits: Edits) {
     for (_, windows) in &mut edits.maintenance {
-        // If a zone's file is gone, its times count as UTC.
+        // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.
         load_zones(windows, &mut Problems::default());
     }
     fleet.edits = edits.into();
 }
 
-/// Keeps what was loaded from a fleet file, and how it was before. Writes only what differs from the last time.
+/// Saves the path, content and edit history of the fleet file in the data directory. Files that are
+/// already up to date are not rewritten.
 pub fn keep(data: &Path, path: &Path, bytes: &[u8], edits: &str) -> Result<()> {
-    let place = data.join(EDITS);
-    if !edits.is_empty() && !holds(&place, edits.as_bytes()) {
-        files::replace(&place, edits.as_bytes())?;
+    let edits_file = data.join(EDITS_FILE);
+    if !edits.is_empty() && !has_content(&edits_file, edits.as_bytes()) {
+        files::replace(&edits_file, edits.as_bytes())?;
     }
+
+    let copy = copy_place(data);
     let path = whole(path);
     let path = path.to_string_lossy();
-    if !holds(&path_place(data), path.as_bytes()) {
-        // It is of another file.
-        files::remove(&copy_place(data))?;
+    if !has_content(&path_place(data), path.as_bytes()) {
+        // The existing copy belongs to a different fleet file.
+        files::remove(&copy)?;
         files::replace(&path_place(data), path.as_bytes())?;
     }
-    let copy = copy_place(data);
-    if holds(&copy, bytes) { Ok(()) } else { files::replace(&copy, bytes) }
+    if !has_content(&copy, bytes) {
+        files::replace(&copy, bytes)?;
+    }
+    Ok(())
 }
 
-/// The fleet that was loaded last, if it was loaded from this file, and still can be.
+/// Loads the saved copy of the last applied fleet. Returns `None` if there is no copy, if it came
+/// from a file other than `path`, or if it is no longer valid.
 pub fn last(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<Fleet> {
-    let is_same = holds(&path_place(data), whole(path).to_string_lossy().as_bytes());
+    if !has_content(&path_place(data), whole(path).to_string_lossy().as_bytes()) {
+        return None;
+    }
     let bytes = files::read_bounded(&copy_place(data), FLEET_BYTES_MAX).ok()?;
-    let mut fleet = checked(&bytes, path, rule).ok().filter(|_| is_same)?;
+    let mut fleet = checked(&bytes, path, rule).ok()?;
     remember(&mut fleet, &bytes, data, now);
     Some(fleet)
 }
 
-/// The file that has the path of the fleet file used last.
+/// Returns the file that stores the path of the most recently used fleet file.
 pub fn path_place(data: &Path) -> PathBuf {
     data.join("fleet")
 }
 
-/// The copy of that file as it was in force.
+/// Returns the file that stores a copy of the last applied fleet file.
 pub fn copy_place(data: &Path) -> PathBuf {
     data.join("fleet.copy")
 }
 
-/// A path that is good in any directory.
+/// Makes `path` absolute, or returns it unchanged if that fails.
 pub fn whole(path: &Path) -> PathBuf {
     absolute(path).unwrap_or_else(|_| path.to_path_buf())
 }
 
-fn holds(path: &Path, bytes: &[u8]) -> bool {
+fn has_content(path: &Path, bytes: &[u8]) -> bool {
     files::read_bounded(path, bytes.len()).is_ok_and(|found| found == bytes)
 }
 
-/// Where a fleet file's relative paths start from.
+/// Returns the directory against which relative paths in the fleet file are resolved.
 pub fn base_of(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
+/// Opens each agent's key file, if `rule` requires keys, and returns the problems found.
 fn key_problems(fleet: &Fleet, rule: KeyRule) -> Problems {
-    let mut found = Problems::default();
-    for (at, agent) in fleet.agents.iter().enumerate().filter(|_| rule == KeyRule::Required) {
-        let path = fleet.key_file_of(agent).map(|path| fleet.base.join(path));
-        let opened = path.map(|path| KeyFile::open(path, Holder::ManagerOf(agent.name.clone())));
-        if let Some(Err(error)) = opened {
-            found.report(format_args!("agents[{at}].key_file"), || error.to_string());
+    let mut problems = Problems::default();
+    if rule != KeyRule::Required {
+        return problems;
+    }
+    for (index, agent) in fleet.agents.iter().enumerate() {
+        let Some(path) = fleet.key_file_of(agent) else { continue };
+        let holder = Holder::ManagerOf(agent.name.clone());
+        if let Err(error) = KeyFile::open(fleet.base.join(path), holder) {
+            problems.report(format_args!("agents[{index}].key_file"), || error.to_string());
         }
     }
-    found
+    problems
 }
 
-fn load_zones(windows: &mut [Maintenance], found: &mut Problems) {
-    for (at, window) in windows.iter_mut().enumerate() {
+/// Loads the rules of the named time zones that `windows` use, adding failures to `problems`.
+fn load_zones(windows: &mut [Maintenance], problems: &mut Problems) {
+    for (index, window) in windows.iter_mut().enumerate() {
         let (Some(name), None) = (&window.zone, window.clock) else { continue };
-        let path = Path::new(ZONES).join(name);
-        let read = files::read_bounded(&path, ZONE_BYTES_MAX).and_then(|bytes| {
-            let none = || format!("read {}: there is no rule in its last line", path.display());
-            Zone::of_file(&bytes).ok_or_else(|| none().into())
-        });
-        match read {
-            Ok(clock) => window.clock = Some(clock),
-            Err(error) => found.report(format_args!("maintenance[{at}].zone"), || {
-                format!("{error}: check the name, install tzdata, or write the rule, such as {ZONE_RULE}")
+        match read_zone(&Path::new(ZONEINFO_DIR).join(name)) {
+Ok(zone) => window.clock = Some(zone),
+Err(error) => problems.report(format_args!("maintenance[{index}].zone"), || {
+                format!("{error}: check the name, install tzdata, or write the rule, such as {EXAMPLE_ZONE_RULE}")
             }),
-        }
+}
     }
+}
+
+fn read_zone(path: &Path) -> Result<Zone> {
+    let bytes = files::read_bounded(path, ZONE_BYTES_MAX)?;
+    Zone::of_file(&bytes).ok_or_else(|| {
+        Error::new(format!("read {}: the file does not end with a time zone rule", path.display()))
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! What there is to say of the certificates that targets show in TLS, and when.
+//! Schedules expiry warnings for TLS certificates, and describes a certificate's status in words.
 //!
-//! Pure. Who signed them is told elsewhere: see [`crate::model::Trust`].
+//! Whether the issuer is trusted is a separate question; see [`crate::model::Trust`].
 
 use std::time::Duration;
 
@@ -8,48 +8,57 @@ use crate::base::units::{counted, http_date};
 use crate::model::{CERT_DAYS_USUAL, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How many days before its end a certificate is announced again, after `cert_days`.
-const AGAIN_DAYS: [u32; 4] = [7, 3, 1, 0];
+/// The days before expiry at which the first warning is followed by reminders.
+const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
-/// The one that matters most, if the agents of a target see several.
+/// Returns the most urgent certificate: a flawed one if there is any, and among equals the one that
+/// expires first.
 pub fn worst<'c>(seen: impl Iterator<Item = &'c Certificate>) -> Option<&'c Certificate> {
     seen.min_by_key(|certificate| (certificate.flaw.is_none(), certificate.until))
 }
 
-/// When to announce that a certificate ends. Without `cert_days`, one that is renewed every few days is
-/// announced only if that is late: programs renew when a third is left.
-fn steps(certificate: &Certificate, cert_days: Option<u32>) -> impl Iterator<Item = Wall> {
-    let (until, from) = (certificate.until, certificate.from);
-    let part = from.map_or(Duration::MAX, |from| until.since(from) / 4);
-    let first = cert_days.map_or(part.min(DAY * CERT_DAYS_USUAL), |days| DAY * days);
-    let steps = AGAIN_DAYS.into_iter().map(|days| DAY * days);
-    let steps = steps.filter(move |again| *again < first).chain([first]);
-    steps.filter(move |_| !first.is_zero()).map(move |before| until.before(before))
+/// Returns the times at which to warn that a certificate is about to expire.
+///
+/// The first warning comes `cert_days` before expiry, and zero disables all warnings. The default
+/// is capped at a quarter of the certificate's lifetime. ACME clients renew when a third is left,
+/// so a short-lived certificate causes a warning only if its renewal is overdue.
+fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iterator<Item = Wall> {
+    let expiry = certificate.until;
+    let first_lead = match (cert_days, certificate.from) {
+        (Some(days), _) => DAY * days,
+        (None, Some(from)) => (expiry.since(from) / 4).min(DAY * CERT_DAYS_USUAL),
+        (None, None) => DAY * CERT_DAYS_USUAL,
+    };
+    let reminders =
+        REMINDER_DAYS.into_iter().map(|days| DAY * days).filter(move |lead| *lead < first_lead);
+    let first = if first_lead.is_zero() { None } else { Some(first_lead) };
+    reminders.chain(first).map(move |lead| expiry.before(lead))
 }
 
-/// Since when that is to be announced.
-pub fn ending_since(of: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
-    steps(of, cert_days).filter(|at| *at <= now).max()
+/// Returns the time of the latest expiry warning that is due at `now`, if any.
+pub fn ending_since(certificate: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
+    warning_times(certificate, cert_days).filter(|at| *at <= now).max()
 }
 
-/// When it is to be announced next.
-pub fn next_step(of: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
-    steps(of, cert_days).filter(|at| *at > now).min()
+/// Returns the time of the next expiry warning after `now`, if any.
+pub fn next_step(certificate: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
+    warning_times(certificate, cert_days).filter(|at| *at > now).min()
 }
 
-/// What there is to say of a certificate, after its name.
+/// Describes a certificate's status as the predicate of a sentence, such as `has expired (3 Jan
+/// 2027)`.
 pub fn about(certificate: &Certificate, now: Wall) -> String {
     let date = &http_date(certificate.until)[5..16];
     let date = date.trim_start_matches('0');
     match certificate.flaw {
-        Some(_) if certificate.until > now => brief(certificate, now),
-        _ if certificate.until.since(now) >= DAY * 61 => format!("is good until {date}"),
-        _ => format!("{} ({date})", brief(certificate, now)),
+        Some(_) if certificate.until > now => status_text(certificate, now),
+        _ if certificate.until.since(now) >= DAY * 61 => format!("is valid until {date}"),
+        _ => format!("{} ({date})", status_text(certificate, now)),
     }
 }
 
-/// The same without the date.
-fn brief(certificate: &Certificate, now: Wall) -> String {
+/// Like [`about`], but without the date.
+fn status_text(certificate: &Certificate, now: Wall) -> String {
     match (certificate.flaw, certificate.until.since(now).as_secs() / DAY.as_secs()) {
         _ if certificate.until <= now => "has expired".to_string(),
         (Some(flaw), _) => flaw.about().to_string(),
@@ -58,7 +67,7 @@ fn brief(certificate: &Certificate, now: Wall) -> String {
     }
 }
 
-/// The same in at most seven characters: `13d`, `expired`.
+/// Describes a certificate's status in at most seven characters, such as `13d` or `expired`.
 pub fn short(certificate: &Certificate, now: Wall) -> String {
     match certificate.flaw {
         _ if certificate.until <= now => "expired".to_string(),
@@ -122,7 +131,7 @@ mod tests {
     fn a_certificate_is_described_by_its_flaw_or_time_left() {
         let until = parse_utc("2027-01-03").unwrap();
         for (now, flaw, text) in [
-            ("2026-01-01", None, "is good until 3 Jan 2027"),
+            ("2026-01-01", None, "is valid until 3 Jan 2027"),
             ("2026-12-20", None, "ends in 14 days (3 Jan 2027)"),
             ("2027-01-01T12:00Z", None, "ends in 1 day (3 Jan 2027)"),
             ("2027-01-02T12:00Z", None, "ends within a day (3 Jan 2027)"),

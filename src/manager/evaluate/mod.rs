@@ -1,9 +1,15 @@
-//! Decides what is up and what is down. A row's timeline comes from its results, a target's from
-//! those of its rows. The live view, the page, alerts and `report` all read these timelines.
+//! Turns probe results into timelines that record when each target was up, slow or down. The live
+//! view, the status page, alerts and reports all read the same timelines, so they agree.
 //!
-//! ```text
-//! records ─► row's timeline ─► target's timeline ─► the board, reports
-//! ```
+//! A *row* is one target as seen by one agent. Evaluation has four stages:
+//!
+//! 1. [`record_router`] distributes an agent's records to its rows.
+//! 2. [`row`] builds each row's [`timeline`], using [`health`] to debounce single results.
+//! 3. [`suppression`] masks the failures that a failed uplink or dependency explains.
+//! 4. [`quorum`] combines the rows of a target into the target's state.
+//!
+//! [`fleet_timelines`] runs the last two stages for a whole fleet, in the dependency order that
+//! [`layout`] computes. Nothing here does I/O or reads the clock.
 
 pub(crate) mod blindness;
 pub mod certificate;

@@ -1,52 +1,58 @@
-//! In how many of a row's latest connections a packet was lost, as far as that shows.
+//! Estimates a row's packet loss from the connect times of its recent probes.
 //!
-//! Pure. TCP sends the first packet of a connection again after a second (RFC 6298), so connecting takes
-//! a second longer than usual. A packet that is lost later can't be told from a server that takes its time.
+//! TCP retransmits a lost SYN after one second (RFC 6298), so a handshake that loses a packet takes
+//! about a second longer than normal. Loss later in a connection is not counted, because it can't
+//! be distinguished from a slow server.
 
 use crate::model::stats::Share;
 
-/// How many connections count.
+/// The number of recent connections that the estimate covers.
 const CONNECTIONS_MAX: u32 = u128::BITS;
-/// How long the first packet waits for an answer, in microseconds.
-const REPEATED_AFTER_US: u64 = 1_000_000;
+/// TCP's initial retransmission timeout, in microseconds.
+const INITIAL_RTO_US: u64 = 1_000_000;
 
+/// A sliding window of connections, recording which of them needed a retransmission.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Loss {
-    /// A bit for each connection, the last one lowest: whether a packet was repeated.
-    repeated: u128,
+    /// One bit per connection, set if it needed a retransmission. The lowest bit is the newest.
+    retransmitted: u128,
     count: u32,
-    /// How long the fastest ones take: for some hosts, that is more than a second.
-    usual_us: u64,
+    /// The normal connect time, which follows the fastest connections. For some hosts it exceeds a
+    /// second.
+    baseline_us: u64,
     is_high: bool,
 }
 
 impl Loss {
-    /// Takes how long the next connection took.
+    /// Records a connection that took `us` microseconds to establish.
     pub fn take(&mut self, us: u64) {
-        let usual_us = if self.count == 0 { us } else { self.usual_us };
-        // The second answer may come a little faster than usual.
-        let late_us = usual_us + REPEATED_AFTER_US * 4 / 5;
-        let is_repeated = us >= late_us.max(REPEATED_AFTER_US);
-        self.repeated = self.repeated << 1 | u128::from(is_repeated);
+        let baseline_us = if self.count == 0 { us } else { self.baseline_us };
+        // Allow a margin, because the retransmitted handshake may be faster than the baseline.
+        let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
+        let is_retransmitted = us >= threshold_us.max(INITIAL_RTO_US);
+        self.retransmitted = self.retransmitted << 1 | u128::from(is_retransmitted);
         self.count = (self.count + 1).min(CONNECTIONS_MAX);
-        // If the route gets longer, that is usual after a while.
-        self.usual_us = us.min(usual_us + REPEATED_AFTER_US / 64);
+        // Let the baseline rise slowly, so that it adapts if the route gets longer.
+        self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
     }
 
-    /// Whether a packet was repeated for the last connection.
+    /// Returns whether the latest connection needed a retransmission.
     pub fn is_new(&self) -> bool {
-        self.repeated & 1 == 1
+        self.retransmitted & 1 == 1
     }
 
-    /// In how many of the connections that was so.
+    /// Returns the share of recent connections that needed a retransmission.
     pub fn share(&self) -> Share {
-        Share(self.repeated.count_ones().into(), self.count.into())
+        Share(self.retransmitted.count_ones().into(), self.count.into())
     }
 
-    /// Notes whether it was so in so many percent of them. That ends when it is half as many.
+    /// Updates and returns whether loss is high, with hysteresis.
+    ///
+    /// Loss becomes high at `percent` of a full window, and stays high until it falls below half of
+    /// that.
     pub fn note_high(&mut self, percent: u32) -> bool {
-        let parts = if self.is_high { 200 } else { 100 };
-        self.is_high = self.repeated.count_ones() * parts >= percent * CONNECTIONS_MAX;
+        let scale = if self.is_high { 200 } else { 100 };
+        self.is_high = self.retransmitted.count_ones() * scale >= percent * CONNECTIONS_MAX;
         self.is_high
     }
 }
@@ -55,7 +61,7 @@ impl Loss {
 mod tests {
     use super::*;
 
-    /// Takes connections that take so many milliseconds. Returns how many packets were repeated.
+    /// Records connections with these connect times, and returns the number of retransmissions.
     fn repeated(ms: impl IntoIterator<Item = u64>) -> u64 {
         let mut loss = Loss::default();
         ms.into_iter().for_each(|ms| loss.take(ms * 1_000));

@@ -1,32 +1,56 @@
-//! Decides a target's state from those of its rows: `down_when` says how many agents have to see it
-//! down. Rows that are unknown, stale or unreachable count neither as down nor as up.
+//! Combines the states of a target's rows into the state of the target.
+//!
+//! Agents can disagree, because a failure may lie on the path from one of them. Each row that is
+//! up, slow or down casts a vote; unknown, stale and unreachable rows abstain. The target's
+//! `down_when` rule sets the quorum:
+//!
+//! | rule | the target is down if |
+//! |---|---|
+//! | `any` | at least one row is down |
+//! | `majority` | more rows are down than are up or slow |
+//! | `all` | at least one row is down, and none is up or slow |
+//! | a number | that many rows are down, or all rows if there are fewer |
+//!
+//! Without a quorum, the target is up if any row gets a response, or slow if most of those are
+//! slow. If no row gets a response, the target is never reported as up.
 
 use super::health::State;
 use crate::model::DownWhen;
 
-/// A target's state from those of its rows.
+/// Returns the state of a target whose rows are in `states`.
 pub fn state_of(rule: DownWhen, states: impl Iterator<Item = State>) -> State {
     let mut counts = [0; State::ALL.len()];
-    states.for_each(|state| counts[state as usize] += 1);
-    let count = |state: State| counts[state as usize];
-    let (up, slow, down) = (count(State::Up), count(State::Slow), count(State::Down));
-    let answers = up + slow;
-    let is_down = match rule {
-        DownWhen::All => down > 0 && answers == 0,
-        DownWhen::Majority => down > answers,
+    for state in states {
+        counts[state as usize] += 1;
+    }
+    let up = counts[State::Up as usize];
+    let slow = counts[State::Slow as usize];
+    let down = counts[State::Down as usize];
+    let responding = up + slow;
+
+    let has_quorum = match rule {
+        DownWhen::All => down > 0 && responding == 0,
+        DownWhen::Majority => down > responding,
         DownWhen::Any => down > 0,
-        // There may be fewer agents than that for this target.
-        DownWhen::AtLeast(least) => down > 0 && down >= least.min(counts.iter().sum()),
+        // The target may have fewer agents than the rule asks for.
+        DownWhen::AtLeast(quorum) => down > 0 && down >= quorum.min(counts.iter().sum()),
     };
-    match (is_down, answers, down) {
-        (true, ..) => State::Down,
-        (_, 1.., _) if slow > up => State::Slow,
-        (_, 1.., _) => State::Up,
-        // Too few see it down, and nobody sees it answer.
-        (_, 0, 1..) => State::Unknown,
-        _ if count(State::Unreachable) > 0 => State::Unreachable,
-        _ if count(State::Stale) > 0 => State::Stale,
-        _ => State::Unknown,
+
+    if has_quorum {
+        State::Down
+    } else if slow > up {
+        State::Slow
+    } else if up > 0 {
+        State::Up
+    } else if down > 0 {
+        // Too few agents see the target down, but none gets a response.
+        State::Unknown
+    } else if counts[State::Unreachable as usize] > 0 {
+        State::Unreachable
+    } else if counts[State::Stale as usize] > 0 {
+        State::Stale
+    } else {
+        State::Unknown
     }
 }
 

@@ -1,7 +1,14 @@
-//! Sorts the records of one agent by row: results, also those from summaries, and when the agent
-//! began and stopped probing a target.
+//! Routes the records of one agent to its rows: probe results, results expanded from summaries, and
+//! the start and end of probing.
 //!
-//! Pure. Always: each row gets its results in order of time; unknown targets take no memory.
+//! Each row must receive its results in time order, which requires buffering in two cases:
+//!
+//! - A summary precedes the individual results that compaction kept from the same period, so its
+//!   results are held back and interleaved with them.
+//! - Older agents don't report whether a timeout was caused by the target or by their own network.
+//!   Such results are held back until later results settle the question.
+//!
+//! Records for unknown targets are dropped, so they use no memory.
 
 use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
@@ -14,80 +21,88 @@ use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
 use crate::probe::network_state::{self, Network, Silence};
 
-/// Summaries of one row that wait for what was kept of their time.
-const SUMMARIES_WAIT_MAX: usize = 16;
+/// The maximum number of summaries buffered per row.
+const BUFFERED_SUMMARIES_MAX: usize = 16;
 
-/// Takes what the records say of each row, with the manager's time, and the result if that is known whole.
+/// A callback that receives a row, the time on the manager's clock, the row's record, and the full
+/// result if it is available.
 pub type Each<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// The number of a target's host; 0 if the target says nothing of an agent's network.
+/// Returns an identifier for the target's host, or 0 if the target's results are no evidence about
+/// the agent's network.
 pub fn host_no(target: &FleetTarget) -> u64 {
-    let says_nothing = target.want == Want::Closed || target.address.is_loopback();
-    if says_nothing { 0 } else { network_state::host_no(&target.address.host) }
+    let is_irrelevant = target.want == Want::Closed || target.address.is_loopback();
+    if is_irrelevant { 0 } else { network_state::host_no(&target.address.host) }
 }
 
+/// The buffers for routing one agent's records.
 #[derive(Debug, Default)]
 pub struct RowSorter {
-    /// When the agent had anchors in the fleet file. Then these tell whether its uplink was down, not the agent.
+    /// The periods in which the agent had anchors. During these, the anchors decide whether its
+    /// uplink was down, and the agent's own diagnosis is ignored.
     anchored: Spans,
-    /// Results from summaries that were not passed on yet.
-    summarised: HashMap<Name, VecDeque<Peekable<Results>>>,
-    /// Agents say whether a target was silent, or their own network had failed. For results of earlier ones, that is
-    /// found out here, in the same way. Until then they wait.
-    silences: Network<Name, (Sample, Wall, RowRecord)>,
+    /// The results from summaries that have not been emitted yet, by target.
+    summaries: HashMap<Name, VecDeque<Peekable<Results>>>,
+    /// Unanswered probes from older agents, held back while the manager diagnoses the network in
+    /// the same way as current agents do.
+    unanswered: Network<Name, (Sample, Wall, RowRecord)>,
 }
 
 impl RowSorter {
-    /// Follows what a fleet says of the agent.
+    /// Updates the agent's anchor periods from `fleet`.
     pub fn follow(&mut self, fleet: &Fleet, agent: &Name) {
         let eras = fleet.anchors_over_time(agent).into_iter().map(|(era, _)| era);
         self.anchored = Spans::new(eras.collect());
     }
 
-    /// Takes the next record, and calls `each` for every row that it is about. `manager_time` converts the
-    /// agent's times, `find` finds a row by its target's name at that time, and `host_of` its [`host_no`].
-    /// Returns whether the agent has restarted: then nothing was measured until now.
+    /// Processes the next record, and calls `emit` for each row record that is ready.
+    ///
+    /// `manager_time` converts the agent's timestamps, `find` looks up a row by its target's name
+    /// at a given time, and `host_of` returns a row's [`host_no`]. Returns `true` if the record
+    /// marks a restart of the agent, in which case nothing was measured since the previous record.
     pub fn take<R: Copy>(
         &mut self,
         record: &Record,
         mut manager_time: impl FnMut(Wall) -> Wall,
         find: impl Fn(&Name, Wall) -> Option<R>,
         host_of: impl Fn(R) -> u64,
-        each: &mut Each<'_, R>,
+        emit: &mut Each<'_, R>,
     ) -> bool {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
-            // Most records are results: their row is looked up once.
+            // Fast path: most records are results, so look up their row only once.
             let Some(row) = find(&sample.target, at) else { return false };
-            self.catch_up(&sample.target, at, &mut by_name(&find, each));
-            let (said, host) = (self.said(sample, at), host_of(row));
-            if !self.hold_back(sample, host, (at, said), &mut by_name(&find, each)) {
-                each(row, at, said, Some(sample));
+            self.catch_up(&sample.target, at, &mut by_name(&find, emit));
+            let row_record = self.row_record(sample, at);
+            let host = host_of(row);
+            if !self.hold_back(sample, host, (at, row_record), &mut by_name(&find, emit)) {
+                emit(row, at, row_record, Some(sample));
             }
             return false;
         }
-        let named = &mut by_name(&find, each);
+        let emit_by_name = &mut by_name(&find, emit);
         match &record.body {
-            Body::Summary { of, .. } => {
-                for sums in of.iter().filter(|sums| find(&sums.target, at).is_some()) {
-                    // Counted back from its end: `manager_time` may cap times at now, and no result is later.
+            Body::Summary { of: summaries, .. } => {
+                for sums in summaries.iter().filter(|sums| find(&sums.target, at).is_some()) {
+                    // Derive the start from the end. `manager_time` may clamp times to the present,
+                    // and no result may be dated after that.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
-                    self.hold_summarised(&sums.target, sums.results().starting(from), named);
+                    self.buffer_summary(&sums.target, sums.results().starting(from), emit_by_name);
                 }
             }
             Body::Began { target, interval, resumed, .. } => {
-                self.catch_up(target, at, named);
-                let said = RowRecord::Began { interval: *interval, resumed: *resumed };
-                named(target, at, said, None);
+                self.catch_up(target, at, emit_by_name);
+                let row_record = RowRecord::Began { interval: *interval, resumed: *resumed };
+                emit_by_name(target, at, row_record, None);
             }
             Body::Ended { target, .. } => {
-                self.catch_up(target, at, named);
-                named(target, at, RowRecord::Ended, None);
+                self.catch_up(target, at, emit_by_name);
+                emit_by_name(target, at, RowRecord::Ended, None);
             }
-            // What came before was timed by another clock.
-            Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), named),
+            // The buffered results were timed by the clock before this change, so flush them all.
+            Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), emit_by_name),
             Body::Start { .. } => {
-                self.catch_up_all(at, named);
+                self.catch_up_all(at, emit_by_name);
                 return true;
             }
             _ => {}
@@ -95,102 +110,126 @@ impl RowSorter {
         false
     }
 
-    /// Passes on what still waits, as nothing more follows.
-    pub fn finish<R>(&mut self, find: impl Fn(&Name, Wall) -> Option<R>, each: &mut Each<'_, R>) {
-        self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, each));
+    /// Emits all buffered results. Call this after the last record.
+    pub fn finish<R>(&mut self, find: impl Fn(&Name, Wall) -> Option<R>, emit: &mut Each<'_, R>) {
+        self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, emit));
     }
 
-    /// What a result says of its row.
-    fn said(&self, sample: &Sample, at: Wall) -> RowRecord {
-        let is_offline = sample.network == Some(false);
-        let counts = !sample.is_unknown() || is_offline && self.anchored.contains(at);
-        let (answered_us, connect_us) = (sample.ok().then_some(sample.us), sample.phases.connect);
-        if counts { RowRecord::Result { answered_us, connect_us } } else { RowRecord::Unknown }
+    /// Converts a result into the record for its row.
+    fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
+        // If the agent has anchors, a failure that it blames on its network still counts here, and
+        // suppression deals with it later.
+        let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
+        if sample.is_unknown() && !defers_to_anchors {
+            return RowRecord::Unknown;
+        }
+        RowRecord::Result {
+            answered_us: sample.ok().then_some(sample.us),
+            connect_us: sample.phases.connect,
+        }
     }
 
-    /// Holds a result back if nothing answered, and the agent does not say why. Returns whether it did.
+    /// Buffers a result if the probe got no response and the agent did not diagnose its network.
+    /// Returns whether the result was buffered.
     fn hold_back(
         &mut self,
         sample: &Sample,
         host: u64,
-        (at, said): (Wall, RowRecord),
-        each: &mut Named<'_>,
+        (at, row_record): (Wall, RowRecord),
+        emit: &mut EmitByName<'_>,
     ) -> bool {
-        let (target, distance) = (&sample.target, Distance::Private);
+        let target = &sample.target;
+        let distance = Distance::Private;
         let began = Mono(at.0.saturating_mul(1000));
         if sample.is_heard() && host != 0 {
-            self.silences.answered(distance, began, began);
-            self.silences.answers(target);
-            self.end_silences(|_| true, began, each);
+            self.unanswered.answered(distance, began, began);
+            self.unanswered.answers(target);
+            self.release_unanswered(|_| true, began, emit);
         }
-        let is_open = sample.is_silent() && sample.network.is_none() && host != 0;
-        // The results of a target stay in order.
-        let waits = is_open && !self.anchored.contains(at) || self.silences.has_waiting(target);
+
+        let is_undiagnosed = sample.is_silent() && sample.network.is_none() && host != 0;
+        // A result also waits behind earlier ones of its target, to keep them in order.
+        let waits =
+            (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
         if waits {
             let silence = Silence { target: target.clone(), host, distance, began };
-            self.silences.silent(silence, (sample.clone(), at, said));
-            self.end_silences(|_| true, began, each);
+            self.unanswered.silent(silence, (sample.clone(), at, row_record));
+            self.release_unanswered(|_| true, began, emit);
         }
         waits
     }
 
-    fn end_silences(&mut self, may_answer: fn(Distance) -> bool, now: Mono, each: &mut Named<'_>) {
-        self.silences.settle(may_answer, now);
-        for ((sample, at, said), worked) in self.silences.decided() {
-            let said = if worked { said } else { RowRecord::Unknown };
-            each(&sample.target, at, said, Some(&sample));
+    /// Emits the buffered results that can now be diagnosed. Those for which the agent's network
+    /// was down become [`RowRecord::Unknown`].
+    fn release_unanswered(
+        &mut self,
+        may_answer: fn(Distance) -> bool,
+        now: Mono,
+        emit: &mut EmitByName<'_>,
+    ) {
+        self.unanswered.settle(may_answer, now);
+        for ((sample, at, row_record), network_worked) in self.unanswered.decided() {
+            let row_record = if network_worked { row_record } else { RowRecord::Unknown };
+            emit(&sample.target, at, row_record, Some(&sample));
         }
     }
 
-    /// Results from a summary wait until their time has come.
-    fn hold_summarised(&mut self, target: &Name, results: Results, each: &mut Named<'_>) {
-        let waiting = self.summarised.entry(target.clone()).or_default();
+    /// Buffers the results of a summary. If the row has too many summaries, the oldest is emitted.
+    fn buffer_summary(&mut self, target: &Name, results: Results, emit: &mut EmitByName<'_>) {
+        let waiting = self.summaries.entry(target.clone()).or_default();
         waiting.push_back(results.peekable());
-        if waiting.len() > SUMMARIES_WAIT_MAX {
+        if waiting.len() > BUFFERED_SUMMARIES_MAX {
             let oldest = waiting.pop_front().into_iter().flatten();
-            oldest.for_each(|(at, us)| each(target, at, quick(us), None));
+            for (at, us) in oldest {
+                emit(target, at, summarized_result(us), None);
+            }
         }
     }
 
-    /// Passes on the summarised results of a row from before `end`.
-    fn catch_up(&mut self, target: &Name, end: Wall, each: &mut Named<'_>) {
-        let Some(waiting) = self.summarised.get_mut(target) else {
+    /// Emits a row's buffered summary results from before `end`.
+    fn catch_up(&mut self, target: &Name, end: Wall, emit: &mut EmitByName<'_>) {
+        let Some(waiting) = self.summaries.get_mut(target) else {
             return;
         };
         while let Some(results) = waiting.front_mut() {
             match results.next_if(|(at, _)| *at < end) {
-                Some((at, us)) => each(target, at, quick(us), None),
+                Some((at, us)) => emit(target, at, summarized_result(us), None),
                 None if results.peek().is_none() => drop(waiting.pop_front()),
                 None => return,
             }
         }
-        self.summarised.remove(target);
+        self.summaries.remove(target);
     }
 
-    /// The same for all rows. Nothing more answers a silent target before `end`.
-    fn catch_up_all(&mut self, end: Wall, each: &mut Named<'_>) {
-        self.end_silences(|_| false, Mono(0), each);
-        let targets: Vec<Name> = self.summarised.keys().cloned().collect();
-        targets.iter().for_each(|target| self.catch_up(target, end, each));
-    }
-}
-
-/// As [`Each`], by the name of the target then.
-type Named<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
-
-/// What has waited finds its row only now: the target may have left the fleet meanwhile.
-fn by_name<R>(
-    find: &impl Fn(&Name, Wall) -> Option<R>,
-    each: &mut Each<'_, R>,
-) -> impl FnMut(&Name, Wall, RowRecord, Option<&Sample>) {
-    move |target, at, said, sample| {
-        if let Some(row) = find(target, at) {
-            each(row, at, said, sample);
+    /// Emits the buffered summary results of all rows from before `end`, and all unanswered probes,
+    /// for which no more evidence will arrive.
+    fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
+        self.release_unanswered(|_| false, Mono(0), emit);
+        let targets: Vec<Name> = self.summaries.keys().cloned().collect();
+        for target in &targets {
+            self.catch_up(target, end, emit);
         }
     }
 }
 
-/// A result from a summary: none of these took a second to connect.
-fn quick(us: u64) -> RowRecord {
+/// Like [`Each`], but identifies the row by its target's name at the time of the record.
+type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
+
+/// Adapts `emit` to take target names. Buffered results look up their row only when they are
+/// emitted, because the target may have left the fleet in the meantime.
+fn by_name<R>(
+    find: &impl Fn(&Name, Wall) -> Option<R>,
+    emit: &mut Each<'_, R>,
+) -> impl FnMut(&Name, Wall, RowRecord, Option<&Sample>) {
+    move |target, at, row_record, sample| {
+        if let Some(row) = find(target, at) {
+            emit(row, at, row_record, sample);
+        }
+    }
+}
+
+/// Returns the record for a result from a summary. Compaction summarizes only probes that connected
+/// in under a second, so the connect time is capped accordingly.
+fn summarized_result(us: u64) -> RowRecord {
     RowRecord::Result { answered_us: Some(us), connect_us: Some(us.min(999_999)) }
 }

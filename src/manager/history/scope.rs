@@ -1,4 +1,5 @@
-//! What a reading of histories is about: its window, and how each target is judged at each time. Pure.
+//! The scope of a history query: its time window, and the rules and excluded periods of each
+//! target.
 
 use std::sync::Arc;
 
@@ -10,53 +11,67 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Name, Rules, Timed, Wall};
 
+/// The window and the per-target settings with which histories are replayed.
 #[derive(Default)]
 pub struct Scope {
+    /// The period that the query covers.
     pub window: Span,
-    /// The time from which on records are taken, up to the window's end.
+    /// The period for which records are read. It starts before `window`, so that the state at the
+    /// start of the window is known.
     pub read: Span,
-    /// Changes that are kept of a row.
+    /// The maximum number of state changes kept per row.
     pub changes_max: usize,
     pub targets: ByName<ScopeTarget>,
     edits: Arc<Edits>,
 }
 
 pub struct ScopeTarget {
-    /// Its place in the fleet. Those that have left it follow.
+    /// The target's index in the fleet. Removed targets that once were anchors or dependencies are
+    /// numbered after the current ones.
     pub place: usize,
-    /// As [`host_no`] says.
+    /// The host identifier from [`host_no`].
     pub host: u64,
     pub rules: Timed<Rules>,
+    /// The maintenance periods that don't count towards uptime.
     pub excluded: Spans,
 }
 
 impl Scope {
+    /// Creates the scope for `window` over all targets of `fleet`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a target has more than `EXCLUDED_MAX` excluded periods in the window.
     pub fn new(window: Span, fleet: &Fleet, changes_max: usize) -> Result<Scope> {
         let exclusions = exclusions(fleet, window);
-        let of = |(place, target): (usize, &FleetTarget)| {
-            let excluded = excluded(&exclusions, &fleet.edits, target)?;
-            let (host, rules) = (host_no(target), fleet.rules_over_time(target));
-            Ok((target.name.clone(), ScopeTarget { place, host, rules, excluded }))
-        };
-        let targets = fleet.targets.iter().chain(fleet.former_causes());
-        let targets: ByName<ScopeTarget> = targets.enumerate().map(of).collect::<Result<_>>()?;
-        let from = window.from.before(fleet.looks_back());
-        let (read, edits) = (Span { from, ..window }, Arc::clone(&fleet.edits));
-        Ok(Scope { window, read, changes_max, targets, edits })
+        let mut targets = ByName::default();
+        for (index, target) in fleet.targets.iter().chain(fleet.former_causes()).enumerate() {
+            let scoped = ScopeTarget {
+                place: index,
+                host: host_no(target),
+                rules: fleet.rules_over_time(target),
+                excluded: excluded(&exclusions, &fleet.edits, target)?,
+            };
+            targets.insert(target.name.clone(), scoped);
+        }
+
+        let read = Span { from: window.from.before(fleet.looks_back()), ..window };
+        Ok(Scope { window, read, changes_max, targets, edits: Arc::clone(&fleet.edits) })
     }
 
-    /// The target that was called so `then`, by its name of now.
-    pub fn target(&self, name: &Name, then: Wall) -> Option<(&Name, &ScopeTarget)> {
-        self.targets.get_key_value(self.edits.names.now(name, then))
+    /// Looks up the target that was named `name` at time `at`, and returns it with its current
+    /// name.
+    pub fn target(&self, name: &Name, at: Wall) -> Option<(&Name, &ScopeTarget)> {
+        self.targets.get_key_value(self.edits.names.now(name, at))
     }
 }
 
-/// The times that are excluded for a target.
+/// Returns the periods that are excluded from a target's uptime.
 fn excluded(exclusions: &[Exclusion<'_>], edits: &Edits, target: &FleetTarget) -> Result<Spans> {
     let spans = spans_of(exclusions, edits, target.called());
     if spans.len() > EXCLUDED_MAX {
         return Err(Error::new(format!(
-            "{} has more than {EXCLUDED_MAX} times of maintenance to exclude: ask for less with --since",
+            "{} has more than {EXCLUDED_MAX} maintenance windows to exclude; choose a shorter period with --since",
             target.name
         )));
     }

@@ -15,7 +15,7 @@ use super::daily_stats::{Days, Saved};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::Past;
-use crate::base::error::{Error, Result};
+use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
 use crate::manager::store::clock_correction::AllClocks;
@@ -200,7 +200,7 @@ impl Trends {
 struct HistoryReader {
     /// The position for incremental reads, or `None` before the initial replay.
     tail: Option<Tail>,
-    /// The manager's count of timestamp corrections at the last replay.
+    /// The value of the manager's timestamp correction counter at the last replay.
     retold: usize,
     names: NamesSeen,
     clocks: AllClocks,

@@ -1,4 +1,4 @@
-//! The times of maintenance that don't count towards outages, in reports and in messages.
+//! The maintenance periods that are excluded from outage durations, in reports and in alerts.
 
 use std::iter::successors;
 use std::time::Duration;
@@ -7,41 +7,50 @@ use crate::model::Wall;
 use crate::model::config::{Edits, Fleet};
 use crate::model::maintenance::{Called, Maintenance, Pattern, Span, means};
 
-/// Most times of maintenance that are excluded for a target: daily ones of a quarter of a century.
+/// The maximum number of excluded periods per target, enough for 25 years of daily maintenance.
 pub(crate) const EXCLUDED_MAX: usize = 10_000;
 
-/// One time of maintenance that reports exclude.
+/// One occurrence of a maintenance entry that has `exclude` set.
 pub(crate) struct Exclusion<'f> {
     span: Span,
     targets: &'f [Pattern],
-    /// These are the names of that moment.
+    /// The time at which `targets` is matched against target names, which may have changed since.
     named_at: Wall,
 }
 
-/// Those within a window. An entry counts while it is in the fleet file. A single window says itself when it is, so it
-/// also counts for the time before it was written, unless it was corrected later.
+/// Returns all exclusions within `window`.
+///
+/// An entry applies while it is in the fleet file. A one-off entry states its own dates, so it also
+/// applies retroactively to the time before it was added, unless a later edit corrected it.
 pub(crate) fn exclusions(fleet: &Fleet, window: Span) -> Vec<Exclusion<'_>> {
-    let (mut all, mut later) = (Vec::new(), Vec::<&Maintenance>::new());
-    for (era, entries) in fleet.maintenance_over_time().collect::<Vec<_>>().into_iter().rev() {
-        later.retain(|new| !entries.iter().any(|entry| is_same(entry, new)));
+    let eras: Vec<_> = fleet.maintenance_over_time().collect();
+    let mut exclusions = Vec::new();
+    // The one-off entries that were added after the era being visited.
+    let mut added_later: Vec<&Maintenance> = Vec::new();
+
+    for (era, entries) in eras.into_iter().rev() {
+        added_later.retain(|new| !entries.iter().any(|entry| is_same(entry, new)));
         for entry in entries.iter().filter(|entry| entry.exclude) {
             let targets = &entry.targets[..];
-            for span in times(entry, era, window) {
-                all.push(Exclusion { span, targets, named_at: span.from });
+            for span in occurrences(entry, era, window) {
+                exclusions.push(Exclusion { span, targets, named_at: span.from });
             }
-            if entry.weekly.is_none() && !later.iter().any(|new| corrects(new, entry)) {
+
+            if entry.weekly.is_none() && !added_later.iter().any(|new| corrects(new, entry)) {
                 let named_at = era.until.before(Duration::from_millis(1));
-                let until_then = times(entry, Span { from: Wall(0), ..era }, window);
-                all.extend(until_then.map(|span| Exclusion { span, targets, named_at }));
+                for span in occurrences(entry, Span { from: Wall(0), ..era }, window) {
+                    exclusions.push(Exclusion { span, targets, named_at });
+                }
             }
         }
-        later.extend(entries.iter().filter(|entry| entry.weekly.is_none()));
+        added_later.extend(entries.iter().filter(|entry| entry.weekly.is_none()));
     }
-    all
+    exclusions
 }
 
-/// The times of an entry within an era and a window. One more than is allowed tells that they are too many.
-fn times(entry: &Maintenance, era: Span, window: Span) -> impl Iterator<Item = Span> {
+/// Returns the occurrences of `entry`, clipped to both `era` and `window`. At most `EXCLUDED_MAX +
+/// 1` are returned, so that the caller can detect that there are too many.
+fn occurrences(entry: &Maintenance, era: Span, window: Span) -> impl Iterator<Item = Span> {
     let within = era.overlap(window).unwrap_or_default();
     let all = successors(entry.next(within.from), |span| entry.next(span.until));
     all.map_while(move |span| span.overlap(within)).take(EXCLUDED_MAX + 1)
@@ -51,6 +60,7 @@ fn is_same(a: &Maintenance, b: &Maintenance) -> bool {
     (&a.targets, a.span, a.exclude) == (&b.targets, b.span, b.exclude)
 }
 
+/// Returns whether `new` is a correction of `old`: it has the same targets and overlaps it in time.
 fn corrects(new: &Maintenance, old: &Maintenance) -> bool {
     new.targets == old.targets && new.span.overlap(old.span).is_some()
 }
@@ -61,6 +71,9 @@ pub(crate) fn spans_of(
     edits: &Edits,
     target: Called<'_>,
 ) -> Vec<Span> {
-    let applies = |of: &&Exclusion<'_>| means(of.targets, edits.was(target, of.named_at));
-    exclusions.iter().filter(applies).map(|of| of.span).collect()
+    exclusions
+        .iter()
+        .filter(|exclusion| means(exclusion.targets, edits.was(target, exclusion.named_at)))
+        .map(|exclusion| exclusion.span)
+        .collect()
 }

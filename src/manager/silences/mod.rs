@@ -1,8 +1,9 @@
-//! Which targets are muted. They are still probed and shown, but there are no alerts. A target is
-//! muted by maintenance in the fleet file, or by a silence. Silences are kept in `silences.json` in
-//! the data directory.
+//! Tracks which targets are muted. A muted target is still probed and displayed, but raises no
+//! alerts.
 //!
-//! Pure but for loading and saving: time is an argument.
+//! A target is muted either by a maintenance window in the fleet file or by a silence, which a user
+//! creates with a command. Silences are stored in `silences.json` in the data directory. Apart from
+//! loading and saving that file, this module does no I/O and takes the time as an argument.
 
 pub(crate) mod exclusions;
 
@@ -15,68 +16,79 @@ use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::text;
 use crate::base::units::{HostPort, spoken_duration, utc_text};
-use crate::model::config::{Edits, Fleet, FleetTarget, Part};
+use crate::model::config::{Edits, Fleet, Part};
 use crate::model::maintenance::{Called, Pattern, Span, means};
 use crate::model::{Name, Wall};
 use crate::sys::files;
 
 const FILE: &str = "silences.json";
-/// Most silences kept. Beyond that, the oldest ones that are over are deleted.
+/// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
+/// The shortest allowed silence.
 const LASTING_MIN: Duration = Duration::from_secs(1);
+/// The longest allowed silence.
 pub const LASTING_MAX: Duration = Duration::from_secs(30 * 86_400);
-/// Most patterns named in a line.
-const NAMED_MAX: usize = 8;
+/// The maximum number of patterns listed in a message.
+const LISTED_PATTERNS_MAX: usize = 8;
 
 words! {
+    /// The reason why a target is muted.
     pub enum Cause {
         Maintenance = "maintenance",
         Silence = "silence",
     }
 }
 
-/// One time in which some targets are muted.
+/// A silence or a maintenance window: one period in which some targets are muted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Muting {
     pub cause: Cause,
-    /// At least one; a silence has just one.
+    /// The muted targets. Never empty, and a stored silence has exactly one pattern.
     pub targets: Vec<Pattern>,
     pub from: Wall,
     pub until: Wall,
-    /// It ends before that when all these targets are up.
+    /// `Some(true)` if the silence ends before `until` as soon as all its targets are up.
     pub until_up: Option<bool>,
     pub note: String,
 }
 
+/// A request to create or lift silences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ask {
-    /// Begins a silence for each pattern, now or later. It replaces the one that the pattern has then.
+    /// Creates a silence for each pattern, starting at `from` or immediately. An existing silence
+    /// for the same pattern ends when the new one starts.
     Silence { targets: Vec<Pattern>, from: Option<Wall>, until: Wall, until_up: bool, note: String },
-    /// Ends the silences of these patterns, or all.
+    /// Lifts the silences for these patterns, or all silences if `None`.
     Unsilence(Option<Vec<Pattern>>),
 }
 
-/// See [`Silences::muted`].
+/// A view of which targets are muted, created by [`Silences::muted`].
 pub struct Muted<'a> {
     now: Wall,
-    /// What mutes targets now.
+    /// The silences and maintenance windows that are active at `now`.
     pub open: Vec<(Cause, &'a [Pattern])>,
-    /// What does at other times; `None`: the same.
+    /// The sources for queries about other times. If `None`, `open` applies at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
 
 impl Muted<'_> {
-    /// Why a target is muted at some time, if it is. This is fast for the present.
-    pub fn cause(&self, is: Called<'_>, at: Wall) -> Option<Cause> {
-        let others = self.others.filter(|_| at != self.now);
-        let others = others.map(|(silences, fleet)| silences.open(fleet, at));
-        let open: &Vec<_> = others.as_ref().unwrap_or(&self.open);
-        // Silences follow their targets. Maintenance means names of its time.
-        let was = self.others.map_or(is, |(_, fleet)| fleet.edits.was(is, at));
-        let is_muted = |(cause, targets): &&(Cause, &[Pattern])| {
-            means(targets, if *cause == Cause::Silence { is } else { was })
+    /// Returns why `target` is muted at time `at`, or `None` if it is not. Queries about the
+    /// present use the precomputed list.
+    pub fn cause(&self, target: Called<'_>, at: Wall) -> Option<Cause> {
+        let active = match self.others {
+            Some((silences, fleet)) if at != self.now => &silences.active_at(fleet, at),
+            _ => &self.open,
         };
-        open.iter().find(is_muted).map(|(cause, _)| *cause)
+
+        // Silences follow renames, whereas maintenance refers to the names in use at the time.
+        let historical = self.others.map_or(target, |(_, fleet)| fleet.edits.was(target, at));
+        for &(cause, patterns) in active {
+            let named = if cause == Cause::Silence { target } else { historical };
+            if means(patterns, named) {
+                return Some(cause);
+            }
+        }
+        None
     }
 
     /// Returns the times within `window` that reports exclude for a target.
@@ -85,19 +97,23 @@ impl Muted<'_> {
         exclusions::spans_of(&exclusions::exclusions(fleet, window), &fleet.edits, target)
     }
 
-    /// Why the agents of a group are muted now, if they are: they are where its targets are.
+    /// Returns why `group` is currently muted, or `None` if it is not. Muting a group also mutes
+    /// its agents, because they are at the same site as its targets.
     pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
-        let is_muted =
-            |(_, of): &&(Cause, &[Pattern])| of.iter().any(|pattern| pattern.means_group(group));
-        self.open.iter().find(is_muted).map(|(cause, _)| *cause)
+        for &(cause, patterns) in &self.open {
+            if patterns.iter().any(|pattern| pattern.means_group(group)) {
+                return Some(cause);
+            }
+        }
+        None
     }
 }
 
-/// All silences, the oldest first.
+/// All stored silences, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<Muting>,
-    /// Targets are called as they were then.
+    /// The time of the last fleet edit whose renames have been applied to the patterns.
     named_at: Option<Wall>,
 }
 
@@ -105,8 +121,8 @@ object_fields!(Muting: cause, targets, from, until, until_up, note);
 object_fields!(Silences: silences, named_at);
 
 impl Silences {
-    /// Reads the file in a data directory. Without a file there are none. A damaged one is renamed,
-    /// so that a new one can be written.
+    /// Loads the silences from the data directory. A missing file means that there are none. A
+    /// corrupt file is moved aside, so that a new one can be written.
     pub fn load(data: &Path) -> Result<Silences> {
         Ok(files::load_own(&data.join(FILE), "a list of silences")?.unwrap_or_default())
     }
@@ -115,31 +131,39 @@ impl Silences {
         files::keep(&data.join(FILE), self)
     }
 
-    /// Calls targets as they are called now. Returns whether there is something to save.
+    /// Applies target renames to the patterns. Returns whether the silences need to be saved.
     pub fn follow(&mut self, edits: &Edits) -> bool {
-        let then = self.named_at.replace(edits.latest).unwrap_or_default();
+        let named_at = self.named_at.replace(edits.latest).unwrap_or_default();
         for pattern in self.silences.iter_mut().flat_map(|silence| &mut silence.targets) {
             let Ok(name) = pattern.as_str().parse() else { continue };
-            let now = edits.names.now(&name, then);
-            *pattern = now.as_str().parse().expect("a name is a pattern");
+            let current = edits.names.now(&name, named_at);
+            *pattern = current.as_str().parse().expect("every name is a valid pattern");
         }
-        then < edits.latest && !self.silences.is_empty()
+        named_at < edits.latest && !self.silences.is_empty()
     }
 
-    /// Which targets are muted `now`, and at other times.
+    /// Returns a view of which targets are muted, optimized for queries about `now`.
     pub fn muted<'a>(&'a self, fleet: &'a Fleet, now: Wall) -> Muted<'a> {
-        Muted { now, open: self.open(fleet, now), others: Some((self, fleet)) }
+        Muted { now, open: self.active_at(fleet, now), others: Some((self, fleet)) }
     }
 
-    fn open<'a>(&'a self, fleet: &'a Fleet, at: Wall) -> Vec<(Cause, &'a [Pattern])> {
-        let windows = fleet.maintenance_at(at).iter();
-        let windows = windows.filter(|w| w.next(at).is_some_and(|s| s.contains(at)));
-        let silences = self.silences.iter().filter(|s| (s.from..s.until).contains(&at));
-        let windows = windows.map(|window| (Cause::Maintenance, &*window.targets));
-        windows.chain(silences.map(|silence| (Cause::Silence, &*silence.targets))).collect()
+    /// Returns the maintenance windows and silences that are active at `at`.
+    fn active_at<'a>(&'a self, fleet: &'a Fleet, at: Wall) -> Vec<(Cause, &'a [Pattern])> {
+        let mut active = Vec::new();
+        for window in fleet.maintenance_at(at) {
+            if window.next(at).is_some_and(|span| span.contains(at)) {
+                active.push((Cause::Maintenance, &window.targets[..]));
+            }
+        }
+        for silence in &self.silences {
+            if silence.is_active(at) {
+                active.push((Cause::Silence, &silence.targets[..]));
+            }
+        }
+        active
     }
 
-    /// When something begins or ends next that mutes targets.
+    /// Returns the next time after `now` at which a silence or maintenance window starts or ends.
     pub fn changes_at(&self, fleet: &Fleet, now: Wall) -> Option<Wall> {
         let windows = fleet.maintenance.iter().filter_map(|window| window.next(now));
         let windows = windows.flat_map(|span| [span.from, span.until]);
@@ -147,127 +171,188 @@ impl Silences {
         windows.chain(silences).filter(|at| *at > now).min()
     }
 
-    /// The silences that are not over, and the current or next window of each maintenance, in order
-    /// of beginning.
+    /// Returns the active and future silences and the current or next window of each maintenance
+    /// entry, sorted by start time.
     pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<Muting> {
-        let windows = fleet.maintenance.iter().filter_map(|window| {
-            let (targets, Span { from, until }) = (window.targets.clone(), window.next(now)?);
-            let (until_up, note) = (None, String::new());
-            Some(Muting { cause: Cause::Maintenance, targets, from, until, until_up, note })
-        });
-        // One that was lifted before it began ends when it begins.
-        let silences = self.silences.iter().filter(|of| of.until > now.max(of.from)).cloned();
-        let mut entries: Vec<Muting> = windows.chain(silences).collect();
+        let mut entries = Vec::new();
+        for window in fleet.maintenance.iter() {
+            let Some(Span { from, until }) = window.next(now) else { continue };
+            entries.push(Muting {
+                cause: Cause::Maintenance,
+                targets: window.targets.clone(),
+                from,
+                until,
+                until_up: None,
+                note: String::new(),
+            });
+        }
+        // A silence that was lifted before it started has `until == from`, and is left out.
+        let pending = self.silences.iter().filter(|silence| silence.until > now.max(silence.from));
+        entries.extend(pending.cloned());
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
 
-    /// Carries out a command. Returns a line that says what was done. Errors: a pattern matches no
-    /// target, there is no such silence, or there are too many.
-    pub fn change(&mut self, ask: &Ask, fleet: &Fleet, now: Wall) -> Result<String> {
-        match ask {
+    /// Applies a request and returns a one-line confirmation.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a pattern matches no target, if there is no silence to lift, or if [`SILENCES_MAX`]
+    /// would be exceeded.
+    pub fn change(&mut self, request: &Ask, fleet: &Fleet, now: Wall) -> Result<String> {
+        match request {
             Ask::Silence { targets, from, until, until_up, note } => {
-                let stray = targets.iter().find(|pattern| !fleet.has(pattern));
-                if let Some(stray) = stray.filter(|_| !fleet.targets.is_empty()) {
-                    return Err(Error::new(fleet.unknown(stray.as_str())));
+                if !fleet.targets.is_empty() {
+                    check_patterns(targets, fleet)?;
                 }
-                let (targets, note) = (targets.clone(), note.clone());
-                let (cause, until_up) = (Cause::Silence, until_up.then_some(true));
-                let (from, until) = (from.unwrap_or(now), *until);
-                self.silence(Muting { cause, targets, from, until, until_up, note }, now)
+                let silence = Muting {
+                    cause: Cause::Silence,
+                    targets: targets.clone(),
+                    from: from.unwrap_or(now),
+                    until: *until,
+                    until_up: until_up.then_some(true),
+                    note: note.clone(),
+                };
+                self.silence(silence, now)
             }
-            Ask::Unsilence(which) => self.unsilence(which.as_deref(), now),
+            Ask::Unsilence(patterns) => self.unsilence(patterns.as_deref(), now),
         }
     }
 
-    fn silence(&mut self, all: Muting, now: Wall) -> Result<String> {
-        for one in &all.targets {
-            let same = |old: &&mut Muting| old.until > all.from && old.targets[0] == *one;
-            self.silences.iter_mut().filter(same).for_each(|old| old.until = all.from);
+    /// Stores one silence for each pattern of `new`.
+    fn silence(&mut self, new: Muting, now: Wall) -> Result<String> {
+        for pattern in &new.targets {
+            for old in &mut self.silences {
+                if old.until > new.from && old.targets[0] == *pattern {
+                    old.until = new.from;
+                }
+            }
             if self.silences.len() == SILENCES_MAX {
-                let over = self.silences.iter().position(|silence| silence.until <= all.from);
-                let most = || Error::new(format!("there can be at most {SILENCES_MAX} silences"));
-                self.silences.remove(over.ok_or_else(most)?);
+                let Some(expired) = self.silences.iter().position(|old| old.until <= new.from)
+                else {
+                    return Err(Error::new(format!(
+                        "there can be at most {SILENCES_MAX} silences"
+                    )));
+                };
+                self.silences.remove(expired);
             }
-            self.silences.push(Muting { targets: vec![one.clone()], ..all.clone() });
+            self.silences.push(Muting { targets: vec![pattern.clone()], ..new.clone() });
         }
-        let colon = if all.note.is_empty() { "" } else { ": " };
-        let (targets, until) = (names(&all.targets), all.until_text());
-        let from = Some(all.from).filter(|from| *from > now);
-        let from = from.map(|from| format!(" from {}", utc_text(from))).unwrap_or_default();
-        Ok(format!("silence of {targets}{from} until {until}{colon}{}", all.note))
+
+        let mut message = format!("silence of {}", names(&new.targets));
+        if new.from > now {
+            message += &format!(" from {}", utc_text(new.from));
+        }
+        message += &format!(" until {}", new.until_text());
+        if !new.note.is_empty() {
+            message += &format!(": {}", new.note);
+        }
+        Ok(message)
     }
 
-    /// The silences that last until their targets are up, which all of them are.
+    /// Returns the patterns of the active `until_up` silences whose targets are all up.
     pub fn answered(&self, fleet: &Fleet, at: Wall, is_up: impl Fn(&Name) -> bool) -> Vec<Pattern> {
-        let open = self.silences.iter().filter(|s| (s.from..s.until).contains(&at));
-        let open = open.filter(|silence| silence.until_up == Some(true));
-        let patterns = open.map(|silence| &silence.targets[0]);
-        patterns.filter(|pattern| all_up(pattern, fleet, &is_up)).cloned().collect()
+        self.silences
+            .iter()
+            .filter(|silence| silence.is_active(at) && silence.until_up == Some(true))
+            .map(|silence| &silence.targets[0])
+            .filter(|pattern| all_up(pattern, fleet, &is_up))
+            .cloned()
+            .collect()
     }
 
-    fn unsilence(&mut self, which: Option<&[Pattern]>, now: Wall) -> Result<String> {
-        let open = self.silences.iter().filter(|silence| silence.until > now);
-        let open: Vec<Pattern> = open.flat_map(|silence| &silence.targets).cloned().collect();
-        // A pattern without a silence of its own means those of the names that it matches.
-        let means = |one: &Pattern, of: &Pattern| {
-            one == of || !open.contains(one) && one.matches(of.as_str())
-        };
-        let is_stray = |one: &&Pattern| !open.iter().any(|of| means(one, of));
-        if let Some(stray) = which.unwrap_or_default().iter().find(is_stray) {
-            let wider = open.iter().filter(|pattern| pattern.matches(stray.as_str()));
-            let wider: Vec<Pattern> = wider.cloned().collect();
-            let but = if wider.is_empty() { "" } else { ", but one of " };
-            let text = format!("there is no silence of {stray}{but}{}", names(&wider));
-            return Err(Error::new(text));
+    /// Lifts the silences that `requested` selects, or all of them if it is `None`.
+    fn unsilence(&mut self, requested: Option<&[Pattern]>, now: Wall) -> Result<String> {
+        let unexpired = self.silences.iter().filter(|silence| silence.until > now);
+        let silenced: Vec<Pattern> =
+            unexpired.flat_map(|silence| &silence.targets).cloned().collect();
+
+        for request in requested.unwrap_or_default() {
+            if !silenced.iter().any(|pattern| selects(request, pattern, &silenced)) {
+                return Err(no_such_silence(request, &silenced));
+            }
         }
+
         let mut lifted = Vec::new();
         for silence in self.silences.iter_mut().filter(|silence| silence.until > now) {
-            let of = &silence.targets[0];
-            if which.is_none_or(|which| which.iter().any(|one| means(one, of))) {
+            let pattern = &silence.targets[0];
+            if requested
+                .is_none_or(|all| all.iter().any(|request| selects(request, pattern, &silenced)))
+            {
                 silence.until = now.max(silence.from);
-                lifted.push(of.clone());
+                lifted.push(pattern.clone());
             }
         }
-        Ok(match &lifted[..] {
-            [] => "nothing is silenced".to_string(),
-            lifted => format!("silence of {} is lifted", names(lifted)),
-        })
+        if lifted.is_empty() {
+            return Ok("nothing is silenced".to_string());
+        }
+        Ok(format!("silence of {} is lifted", names(&lifted)))
     }
+}
+
+/// Returns whether a request to lift `request` applies to the silence for `pattern`.
+///
+/// If one of the `silenced` patterns equals the request, only that one is selected. Otherwise the
+/// request selects all those that it matches as a wildcard.
+fn selects(request: &Pattern, pattern: &Pattern, silenced: &[Pattern]) -> bool {
+    request == pattern || (!silenced.contains(request) && request.matches(pattern.as_str()))
+}
+
+/// Builds the error for a request that selects no silence, naming any wider silences that cover it.
+fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
+    let wider: Vec<Pattern> =
+        silenced.iter().filter(|pattern| pattern.matches(request.as_str())).cloned().collect();
+    let mut message = format!("there is no silence of {request}");
+    if !wider.is_empty() {
+        message += &format!("; it is covered by {}", names(&wider));
+    }
+    Error::new(message)
 }
 
 impl Muting {
+    fn is_active(&self, at: Wall) -> bool {
+        (self.from..self.until).contains(&at)
+    }
+
+    /// Describes the end of the period, to follow the word "until".
     pub fn until_text(&self) -> String {
-        self.until_up.map_or_else(|| utc_text(self.until), |_| "up again".to_string())
+        match self.until_up {
+            Some(_) => "up again".to_string(),
+            None => utc_text(self.until),
+        }
     }
 }
 
-/// A silence's length as people give it.
+/// Parses the duration of a silence, which must be between one second and [`LASTING_MAX`].
 pub fn lasting(text: &str) -> std::result::Result<Duration, String> {
-    let lasting = spoken_duration(text).ok();
-    let fits = |d: &Duration| (LASTING_MIN..=LASTING_MAX).contains(d);
-    lasting.filter(fits).ok_or_else(|| "expected a duration from 1s to 30d".to_string())
+    match spoken_duration(text) {
+        Ok(duration) if (LASTING_MIN..=LASTING_MAX).contains(&duration) => Ok(duration),
+        _ => Err("expected a duration from 1s to 30d".to_string()),
+    }
 }
 
-/// Whether a pattern matches targets that are all up.
+/// Returns whether `pattern` matches at least one target and all that it matches are up.
 pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -> bool {
-    let is_meant = |target: &&FleetTarget| means(from_ref(pattern), target.called());
-    let mut targets = fleet.targets.iter().filter(is_meant).peekable();
+    let mut targets =
+        fleet.targets.iter().filter(|target| means(from_ref(pattern), target.called())).peekable();
     targets.peek().is_some() && targets.all(|target| is_up(&target.name))
 }
 
+/// Formats patterns as a list for a message, abbreviated if there are many.
 pub fn names(patterns: &[Pattern]) -> String {
     let names: Vec<&str> = patterns.iter().map(Pattern::as_str).collect();
-    text::listed(&names, NAMED_MAX)
+    text::listed(&names, LISTED_PATTERNS_MAX)
 }
 
-/// The patterns that people mean by names, patterns and addresses.
+/// Converts command arguments to patterns. An argument is a name, a pattern, or an address, which
+/// stands for the targets at that address.
 pub fn patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {
         let address = text.parse::<HostPort>();
-        let there = fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.address));
-        let names = there.map(|target| target.name.as_str()).chain([&**text]);
+        let at_address =
+            fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.address));
+        let names = at_address.map(|target| target.name.as_str()).chain([&**text]);
         let found: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
         if found.is_empty() {
             return Err(Error::new(fleet.unknown(text)));
@@ -277,13 +362,22 @@ pub fn patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     Ok(patterns)
 }
 
-/// The part of a fleet that people mean by these; everything by none.
+/// Returns the part of the fleet that the command arguments select, or the whole fleet if there are
+/// none.
 pub fn part(texts: &[String], fleet: &Fleet) -> Result<Part> {
     let patterns = patterns(texts, fleet)?;
+    if patterns.is_empty() {
+        return Ok(Part::default());
+    }
+    check_patterns(&patterns, fleet)?;
+    Ok(fleet.part(&patterns))
+}
+
+/// Fails if one of the patterns matches nothing in the fleet.
+fn check_patterns(patterns: &[Pattern], fleet: &Fleet) -> Result<()> {
     match patterns.iter().find(|pattern| !fleet.has(pattern)) {
-        Some(stray) => Err(Error::new(fleet.unknown(stray.as_str()))),
-        None if patterns.is_empty() => Ok(Part::default()),
-        None => Ok(fleet.part(&patterns)),
+        Some(unmatched) => Err(Error::new(fleet.unknown(unmatched.as_str()))),
+        None => Ok(()),
     }
 }
 

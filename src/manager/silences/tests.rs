@@ -1,4 +1,4 @@
-//! When targets are muted, and how commands about silences are answered.
+//! Tests when targets are muted, and the responses to silence commands.
 
 use super::*;
 
@@ -109,9 +109,9 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
         (silence(&["web", "wb"], hour), "no target is named wb: did you mean web?"),
         (silence(&["mail*"], hour), "no target is named mail*"),
         (lift("web"), "silence of web is lifted"),
-        (lift("nas"), "there is no silence of nas, but one of *"),
+        (lift("nas"), "there is no silence of nas; it is covered by *"),
         (silence(&["db*", "web"], hour), "silence of db*, web until 2026-11-25T03:00Z: a \"note\""),
-        (lift("db* nas"), "there is no silence of nas, but one of *"),
+        (lift("db* nas"), "there is no silence of nas; it is covered by *"),
         (lift("web db*"), "silence of db*, web is lifted"),
         (
             silence(&["db-1", "db*", "web"], hour),

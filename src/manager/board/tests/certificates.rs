@@ -49,7 +49,7 @@ fn events_warn_of_a_certificate_that_ends_soon() {
     again.show(end + DAY);
     assert_eq!(shows(&mut again, end + DAY, end, Some(Flaw::Expired)), [""; 0]);
     let renewed = shows(&mut again, end + DAY + 10, end + 99 * DAY, None);
-    assert_eq!(renewed, ["certificate of web is good until 11 May 1970"]);
+    assert_eq!(renewed, ["certificate of web is valid until 11 May 1970"]);
 }
 
 #[test]

@@ -1,7 +1,13 @@
-//! The timelines of a whole fleet: each target's comes from those of its rows.
+//! Maintains the timelines of all targets in a fleet, given the measured timelines of their rows.
 //!
-//! Pure. A row does not count while its agent's uplink is down, or while something that the target
-//! depends on is down.
+//! A target is evaluated in two steps. First, the failures in each of its rows are
+//! [suppressed](super::suppression) wherever the agent's uplink or one of the target's dependencies
+//! was down. Then the rows are combined by [quorum](super::quorum). An agent's uplink is down while
+//! all of its *anchors* are, which are the targets that the fleet file designates for that purpose.
+//!
+//! Evaluation is incremental. Changing a row marks its target dirty, and a target whose timeline
+//! changes marks its dependents dirty. Dirty targets are processed in dependency order, so each is
+//! evaluated at most once per update.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,23 +20,26 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{DownWhen, Rules, Timed, Wall};
 
+/// The timelines of the rows and targets of a [`Plan`].
 #[derive(Debug, Default)]
 pub struct Verdicts {
+    /// Each row's timeline as the agent measured it.
     pub measured: Vec<Timeline>,
-    /// The same where some of it is suppressed. In a box, as that is seldom.
+    /// Each row's timeline after suppression, if any applies. Boxed because that is rare.
     suppressed: Vec<Option<Box<Timeline>>>,
-    /// By agent: when its uplink was down.
+    /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
     targets: Vec<Timeline>,
-    /// What may have changed: uplinks of agents, and targets by rank.
-    agents: BTreeSet<AgentNo>,
-    changed: BTreeSet<usize>,
-    /// When to work out targets again though no row has changed.
-    again: BTreeSet<(Wall, TargetNo)>,
+    /// The agents whose uplink needs to be re-evaluated.
+    dirty_uplinks: BTreeSet<AgentNo>,
+    /// The ranks of the targets that need to be re-evaluated.
+    dirty_ranks: BTreeSet<usize>,
+    /// The times at which targets must be re-evaluated even if no row changes.
+    rechecks: BTreeSet<(Wall, TargetNo)>,
 }
 
 impl Verdicts {
-    /// Nothing was measured yet of the rows and targets of `plan`.
+    /// Creates empty timelines for the rows and targets of `plan`.
     pub fn new(plan: &Plan) -> Verdicts {
         Verdicts {
             measured: vec![Timeline::default(); plan.agents.len()],
@@ -41,18 +50,19 @@ impl Verdicts {
         }
     }
 
-    /// Replaces the timeline that an agent measured.
+    /// Replaces a row's measured timeline. The change takes effect at the next
+    /// [`Verdicts::update`].
     pub fn set_row(&mut self, plan: &Plan, row: RowNo, timeline: Timeline) {
         self.measured[row] = timeline;
         let target = plan.target_of(row);
-        self.changed.insert(plan.targets[target].rank);
+        self.dirty_ranks.insert(plan.targets[target].rank);
         let agent = plan.agents[row];
         if plan.anchors_over_time[agent].iter().any(|(_, anchors)| anchors.contains(&row)) {
-            self.agents.insert(agent);
+            self.dirty_uplinks.insert(agent);
         }
     }
 
-    /// A row's timeline without suppressed outages.
+    /// Returns a row's timeline after suppression.
     pub fn row(&self, row: RowNo) -> &Timeline {
         self.suppressed[row].as_deref().unwrap_or(&self.measured[row])
     }
@@ -61,68 +71,90 @@ impl Verdicts {
         &self.targets[target]
     }
 
-    /// Since when an agent's uplink is down.
+    /// Returns when the agent's uplink went down, or `None` if it is not down now.
     pub fn uplink_down(&self, agent: AgentNo) -> Option<Wall> {
         let last = self.uplinks[agent].last()?;
-        (last.span.until == Wall(u64::MAX)).then_some(last.span.from)
+        if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Works out up to `now` what may have changed since the last call. Returns these targets.
+    /// Re-evaluates the targets that may have changed since the last call, and returns them.
     pub fn update(&mut self, plan: &Plan, now: Wall) -> Vec<TargetNo> {
-        for agent in std::mem::take(&mut self.agents) {
-            let down = self.uplink(plan, agent);
-            if std::mem::replace(&mut self.uplinks[agent], down.clone()) != down {
-                let theirs = RowNo::all(&plan.agents).filter(|row| plan.agents[*row] == agent);
-                let fails = theirs.filter(|row| self.measured[*row].has_failed());
-                self.changed.extend(fails.map(|row| plan.targets[plan.target_of(row)].rank));
-            }
+        for agent in std::mem::take(&mut self.dirty_uplinks) {
+            self.update_uplink(plan, agent);
         }
-        let again = due(&mut self.again, now);
-        self.changed.extend(again.map(|target| plan.targets[target].rank));
-        let mut worked_out = Vec::new();
-        while let Some(rank) = self.changed.pop_first() {
+        for target in due(&mut self.rechecks, now) {
+            self.dirty_ranks.insert(plan.targets[target].rank);
+        }
+
+        let mut evaluated = Vec::new();
+        while let Some(rank) = self.dirty_ranks.pop_first() {
             let target = plan.order[rank];
-            let PlannedTarget { rules, parents, children, .. } = &plan.targets[target];
-            let outages = |(parent, span)| self.outages_of(plan, parent, span);
-            let parents: Vec<Vec<Suppression>> = parents.iter().copied().map(outages).collect();
-            for row in plan.rows_of(target) {
-                let uplink = plan.agents[row];
-                let again_at = self.suppress(row, rules, uplink, &parents, now);
-                self.again.extend(again_at.map(|at| (at, target)));
-            }
-            let rows: Vec<&Timeline> = plan.rows_of(target).map(|row| self.row(row)).collect();
-            let timeline = of_target(rules, &rows);
-            if timeline != self.targets[target] {
-                self.changed.extend(children.iter().map(|child| plan.targets[*child].rank));
-                self.targets[target] = timeline;
-            }
-            worked_out.push(target);
+            self.update_target(plan, target, now);
+            evaluated.push(target);
         }
-        worked_out
+        evaluated
     }
 
-    /// When an agent's uplink was down, by the anchors that it had then.
-    fn uplink(&self, plan: &Plan, agent: AgentNo) -> Vec<Suppression> {
-        let mut all = Vec::new();
+    /// Re-evaluates an agent's uplink. If it has changed, marks the targets that the agent has seen
+    /// fail as dirty.
+    fn update_uplink(&mut self, plan: &Plan, agent: AgentNo) {
+        let outages = self.uplink_outages(plan, agent);
+        if outages == self.uplinks[agent] {
+            return;
+        }
+        self.uplinks[agent] = outages;
+        for row in RowNo::all(&plan.agents) {
+            if plan.agents[row] == agent && self.measured[row].has_failed() {
+                self.dirty_ranks.insert(plan.targets[plan.target_of(row)].rank);
+            }
+        }
+    }
+
+    /// Re-evaluates a target. If its timeline has changed, marks its dependents as dirty.
+    fn update_target(&mut self, plan: &Plan, target: TargetNo, now: Wall) {
+        let PlannedTarget { rules, parents, children, .. } = &plan.targets[target];
+        let parent_outages: Vec<Vec<Suppression>> =
+            parents.iter().map(|&(parent, era)| self.parent_outages(plan, parent, era)).collect();
+        for row in plan.rows_of(target) {
+            if let Some(recheck_at) =
+                self.suppress(row, rules, plan.agents[row], &parent_outages, now)
+            {
+                self.rechecks.insert((recheck_at, target));
+            }
+        }
+
+        let rows: Vec<&Timeline> = plan.rows_of(target).map(|row| self.row(row)).collect();
+        let timeline = of_target(rules, &rows);
+        if timeline != self.targets[target] {
+            self.dirty_ranks.extend(children.iter().map(|child| plan.targets[*child].rank));
+            self.targets[target] = timeline;
+        }
+    }
+
+    /// Returns the periods in which an agent's uplink was down, according to the anchors that it
+    /// had at the time.
+    fn uplink_outages(&self, plan: &Plan, agent: AgentNo) -> Vec<Suppression> {
+        let mut outages = Vec::new();
         for (era, anchors) in &plan.anchors_over_time[agent] {
             let rows: Vec<&Timeline> = anchors.iter().map(|row| &self.measured[*row]).collect();
             let rules = anchors.iter().map(|row| &plan.targets[plan.target_of(*row)].rules);
-            let interval = |at| rules.clone().map(|rules| rules.at(at).interval).max();
-            let down = suppressions(&of_uplink(&rows), |at| interval(at).unwrap_or_default());
-            all.extend(down.into_iter().filter_map(|down| down.within(*era)));
+            let down = suppressions(&uplink_timeline(&rows), |at| {
+                rules.clone().map(|rules| rules.at(at).interval).max().unwrap_or_default()
+            });
+            outages.extend(down.into_iter().filter_map(|outage| outage.within(*era)));
         }
-        all
+        outages
     }
 
-    /// When something failed while a target depended on it.
-    fn outages_of(&self, plan: &Plan, parent: TargetNo, era: Span) -> Vec<Suppression> {
+    /// Returns the outages of `parent` during `era`, the period in which a target depended on it.
+    fn parent_outages(&self, plan: &Plan, parent: TargetNo, era: Span) -> Vec<Suppression> {
         let rules = &plan.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
 
-    /// Suppresses outages of a row that have another cause, among them the uplink of this agent. Returns
-    /// when to do so again though nothing has changed.
+    /// Recomputes a row's suppressed timeline from the outages of `agent`'s uplink and of the
+    /// target's `parents`. Returns the time at which to repeat this even if nothing changes.
     fn suppress(
         &mut self,
         row: RowNo,
@@ -135,50 +167,61 @@ impl Verdicts {
         if !self.measured[row].has_failed() {
             return None;
         }
-        let mut again_at = None;
+
         let uplink = (&self.uplinks[agent], State::Unknown);
-        let all =
-            [uplink].into_iter().chain(parents.iter().map(|parent| (parent, State::Unreachable)));
-        for (when, state) in all.filter(|(when, _)| !when.is_empty()) {
-            let timeline = self.suppressed[row].as_deref().unwrap_or(&self.measured[row]);
-            let (changes, again) = suppressed(timeline, rules, when, now, state);
-            again_at = again_at.into_iter().chain(again).min();
+        let parents = parents.iter().map(|outages| (outages, State::Unreachable));
+        let mut recheck_at = None;
+        for (causes, replacement) in std::iter::once(uplink).chain(parents) {
+            if causes.is_empty() {
+                continue;
+            }
+            let timeline = self.row(row);
+            let (changes, deadline) = suppressed(timeline, rules, causes, now, replacement);
+            recheck_at = recheck_at.into_iter().chain(deadline).min();
             let timeline = Timeline { changes: changes.into(), ..timeline.clone() };
             self.suppressed[row] = Some(timeline.into());
         }
-        again_at
+        recheck_at
     }
 }
 
-/// Takes what is due by then.
+/// Removes the entries of `queue` that are due at or before `now`, and returns their values.
 pub fn due<N: Ord + Default>(
-    all: &mut BTreeSet<(Wall, N)>,
+    queue: &mut BTreeSet<(Wall, N)>,
     now: Wall,
 ) -> impl Iterator<Item = N> + use<N> {
-    let later = all.split_off(&(now.after(Duration::from_millis(1)), N::default()));
-    std::mem::replace(all, later).into_iter().map(|(_, of)| of)
+    let later = queue.split_off(&(now.after(Duration::from_millis(1)), N::default()));
+    std::mem::replace(queue, later).into_iter().map(|(_, value)| value)
 }
 
-/// A target's timeline out of those of its rows. One counts only while it is to be probed.
+/// Combines the timelines of a target's rows by quorum. A row counts only while it is scheduled.
 pub fn of_target(rules: &Timed<Rules>, rows: &[&Timeline]) -> Timeline {
-    let probed =
-        rows.iter().flat_map(|row| &row.scheduled).flat_map(|span| [span.from, span.until]);
-    let changed = rows.iter().flat_map(|row| row.changes.iter().map(|(at, _)| *at));
-    let mut times: Vec<Wall> = probed.chain(changed).filter(|at| *at < Wall(u64::MAX)).collect();
-    let first = times.iter().min().copied();
-    times.extend(rules.changes().filter(|at| first.is_some_and(|first| *at > first)));
+    // The target's state can change only when a row's state, a row's schedule or the rules do.
+    let mut times: Vec<Wall> = Vec::new();
+    for row in rows {
+        times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
+        times.extend(row.changes.iter().map(|(at, _)| *at));
+    }
+    times.retain(|at| *at < Wall(u64::MAX));
+    if let Some(first) = times.iter().min().copied() {
+        times.extend(rules.changes().filter(|at| *at > first));
+    }
     times.sort_unstable();
     times.dedup();
-    let state = |at| state_of(rules.at(at).down_when, rows.iter().filter_map(|row| row.at(at)));
-    let mut changes: Vec<StateChange> = times.into_iter().map(|at| (at, state(at))).collect();
+
+    let mut changes: Vec<StateChange> = Vec::with_capacity(times.len());
+    for at in times {
+        let row_states = rows.iter().filter_map(|row| row.at(at));
+        changes.push((at, state_of(rules.at(at).down_when, row_states)));
+    }
     changes.dedup_by_key(|(_, state)| *state);
     changes.shrink_to_fit();
     Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
-/// An uplink's timeline out of those of its anchors: down while all of them are. An anchor without
-/// results may well answer.
-fn of_uplink(anchors: &[&Timeline]) -> Timeline {
+/// Returns the timeline of an uplink, which is down only while all of its anchors are. An anchor
+/// without results may still be reachable, so it does not count as down.
+fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
     of_target(&Timed::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)
 }

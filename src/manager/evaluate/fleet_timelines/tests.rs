@@ -1,4 +1,4 @@
-//! Timelines of rows, and the target's timeline that follows, as text: one letter a second.
+//! Tests how row timelines combine into a target's. Timelines are written as one letter per second.
 
 use super::*;
 use crate::manager::evaluate::timeline::tests::{text, timeline};
@@ -56,7 +56,7 @@ fn an_uplink_is_down_only_while_all_its_anchors_are_down() {
         [(["uudddddu", "uuudduuu"], "uuudduuu"), (["ddddddu", "??..ddu"], "????ddu")]
     {
         let anchors = anchors.map(timeline);
-        let uplink = of_uplink(&anchors.iter().collect::<Vec<_>>());
+        let uplink = uplink_timeline(&anchors.iter().collect::<Vec<_>>());
         assert_eq!(text(&uplink.changes, expected.len() as u64), expected);
     }
 }

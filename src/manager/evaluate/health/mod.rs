@@ -1,7 +1,9 @@
-//! Decides from the results of a row whether it is up, slow or down.
+//! Debounces the results of a row into a state: up, slow or down.
 //!
-//! Pure. Always: a decision holds until enough results speak against it. Results from before an
-//! outage began or ended do not count afterwards.
+//! A state holds until enough consecutive results contradict it. It takes `down_after` failures to
+//! go down, and `up_after` results to recover or to switch between up and slow. If there is no
+//! state yet, one success is enough. Results from before the start or end of an outage don't count
+//! towards the next change.
 
 use std::collections::VecDeque;
 
@@ -10,12 +12,12 @@ use crate::base::keyword::words;
 use crate::model::{RESULTS_MAX, Rules, Wall, micros};
 
 words! {
-    /// The state of a row or a target, in the order in which rows are listed.
+    /// The state of a row or a target. The variants are in display order.
     pub enum State {
         Down = "down",
-        /// It fails, and so does something that it depends on.
+        /// Probes fail, but so does a target that this one depends on.
         Unreachable = "unreachable",
-        /// It answers, but takes too long.
+        /// Probes succeed, but latency or packet loss exceeds its threshold.
         Slow = "slow",
         /// The last result is too old.
         Stale = "stale",
@@ -26,8 +28,8 @@ words! {
 }
 
 impl State {
-    /// Of one result: an answer after so many microseconds, or none.
-    fn of(answered_us: Option<u64>, rules: &Rules) -> State {
+    /// Classifies a single result by its latency, which is `None` for a failure.
+    fn from_latency(answered_us: Option<u64>, rules: &Rules) -> State {
         match (answered_us, rules.slow) {
             (None, _) => State::Down,
             (Some(us), Some(limit)) if us > micros(limit) => State::Slow,
@@ -35,7 +37,7 @@ impl State {
         }
     }
 
-    /// Whether it answers; `None` when that is not known.
+    /// Returns whether the target responds in this state, or `None` if that is unknown.
     pub fn answers(self) -> Option<bool> {
         match self {
             State::Up | State::Slow => Some(true),
@@ -45,49 +47,55 @@ impl State {
     }
 }
 
-/// Equal results, one after another.
+/// A run of consecutive, identical results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Streak {
-    /// How long the answer took; `None` for failures.
+    /// The latency in microseconds, or `None` for failures.
     pub answered_us: Option<u64>,
-    /// How long connecting took, if that is known.
+    /// The connect time in microseconds, if known.
     pub connect_us: Option<u64>,
-    /// How many there were: at least 1.
+    /// The number of results, at least 1.
     pub times: u32,
-    /// When the first of them began.
+    /// The start time of the first probe.
     pub since: Wall,
 }
 
+/// The debounced state of a row, and the recent results that may change it.
 #[derive(Debug, Clone, Default)]
 pub struct Health {
-    /// Whether it is up, slow or down, and since when.
+    /// The current state (up, slow or down) and its start, or `None` if there are too few results.
     pub decided: Option<(State, Wall)>,
-    /// The latest results that may still decide something, oldest first.
+    /// The recent results that can still contribute to a state change, oldest first.
     recent: VecDeque<(State, Wall)>,
-    /// Also of the time before that.
+    /// The packet loss estimate. Unlike `recent`, it is kept across state changes.
     pub loss: Loss,
 }
 
 impl Health {
-    /// All its times, for a clock that was set.
+    /// Returns all stored timestamps, so that they can be shifted after a clock step.
     pub fn times(&mut self) -> impl Iterator<Item = &mut Wall> {
         self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
     }
 
+    /// Applies a streak of results, and changes the state if the rules call for it.
     pub fn take(&mut self, rules: &Rules, streak: Streak) {
-        streak.connect_us.into_iter().for_each(|us| self.loss.take(us));
+        if let Some(us) = streak.connect_us {
+            self.loss.take(us);
+        }
         let is_lossy = rules.loss.is_some_and(|percent| self.loss.note_high(percent));
-        let state = match State::of(streak.answered_us, rules) {
+        let state = match State::from_latency(streak.answered_us, rules) {
             State::Up if is_lossy => State::Slow,
             state => state,
         };
-        let back = rules.down_after.max(rules.up_after) as usize;
-        // No rule looks back on more.
+
+        let lookback = rules.down_after.max(rules.up_after) as usize;
+        // No rule considers more than `RESULTS_MAX` results.
         for _ in 0..streak.times.min(RESULTS_MAX) {
             self.recent.push_back((state, streak.since));
         }
-        let surplus = self.recent.len().saturating_sub(back);
+        let surplus = self.recent.len().saturating_sub(lookback);
         self.recent.drain(..surplus);
+
         let Some((new, since)) = self.decision(rules) else {
             return;
         };
@@ -99,24 +107,27 @@ impl Health {
         }
     }
 
-    /// The new decision, if the latest results lead to one, and since when it is so.
+    /// Returns the new state and its start if the recent results call for a change.
     fn decision(&self, rules: &Rules) -> Option<(State, Wall)> {
         let (newest, at) = *self.recent.back()?;
         let since = match (self.decided.map(|(state, _)| state), newest) {
             (Some(same), _) if same == newest => None,
-            (_, State::Down) => self.in_a_row(rules.down_after, |s| s == State::Down),
+            (_, State::Down) => self.run_start(rules.down_after, |s| s == State::Down),
             (None, _) => Some(at),
-            (Some(State::Down), _) => self.in_a_row(rules.up_after, |s| s != State::Down),
-            _ => self.in_a_row(rules.up_after, |s| s == newest),
+            (Some(State::Down), _) => self.run_start(rules.up_after, |s| s != State::Down),
+            _ => self.run_start(rules.up_after, |s| s == newest),
         };
         since.map(|since| (newest, since))
     }
 
-    /// Since when the latest results are so, if at least `least` are.
-    fn in_a_row(&self, least: u32, so: impl Fn(State) -> bool) -> Option<Wall> {
-        let latest = self.recent.iter().rev().take_while(|(state, _)| so(*state));
-        let is_enough = latest.clone().count() >= least as usize;
-        latest.last().filter(|_| is_enough).map(|(_, at)| *at)
+    /// Returns the start of the trailing run of results that satisfy `matches`, if the run has at
+    /// least `min_len` results.
+    fn run_start(&self, min_len: u32, matches: impl Fn(State) -> bool) -> Option<Wall> {
+        let run = self.recent.iter().rev().take_while(|(state, _)| matches(*state));
+        if run.clone().count() < min_len as usize {
+            return None;
+        }
+        run.last().map(|(_, at)| *at)
     }
 }
 

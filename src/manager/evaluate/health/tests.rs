@@ -1,4 +1,4 @@
-//! Scripts: one result a second, and the state after each.
+//! Scripted tests: one result per second, and the expected state after each.
 
 use std::time::Duration;
 
@@ -79,8 +79,8 @@ fn a_target_is_slow_after_enough_answers_over_the_limit() {
         (u64::MAX, None, State::Up),
     ] {
         let rules = Rules { slow, ..Rules::default() };
-        assert_eq!(State::of(Some(us), &rules), expected);
-        assert_eq!(State::of(None, &rules), State::Down);
+        assert_eq!(State::from_latency(Some(us), &rules), expected);
+        assert_eq!(State::from_latency(None, &rules), State::Down);
     }
     for (results, expected) in [
         ("+~+~~", "U U U U S"),

@@ -1,5 +1,7 @@
-//! Which rows and targets a fleet has, which of them tell of an agent's uplink, and what depends on what. Each
-//! kind of number has a type of its own, so that none is taken for another.
+//! The structure of a fleet in indexed form: its rows and targets, each agent's anchors, and the
+//! dependency graph.
+//!
+//! Agents, targets and rows each have their own index type, so that they can't be mixed up.
 
 use std::collections::{BTreeSet, HashMap};
 use std::iter::Map;
@@ -10,58 +12,60 @@ use crate::model::config::{Fleet, FleetTarget};
 use crate::model::maintenance::Span;
 use crate::model::{ByName, Name, Rules, Timed};
 
-/// Numbers that follow each other.
+/// An iterator over consecutive indexes of type `N`.
 pub type Numbering<N> = Map<Range<usize>, fn(usize) -> N>;
 
-macro_rules! numbers {
+/// Defines newtypes that can index a `Vec`.
+macro_rules! index_types {
     ($($(#[$about:meta])* $name:ident,)*) => {$(
         $(#[$about])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
         pub struct $name(pub usize);
 
         impl $name {
-            /// The numbers of all these.
-            pub fn all<T>(of: &[T]) -> Numbering<$name> {
-                (0..of.len()).map($name)
+            /// Iterates over the indexes of `items`.
+            pub fn all<T>(items: &[T]) -> Numbering<$name> {
+                (0..items.len()).map($name)
             }
         }
 
         impl<T> Index<$name> for Vec<T> {
             type Output = T;
 
-            fn index(&self, no: $name) -> &T {
-                &self[no.0]
+            fn index(&self, index: $name) -> &T {
+                &self[index.0]
             }
         }
 
         impl<T> IndexMut<$name> for Vec<T> {
-            fn index_mut(&mut self, no: $name) -> &mut T {
-                &mut self[no.0]
+            fn index_mut(&mut self, index: $name) -> &mut T {
+                &mut self[index.0]
             }
         }
     )*};
 }
 
-numbers! {
-    /// In the fleet's order. Those that have left it follow.
+index_types! {
+    /// The index of an agent, in fleet file order. Agents that have left the fleet come last.
     AgentNo,
-    /// By name.
+    /// The index of a target, in order of name.
     TargetNo,
-    /// By target, then agent.
+    /// The index of a row, ordered by target and then by agent.
     RowNo,
 }
 
+/// The rows and targets of a fleet and the relations between them.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// The agent of each row. Agents are numbered as in the fleet; those that have left it follow.
+    /// The agent of each row, indexed by [`RowNo`].
     pub agents: Vec<AgentNo>,
     pub targets: Vec<PlannedTarget>,
     target_nos: ByName<TargetNo>,
-    /// Of each agent: the rows that the fleet file names as its anchors.
+    /// For each agent, the rows of its current anchors.
     pub anchors: Vec<Vec<RowNo>>,
-    /// The same for each time in which it had any.
+    /// For each agent, every period in which it had anchors, with their rows.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
-    /// The targets, each after those it depends on.
+    /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
 }
 
@@ -69,18 +73,19 @@ pub struct Plan {
 pub struct PlannedTarget {
     pub group: Option<Name>,
     rows: Range<usize>,
-    /// As [`host_no`] says.
+    /// The host identifier from [`host_no`].
     pub host: u64,
     pub rules: Timed<Rules>,
-    /// What it depends on, or did before, and when; and what depends on it.
+    /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
+    /// The targets that have this one among their `parents`.
     pub children: Vec<TargetNo>,
-    /// Its place in [`Plan::order`].
+    /// The target's position in [`Plan::order`].
     pub rank: usize,
 }
 
 impl Plan {
-    /// For these rows of a fleet, a target's next to each other: its name and its agent's.
+    /// Builds the plan for `rows`, which are `(target, agent)` pairs grouped by target.
     pub fn new<'n>(fleet: &Fleet, rows: impl Iterator<Item = (&'n Name, &'n Name)>) -> Plan {
         let listed = fleet.targets.iter().chain(fleet.former_causes());
         let listed: HashMap<&Name, &FleetTarget> = listed.map(|t| (&t.name, t)).collect();
@@ -94,21 +99,27 @@ impl Plan {
         }
         plan.add_dependencies(fleet, &listed);
         plan.add_anchors(fleet, &agents);
-        plan.order = parents_first(&plan.targets);
-        (0..).zip(&plan.order).for_each(|(rank, target)| plan.targets[*target].rank = rank);
+        plan.order = topological_order(&plan.targets);
+        for (rank, target) in plan.order.iter().enumerate() {
+            plan.targets[*target].rank = rank;
+        }
         plan
     }
 
-    /// Adds a row to its target, which is the latest one or new.
+    /// Adds a row to `target`, which must be either the last target added or a new one.
     fn add_row(&mut self, fleet: &Fleet, target: &FleetTarget) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.name) {
             self.target_nos.insert(target.name.clone(), TargetNo(self.targets.len()));
-            let (host, rules) = (host_no(target), fleet.rules_over_time(target));
-            let (rows, group) = (row..row, target.group.clone());
-            self.targets.push(PlannedTarget { group, rows, host, rules, ..Default::default() });
+            self.targets.push(PlannedTarget {
+                group: target.group.clone(),
+                rows: row..row,
+                host: host_no(target),
+                rules: fleet.rules_over_time(target),
+                ..Default::default()
+            });
         }
-        self.targets.last_mut().expect("as above").rows.end = row + 1;
+        self.targets.last_mut().expect("the row's target has been added").rows.end = row + 1;
     }
 
     fn add_anchors(&mut self, fleet: &Fleet, agents: &HashMap<&Name, AgentNo>) {
@@ -117,7 +128,7 @@ impl Plan {
         for (name, &agent) in agents {
             for (era, anchors) in fleet.anchors_over_time(name) {
                 let rows: Vec<RowNo> =
-                    anchors.iter().filter_map(|of| self.row(agent, of)).collect();
+                    anchors.iter().filter_map(|anchor| self.row(agent, anchor)).collect();
                 if era.until == Span::ALL.until {
                     self.anchors[agent].clone_from(&rows);
                 }
@@ -127,42 +138,47 @@ impl Plan {
     }
 
     fn add_dependencies(&mut self, fleet: &Fleet, listed: &HashMap<&Name, &FleetTarget>) {
-        let (mut now, mut earlier) = (Vec::new(), Vec::new());
+        let mut current = Vec::new();
+        let mut former = Vec::new();
         for (name, target) in &self.target_nos {
             for (parent, span) in fleet.dependencies(listed[name]) {
-                let list = if span.until == Span::ALL.until { &mut now } else { &mut earlier };
+                let list = if span.until == Span::ALL.until { &mut current } else { &mut former };
                 list.extend(self.target_no(parent).map(|parent| (*target, parent, span)));
             }
         }
-        now.into_iter().for_each(|(target, parent, span)| self.depend(target, parent, span));
-        for (target, parent, span) in earlier {
-            // With those of now, it could form a circle.
-            if !self.leads_to(parent, target) {
-                self.depend(target, parent, span);
+
+        for (target, parent, span) in current {
+            self.add_dependency(target, parent, span);
+        }
+        for (target, parent, span) in former {
+            // Skip a former dependency if it would form a cycle with those added so far.
+            if !self.depends_on(parent, target) {
+                self.add_dependency(target, parent, span);
             }
         }
     }
 
-    fn depend(&mut self, target: TargetNo, parent: TargetNo, span: Span) {
+    fn add_dependency(&mut self, target: TargetNo, parent: TargetNo, span: Span) {
         self.targets[target].parents.push((parent, span));
         self.targets[parent].children.push(target);
     }
 
-    /// Whether a target is another one, or depends on it by any number of others.
-    fn leads_to(&self, target: TargetNo, other: TargetNo) -> bool {
-        let (mut seen, mut next) = (BTreeSet::new(), vec![target]);
-        while let Some(target) = next.pop() {
+    /// Returns whether `target` is `other` or depends on it, directly or transitively.
+    fn depends_on(&self, target: TargetNo, other: TargetNo) -> bool {
+        let mut seen = BTreeSet::new();
+        let mut stack = vec![target];
+        while let Some(target) = stack.pop() {
             if target == other {
                 return true;
             }
             if seen.insert(target) {
-                next.extend(self.targets[target].parents.iter().map(|(parent, _)| *parent));
+                stack.extend(self.targets[target].parents.iter().map(|(parent, _)| *parent));
             }
         }
         false
     }
 
-    /// What a target depends on now.
+    /// Returns the target's current dependencies.
     pub fn parents(&self, target: TargetNo) -> impl Iterator<Item = TargetNo> {
         let parents = self.targets[target].parents.iter();
         parents.filter(|(_, span)| span.until == Span::ALL.until).map(|(parent, _)| *parent)
@@ -180,27 +196,31 @@ impl Plan {
         TargetNo(self.targets.partition_point(|target| target.rows.end <= row.0))
     }
 
-    /// The row of a target as an agent sees it.
+    /// Returns the row for `agent` and `target`, if there is one.
     pub fn row(&self, agent: AgentNo, target: &Name) -> Option<RowNo> {
         self.rows_of(self.target_no(target)?).find(|row| self.agents[*row] == agent)
     }
 }
 
-/// The targets so that each comes after its parents. No fleet file may have a circle.
-fn parents_first(targets: &[PlannedTarget]) -> Vec<TargetNo> {
-    let (mut order, mut is_listed) = (Vec::new(), vec![false; targets.len()]);
+/// Orders the targets so that each comes after its parents.
+///
+/// The graph must be acyclic, which fleet file validation guarantees.
+fn topological_order(targets: &[PlannedTarget]) -> Vec<TargetNo> {
+    let mut order = Vec::new();
+    let mut is_listed = vec![false; targets.len()];
     for target in TargetNo::all(targets) {
-        // Each waits for the one above it. They may be too many for recursion.
-        let mut waiting = vec![target];
-        while let Some(&last) = waiting.last() {
-            match targets[last.0].parents.iter().find(|(parent, _)| !is_listed[*parent]) {
-                Some((parent, _)) => waiting.push(*parent),
-                None => {
-                    waiting.pop();
-                    if !std::mem::replace(&mut is_listed[last], true) {
-                        order.push(last);
-                    }
-                }
+        // Depth-first search with an explicit stack, because a chain can be too long for recursion.
+        let mut stack = vec![target];
+        while let Some(&top) = stack.last() {
+            let unlisted = targets[top.0].parents.iter().find(|(parent, _)| !is_listed[*parent]);
+            if let Some((parent, _)) = unlisted {
+                stack.push(*parent);
+                continue;
+            }
+            stack.pop();
+            if !is_listed[top] {
+                is_listed[top] = true;
+                order.push(top);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The order in which targets are worked out.
+//! Tests the order in which targets are evaluated.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn targets_are_ordered_after_their_parents() {
             parents: parents.iter().map(|parent| (TargetNo(*parent), Span::ALL)).collect(),
             ..PlannedTarget::default()
         };
-        let order = parents_first(&parents.iter().map(target).collect::<Vec<_>>());
+        let order = topological_order(&parents.iter().map(target).collect::<Vec<_>>());
         order.into_iter().map(|target| target.0).collect::<Vec<usize>>()
     };
     assert_eq!(order(&[]), []);

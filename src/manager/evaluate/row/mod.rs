@@ -1,7 +1,16 @@
-//! The timeline of a row, one agent's view of one target, as its results come in.
+//! Builds the timeline of a row (one target as seen by one agent) from its results.
 //!
-//! Pure. A change is dated back to the first of the results that led to it. Results come in order
-//! of time; when a clock was set back, the repeated time replaces what was known of it.
+//! It takes several results to change the state (see [`Health`]), so a change is known only some
+//! time after it happened. The change is therefore backdated to the first of the results that
+//! caused it: with `down_after = 3`, the outage starts at the first failure, not at the third.
+//!
+//! A result is valid for a limited time. If the next one does not arrive within [`stale_after`],
+//! the row is stale, starting one interval after the last result. The timeline also records when
+//! probing was scheduled, which distinguishes missing results from periods in which none were
+//! expected.
+//!
+//! Results arrive in time order. If a timestamp goes backwards because a clock was set back, the
+//! new results replace what was recorded for the repeated period.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,53 +21,59 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Timed, Wall};
 
-/// After so many intervals without a result, the state is stale: from one interval after the last.
+/// The number of intervals without a result after which a row is stale.
 const STALE_INTERVALS: u32 = 3;
-/// And not before this time, so that short intervals survive a reconnect.
+/// The minimum time before a row is stale, so that rows with short intervals survive a reconnect.
 const STALE_MIN: Duration = Duration::from_secs(2);
 
-/// When an agent gets a new configuration, changed targets end and begin within this time.
+/// If a target begins within this time after it ended, the agent has merely applied new settings
+/// for it.
 const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 
-/// What a record says about one row.
+/// The information that a record carries for one row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowRecord {
-    /// An answer after so many microseconds, or none; and how long connecting took.
+    /// A probe result, with the latency (`None` for a failure) and the connect time in
+    /// microseconds.
     Result { answered_us: Option<u64>, connect_us: Option<u64> },
-    /// The agent could not tell whether it answers.
+    /// The agent could not determine whether the target is up.
     Unknown,
-    /// From now on it is probed this often. If that is `resumed`, it should have been all along.
+    /// Probing started at this interval. If `resumed`, the agent has restarted and the target was
+    /// already scheduled before.
     Began { interval: Duration, resumed: bool },
-    /// It is not to be probed any more.
+    /// The agent stopped probing the target.
     Ended,
 }
 
+/// A row's timeline while it is being built.
 #[derive(Debug, Clone, Default)]
 pub struct RowTimeline {
-    /// The time that it covers.
+    /// The period that the timeline covers.
     window: Span,
     pub rules: Timed<Rules>,
-    /// How often it is probed, as the agent has said last.
+    /// The probe interval that the agent last reported.
     pub interval: Duration,
     health: Health,
-    /// When the latest result began.
+    /// The start time of the latest probe.
     pub last: Option<Wall>,
-    /// Of those before the window, only the last is kept. Shared with the timelines made of it.
+    /// The state changes, including the last one before the window. The list is shared
+    /// copy-on-write with the [`Timeline`]s built from this row.
     changes: Arc<Vec<StateChange>>,
-    /// Since when it is supposed to be probed; `None` while it is not.
+    /// The start of the current scheduled period, or `None` if probing is not scheduled.
     scheduled_from: Option<Wall>,
-    /// Earlier such times, within the window.
+    /// The completed scheduled periods, clipped to the window.
     scheduled: Vec<Span>,
+    /// A dirty flag, set on every change and cleared by the owner.
     pub changed: bool,
 }
 
-/// How long a state is valid without a new result.
+/// Returns how long a row can go without a result before it is stale.
 pub fn stale_after(interval: Duration) -> Duration {
     (interval * STALE_INTERVALS).max(STALE_MIN)
 }
 
 impl RowTimeline {
-    /// Without results. It is supposed to be probed from `from` on.
+    /// Creates an empty timeline. `from` is the time from which probing is scheduled, if it is.
     pub fn new(window: Span, rules: Timed<Rules>, from: Option<Wall>) -> RowTimeline {
         RowTimeline {
             window,
@@ -70,8 +85,9 @@ impl RowTimeline {
         }
     }
 
-    pub fn take_record(&mut self, at: Wall, said: RowRecord) {
-        match said {
+    /// Applies the next record, whose time is `at`.
+    pub fn take_record(&mut self, at: Wall, record: RowRecord) {
+        match record {
             RowRecord::Result { answered_us, connect_us } => {
                 self.take(Streak { answered_us, connect_us, times: 1, since: at }, at)
             }
@@ -81,117 +97,135 @@ impl RowTimeline {
         }
     }
 
-    /// Takes equal results in a row, the last of which began at `at`.
+    /// Applies a streak of identical results, the last of which started at `at`.
     pub fn take(&mut self, streak: Streak, at: Wall) {
-        self.scheduled_since(streak.since);
-        let answers = streak.answered_us.is_some();
+        self.open_schedule(streak.since);
+        let is_success = streak.answered_us.is_some();
         if self.last.is_some_and(|last| at < last) {
-            // The clock was set back. A time far off must not delete what is known.
+            // The clock was set back. Ignore a time before the window, so that one wildly wrong
+            // timestamp can't erase the whole timeline.
             if at < self.window.from {
                 return;
             }
-            self.forget_from(at, answers);
+            self.rewind_to(at, is_success);
         }
+
         self.silent_until(streak.since);
-        let answered = self.decided().and_then(|(state, _)| state.answers()) == Some(true);
-        let is_stale = self.changes.last().is_some_and(|(_, state)| *state == State::Stale);
-        if is_stale && answered && !answers {
-            // That it answered before says nothing of now.
+        let was_up = self.decided().and_then(|(state, _)| state.answers()) == Some(true);
+        if self.is_stale() && was_up && !is_success {
+            // Successes from before the gap are no evidence that the target is still up.
             self.health.decided = None;
         }
-        let was = self.decided().map(|(state, _)| state);
+
+        let previous = self.decided().map_or(State::Unknown, |(state, _)| state);
         let rules = self.rules.at(streak.since);
         self.health.take(rules, streak);
         let (state, since) = self.decided().unwrap_or((State::Unknown, streak.since));
-        if state != was.unwrap_or(State::Unknown) {
-            self.look_back(since.min(streak.since), state);
+        if state != previous {
+            self.backdate(since.min(streak.since), state);
         }
-        self.put(streak.since, state);
+        self.push_change(streak.since, state);
         self.last = Some(at);
     }
 
-    /// Forgets what was so after `at`. The state of then stays decided if the next result agrees with it.
-    fn forget_from(&mut self, at: Wall, answers: bool) {
+    fn is_stale(&self) -> bool {
+        self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
+    }
+
+    /// Discards the changes after `at`. The state at that time remains decided only if it agrees
+    /// with the next result, whose outcome is `is_success`.
+    fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
-        let decided = self.changes.last().filter(|(_, state)| state.answers() == Some(answers));
+        let decided = self.changes.last().filter(|(_, state)| state.answers() == Some(is_success));
         self.health = Health::default();
         self.health.decided = decided.map(|(since, state)| (*state, *since));
         self.changed = true;
     }
 
-    /// The agent could not tell whether it answers. What came before decides nothing any more.
+    /// Records an inconclusive probe. Earlier results no longer count towards a state change.
     pub fn unknown(&mut self, at: Wall) {
         self.silent_until(at);
         self.health = Health::default();
-        self.put(at, State::Unknown);
+        self.push_change(at, State::Unknown);
         self.last = Some(at);
     }
 
-    /// From `at` on it is probed every `interval`. If that is `resumed` after a restart, or only its settings or
-    /// its name are new, its state holds as long as between any two results.
+    /// Records that the target is probed every `interval`, starting at `at`.
+    ///
+    /// If probing is `resumed` after a restart, or only the target's settings or name have changed,
+    /// the state carries over as it would between any two results.
     pub fn began(&mut self, at: Wall, interval: Duration, resumed: bool) {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
         });
-        if has_just_ended && self.changes.last().is_some_and(|(_, state)| *state == State::Stale) {
+        if has_just_ended && self.is_stale() {
             Arc::make_mut(&mut self.changes).pop();
         }
         if resumed || has_just_ended {
             self.silent_until(at)
         } else {
             self.unmeasured_from(at);
-            if self.is_long_since_last(at) {
-                // It had left the fleet.
+            if self.is_overdue(at) {
+                // The target was out of the fleet for a while, so its old results no longer count.
                 self.health = Health::default();
             }
         }
-        (self.interval, self.changed) = (interval, true);
-        self.scheduled_since(at);
+        self.interval = interval;
+        self.changed = true;
+        self.open_schedule(at);
     }
 
-    fn scheduled_since(&mut self, at: Wall) {
+    /// Starts a scheduled period at `at`, unless one is already open.
+    fn open_schedule(&mut self, at: Wall) {
         if self.scheduled_from.is_none() {
-            cut(&mut self.scheduled, at);
-            (self.scheduled_from, self.changed) = (Some(at), true);
+            truncate_spans(&mut self.scheduled, at);
+            self.scheduled_from = Some(at);
+            self.changed = true;
         }
     }
 
-    /// From `at` on it is not probed any more.
+    /// Records that probing stopped at `at`.
     pub fn ended(&mut self, at: Wall) {
         self.unmeasured_from(at);
-        self.scheduled_until(at);
+        self.close_schedule(at);
         self.changed = true;
     }
 
-    fn scheduled_until(&mut self, end: Wall) {
+    /// Ends the current scheduled period, if there is one.
+    fn close_schedule(&mut self, end: Wall) {
         if let Some(from) = self.scheduled_from.take() {
-            let (from, until) = (from.max(self.window.from), end.min(self.window.until));
+            let from = from.max(self.window.from);
+            let until = end.min(self.window.until);
             if from < until {
                 self.scheduled.push(Span { from, until });
             }
         }
     }
 
-    /// Nothing is measured from `at` on. The last result is valid for one interval at most.
+    /// Marks the row stale from `at`, or from one interval after the last result if that is
+    /// earlier.
     pub fn unmeasured_from(&mut self, at: Wall) {
         if let Some(last) = self.last {
-            self.put(last.after(self.interval).min(at), State::Stale);
+            self.push_change(last.after(self.interval).min(at), State::Stale);
         }
     }
 
-    /// No result came until `at`. If that is too long, the state is stale in between.
+    /// Records that no result arrived before `at`, and marks the gap stale if it is too long.
     pub fn silent_until(&mut self, at: Wall) {
-        if self.is_long_since_last(at) {
+        if self.is_overdue(at) {
             self.unmeasured_from(at);
         }
     }
 
-    fn is_long_since_last(&self, at: Wall) -> bool {
+    fn is_overdue(&self, at: Wall) -> bool {
         self.last.is_some_and(|last| at.since(last) > stale_after(self.interval))
     }
 
-    /// Its first known state began earlier, at `since`.
+    /// Restores a state that was saved before a restart, which began at `since`.
+    ///
+    /// An empty timeline starts in that state. A timeline that already starts in it is extended
+    /// back to `since`. Any other timeline is left unchanged.
     pub fn restore(&mut self, state: State, since: Wall) {
         self.changed = true;
         let changes = Arc::make_mut(&mut self.changes);
@@ -213,70 +247,88 @@ impl RowTimeline {
         }
     }
 
-    /// All that follows is from `since` or later.
+    /// Moves the start of the window and of the current scheduled period to `since`.
     pub fn covers_from(&mut self, since: Wall) {
         self.window.from = since;
         self.interval = self.rules.at(since).interval;
         self.scheduled_from = Some(since);
     }
 
-    /// Forgets all but so many changes and earlier times of probing.
-    pub fn keep_latest(&mut self, most: usize) {
-        self.scheduled.drain(..self.scheduled.len().saturating_sub(most));
-        let surplus = self.changes.len().saturating_sub(most);
+    /// Drops all but the newest `limit` state changes and scheduled periods.
+    pub fn keep_latest(&mut self, limit: usize) {
+        self.scheduled.drain(..self.scheduled.len().saturating_sub(limit));
+        let surplus = self.changes.len().saturating_sub(limit);
         if surplus > 0 {
             Arc::make_mut(&mut self.changes).drain(..surplus);
         }
     }
 
-    /// What is decided, and since when that is so.
+    /// Returns the current debounced state and its start, or `None` if there are too few results.
     pub fn decided(&self) -> Option<(State, Wall)> {
         self.health.decided
     }
 
-    /// What is known of lost packets.
+    /// Returns the packet loss estimate.
     pub fn loss(&self) -> &Loss {
         &self.health.loss
     }
 
-    /// Moves all times from `since` on by as much as their clock was set.
+    /// Shifts all timestamps at or after `since` by `by_ms`, after the clock was stepped.
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
-        let changes = Arc::make_mut(&mut self.changes).iter_mut().map(|(at, _)| at);
-        let spans = self.scheduled.iter_mut();
-        let spans =
-            spans.flat_map(|s| [&mut s.from, &mut s.until]).filter(|at| **at < Wall(u64::MAX));
-        let own = [&mut self.window.from].into_iter().chain(&mut self.scheduled_from);
-        let all = changes.chain(spans).chain(own).chain(&mut self.last).chain(self.health.times());
-        all.filter(|at| **at >= since).for_each(|at| *at = at.moved(by_ms));
+        let shift = |at: &mut Wall| {
+            if *at >= since {
+                *at = at.moved(by_ms);
+            }
+        };
+
+        for (at, _) in Arc::make_mut(&mut self.changes) {
+            shift(at);
+        }
+        for span in &mut self.scheduled {
+            for at in [&mut span.from, &mut span.until] {
+                // An open end stays open.
+                if *at < Wall(u64::MAX) {
+                    shift(at);
+                }
+            }
+        }
+        shift(&mut self.window.from);
+        self.scheduled_from.iter_mut().for_each(shift);
+        self.last.iter_mut().for_each(shift);
+        self.health.times().for_each(shift);
         self.changed = true;
     }
 
-    /// Until when its last result is valid.
+    /// Returns the time at which the next result is due.
     pub fn valid_until(&self) -> Wall {
         let last = self.last.max(self.scheduled_from).unwrap_or_default();
         last.after(self.interval)
     }
 
-    /// The timeline, when nothing follows.
+    /// Returns the finished timeline. An open scheduled period extends to the end of the window.
     pub fn finish(mut self) -> Timeline {
-        self.scheduled_until(self.window.until);
+        self.close_schedule(self.window.until);
         Timeline { changes: self.changes, scheduled: self.scheduled }
     }
 
-    /// Whatever was measured from `from` on now counts as `state`.
-    fn look_back(&mut self, from: Wall, state: State) {
+    /// Rewrites the timeline from `from` onwards to `state`, keeping stale periods as they are.
+    fn backdate(&mut self, from: Wall, state: State) {
         let first = self.changes.partition_point(|(at, _)| *at < from);
         let later = Arc::make_mut(&mut self.changes).split_off(first);
         self.changed = true;
-        if self.changes.last().is_some_and(|(_, was)| *was != State::Stale) {
-            self.put(from, state);
+        if self.changes.last().is_some_and(|(_, old_state)| *old_state != State::Stale) {
+            self.push_change(from, state);
         }
-        for (at, was) in later {
-            self.put(at, if was == State::Stale { was } else { state });
+        for (at, old_state) in later {
+            self.push_change(at, if old_state == State::Stale { old_state } else { state });
         }
     }
 
-    fn put(&mut self, at: Wall, state: State) {
+    /// Appends a state change, keeping the changes ordered and free of repeats.
+    ///
+    /// A change at or before the time of the latest one replaces it. Changes after the window are
+    /// ignored.
+    fn push_change(&mut self, at: Wall, state: State) {
         let latest = self.changes.last().copied();
         if at >= self.window.until || latest.is_some_and(|(_, same)| same == state) {
             return;
@@ -291,7 +343,8 @@ impl RowTimeline {
             changes.clear();
         }
         if changes.last().is_none_or(|(_, same)| *same != state) {
-            // Room for a few more at a time: there are many rows, and they change seldom.
+            // Grow by a quarter instead of doubling, because there are many rows and they rarely
+            // change.
             if changes.len() == changes.capacity() {
                 changes.reserve_exact(changes.len() / 4 + 1);
             }
@@ -300,11 +353,14 @@ impl RowTimeline {
     }
 }
 
-/// The clock was set back to `at`. What lasts stays.
-fn cut(spans: &mut Vec<Span>, at: Wall) {
+/// Cuts off `spans` at `at`, in case the clock was set back. Open-ended spans stay open.
+fn truncate_spans(spans: &mut Vec<Span>, at: Wall) {
     spans.retain(|span| span.from <= at);
-    let over = spans.iter_mut().filter(|span| span.until < Wall(u64::MAX));
-    over.for_each(|span| span.until = span.until.min(at));
+    for span in spans {
+        if span.until < Wall(u64::MAX) {
+            span.until = span.until.min(at);
+        }
+    }
 }
 
 #[cfg(test)]

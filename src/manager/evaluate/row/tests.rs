@@ -1,4 +1,4 @@
-//! Scripts: a result every ten seconds, and the timeline that follows.
+//! Scripted tests: a result every ten seconds, and the expected timeline.
 
 use super::*;
 use crate::manager::evaluate::timeline::StateChange;

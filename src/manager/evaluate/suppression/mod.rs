@@ -1,8 +1,22 @@
-//! Suppresses failures that have another cause: those of an agent whose uplink was down (all its
-//! anchors were), and those of a target while something that it depends on was down.
+//! Suppresses failures that another outage explains, so that one fault raises one alert.
 //!
-//! Pure. Failures that go on after the cause is over count only when they are enough for an outage
-//! by themselves. Failures that began just before the cause was noticed are suppressed, too.
+//! When a router fails, so does every target behind it. Such a *cause* is either an agent's uplink
+//! or a target that others depend on. While a cause is down, the failures of the affected rows are
+//! replaced by another state: unknown for an uplink, unreachable for a dependency.
+//!
+//! The cause and the row are probed at different moments, so their outages never line up exactly.
+//! Both edges need some tolerance:
+//!
+//! - The row may fail before the cause is next probed. An outage that starts after the cause's last
+//!   successful probe is therefore suppressed from its start.
+//! - The row may recover later than the cause. Failures after the cause has recovered count only if
+//!   they last for `down_after` intervals, long enough to be an outage on their own.
+//!
+//! ```text
+//! cause     up   up   down down down up   up   up
+//! measured  up   down down down down down up   up
+//! result    up   ---- ---- ---- ---- ---- up   up     (---- is suppressed)
+//! ```
 
 use std::time::Duration;
 
@@ -11,94 +25,113 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Timed, Wall};
 
-/// A time in which failures are suppressed.
+/// One outage of a cause, during which failures are suppressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The last time when a cause is known to have answered. What began to fail after this has the
-    /// same cause.
+    /// The estimated time of the cause's last successful probe. Outages that start after this time
+    /// are attributed to the cause.
     pub last_answer: Wall,
     pub span: Span,
 }
 
 impl Suppression {
-    /// What is left of it if its cause was one only for some time.
+    /// Clips the suppression to `era`, the period in which the cause applied. Returns `None` if
+    /// they don't overlap.
     pub fn within(self, era: Span) -> Option<Suppression> {
-        let (last_answer, span) = (self.last_answer.max(era.from), self.span.overlap(era)?);
-        Some(Suppression { last_answer, span })
+        let span = self.span.overlap(era)?;
+        Some(Suppression { last_answer: self.last_answer.max(era.from), span })
     }
 }
 
-/// The times when a cause failed. Times without results are neither failures nor answers. `interval` says how often the
-/// cause was probed.
+/// Returns the periods in which `cause` was down or unreachable.
+///
+/// Gaps without results count neither as failures nor as successes. `interval` gives the cause's
+/// probe interval at a given time.
 pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Vec<Suppression> {
-    let mut all: Vec<Suppression> = Vec::new();
+    let mut outages: Vec<Suppression> = Vec::new();
     let mut has_answered = false;
     for (span, state) in cause.stretches() {
         if !matches!(state, State::Down | State::Unreachable) {
             has_answered |= state.answers() == Some(true);
             continue;
         }
-        let last_answer = match all.last_mut() {
+        let last_answer = match outages.last_mut() {
             Some(last) if last.span.until == span.from => {
                 last.span.until = span.until;
                 continue;
             }
             Some(last) if !has_answered => last.last_answer,
-            // It is taken to have answered one interval before this failure, but after the last suppression.
+            // Assume that the last success was one interval before this failure, but after the
+            // previous outage.
             last => {
                 let earliest = last.map_or(0, |last| last.span.until.0 + 1);
                 span.from.before(interval(span.from)).max(Wall(earliest))
             }
         };
         has_answered = false;
-        all.push(Suppression { last_answer, span });
+        outages.push(Suppression { last_answer, span });
     }
-    all
+    outages
 }
 
-/// The changes until `now`, with `state` wherever an outage is suppressed; and when to ask again
-/// although no new results have come.
+/// Returns the changes of `timeline`, with `replacement` wherever one of the `causes` explains an
+/// outage as of `now`.
+///
+/// The second value is the time at which an ongoing outage will have outlasted its cause by enough
+/// to count on its own. The caller must call again then, even without new results.
 pub fn suppressed(
     timeline: &Timeline,
     rules: &Timed<Rules>,
     causes: &[Suppression],
     now: Wall,
-    state: State,
+    replacement: State,
 ) -> (Vec<StateChange>, Option<Wall>) {
-    let (mut out, mut again_at): (Vec<StateChange>, _) = (Vec::new(), None);
-    for (outage, measured) in timeline.stretches() {
-        out.push((outage.from, measured));
-        if measured != State::Down {
+    let mut changes: Vec<StateChange> = Vec::new();
+    let mut recheck_at = None;
+    for (period, state) in timeline.stretches() {
+        changes.push((period.from, state));
+        if state != State::Down {
             continue;
         }
-        // What lies between or behind causes has to last for so long to be an outage by itself.
-        let Rules { interval, down_after, .. } = rules.at(outage.from);
-        let enough = interval.saturating_mul(*down_after);
-        let mut over_at = None;
-        let first = causes.partition_point(|cause| cause.span.until <= outage.from);
+
+        // Failures between or after the causes must last this long to be an outage on their own.
+        let Rules { interval, down_after, .. } = rules.at(period.from);
+        let min_outage = interval.saturating_mul(*down_after);
+
+        // The end of the last cause that has been applied to this outage.
+        let mut cause_end: Option<Wall> = None;
+        let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // The outage began when the cause had answered for the last time. That it fails was noticed only later.
-            let began_with_it = over_at.is_none() && *last_answer < outage.from;
-            let from = if began_with_it { outage.from } else { span.from.max(outage.from) };
-            if from >= outage.until || from > now {
+            // If the outage started after the cause's last success, the cause was probably already
+            // down and merely detected later.
+            let started_with_cause = cause_end.is_none() && *last_answer < period.from;
+            let from = if started_with_cause { period.from } else { span.from.max(period.from) };
+            if from >= period.until || from > now {
                 break;
             }
-            if from == outage.from {
-                out.pop();
+            if from == period.from {
+                changes.pop();
             }
-            out.extend(over_at.filter(|at| from.since(*at) >= enough).map(|at| (at, measured)));
-            out.push((from, state));
-            over_at = Some(span.until);
+            if let Some(end) = cause_end.filter(|end| from.since(*end) >= min_outage) {
+                changes.push((end, State::Down));
+            }
+            changes.push((from, replacement));
+            cause_end = Some(span.until);
         }
-        let Some(rest) = over_at.filter(|at| *at < outage.until && *at <= now) else { continue };
-        if outage.until.min(now).since(rest) >= enough {
-            out.push((rest, measured));
-        } else if outage.until > now {
-            again_at = Some(rest.after(enough));
+
+        // Handle the part of the outage that outlasts its last cause.
+        let Some(end) = cause_end else { continue };
+        if end >= period.until || end > now {
+            continue;
+        }
+        if period.until.min(now).since(end) >= min_outage {
+            changes.push((end, State::Down));
+        } else if period.until > now {
+            recheck_at = Some(end.after(min_outage));
         }
     }
-    out.dedup_by_key(|(_, state)| *state);
-    (out, again_at)
+    changes.dedup_by_key(|(_, state)| *state);
+    (changes, recheck_at)
 }
 
 #[cfg(test)]

@@ -1,6 +1,10 @@
-//! A timeline: when a row or a target was up, slow or down, and when that was not known.
+//! The state of a row or a target over time, and the outages and flapping derived from it.
 //!
-//! Pure. Always: changes are in order of time, and each differs from the one before.
+//! A timeline is a list of state changes, each of which holds until the next one. The changes are
+//! sorted by time, and consecutive changes have different states.
+//!
+//! Only up, slow and down are observations. The other states (stale, unknown, unreachable) are gaps
+//! in our knowledge, so they neither start nor end an outage: down, stale, down is one outage.
 
 use std::sync::Arc;
 
@@ -8,49 +12,49 @@ use super::health::State;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
-/// The state from that moment on. [`State::Stale`] means that nobody measured,
-/// [`State::Unknown`] that the results did not decide anything.
+/// A time and the state that starts at it. [`State::Stale`] means that nothing was measured, and
+/// [`State::Unknown`] that the results were inconclusive.
 pub type StateChange = (Wall, State);
 
-/// A target that goes down and comes back so often, within so long, is flapping.
-const FLAP_TURNS: usize = 6;
-const FLAP_WITHIN_MS: u64 = 600_000;
+/// A target is flapping if it switches between up and down this many times within
+/// [`FLAP_WINDOW_MS`].
+const FLAP_TRANSITIONS: usize = 6;
+const FLAP_WINDOW_MS: u64 = 600_000;
 
 /// The states of a row over time, or of a target over all its rows.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Timeline {
-    /// Each lasts until the next, the last one for ever. Before the first, nothing was measured.
+    /// The state changes. Nothing was measured before the first, and the last holds indefinitely.
     pub changes: Arc<Vec<StateChange>>,
-    /// When it was supposed to be probed.
+    /// The periods in which probing was scheduled.
     pub scheduled: Vec<Span>,
 }
 
 impl Timeline {
+    /// Returns whether the state was ever down.
     pub fn has_failed(&self) -> bool {
         self.changes.iter().any(|(_, state)| *state == State::Down)
     }
 
-    /// The state at some time; `None` while it is not to be probed.
+    /// Returns the state at time `at`, or `None` if probing was not scheduled then.
     pub fn at(&self, at: Wall) -> Option<State> {
         self.scheduled.iter().find(|span| span.contains(at))?;
         let next = self.changes.partition_point(|(from, _)| *from <= at);
         Some(next.checked_sub(1).map_or(State::Unknown, |last| self.changes[last].1))
     }
 
-    /// The state at the end.
+    /// Returns the most recent state.
     pub fn state(&self) -> State {
         self.changes.last().map_or(State::Unknown, |(_, state)| *state)
     }
 
-    /// Each state and how long it lasted.
+    /// Iterates over the periods of constant state. The last one ends at `Wall(u64::MAX)`.
     pub fn stretches(&self) -> impl Iterator<Item = (Span, State)> + '_ {
         let ends = self.changes.iter().skip(1).map(|(at, _)| *at).chain([Wall(u64::MAX)]);
-        let stretch = |(&(from, state), until): (&StateChange, Wall)| (Span { from, until }, state);
-        self.changes.iter().zip(ends).map(stretch)
+        self.changes.iter().zip(ends).map(|(&(from, state), until)| (Span { from, until }, state))
     }
 
-    /// Whether it was up, slow or down when that was known last, and since when. Times without
-    /// results do not end it.
+    /// Returns the last observed state (up, slow or down) and when it began, ignoring gaps.
     pub fn latest(&self) -> Option<(State, Wall)> {
         let mut known = self.changes.iter().rev().filter(|(_, state)| state.answers().is_some());
         let (at, latest) = known.next()?;
@@ -58,38 +62,48 @@ impl Timeline {
         Some((*latest, before.last().map_or(*at, |(began, _)| *began)))
     }
 
-    /// The outages. Each ends with the first answer; the end of one that still lasts is the
-    /// largest time.
+    /// Returns the outages, oldest first. Each ends with the first successful probe, or at
+    /// `Wall(u64::MAX)` if it is ongoing.
     pub fn outages(&self) -> Vec<Span> {
-        let ends = self.turns().skip(1).map(|(at, _)| at).chain([Wall(u64::MAX)]);
-        let turns = self.turns().zip(ends).filter(|((_, down), _)| *down);
-        turns.map(|((from, _), until)| Span { from, until }).collect()
+        let mut outages: Vec<Span> = Vec::new();
+        for (at, is_down) in self.transitions() {
+            if is_down {
+                outages.push(Span { from: at, until: Wall(u64::MAX) });
+            } else if let Some(outage) = outages.last_mut() {
+                outage.until = at;
+            }
+        }
+        outages
     }
 
-    /// Since when it is flapping. It stops flapping when it has kept its state for as long as its
-    /// latest turns took.
+    /// Returns when the target started flapping, or `None` if it is not flapping at `now`.
+    ///
+    /// Flapping ends once the state has been stable for as long as the latest transitions took.
     pub fn flapping(&self, now: Wall) -> Option<Wall> {
-        if self.changes.len() < FLAP_TURNS {
+        if self.changes.len() < FLAP_TRANSITIONS {
             return None;
         }
-        let turns = self.turns().skip(1).map(|(at, _)| at);
-        let turns: Vec<Wall> = turns.take_while(|at| *at <= now).collect();
-        let (last, first) = (*turns.last()?, *turns.iter().rev().nth(FLAP_TURNS - 1)?);
-        let took_ms = last.0 - first.0;
-        let holds = took_ms <= FLAP_WITHIN_MS && now.0.saturating_sub(last.0) < took_ms;
-        holds.then_some(first)
+        let times: Vec<Wall> =
+            self.transitions().skip(1).map(|(at, _)| at).take_while(|at| *at <= now).collect();
+        let last = *times.last()?;
+        let first = *times.iter().rev().nth(FLAP_TRANSITIONS - 1)?;
+
+        let burst_ms = last.0 - first.0;
+        let stable_ms = now.0.saturating_sub(last.0);
+        if burst_ms <= FLAP_WINDOW_MS && stable_ms < burst_ms { Some(first) } else { None }
     }
 
-    /// Whether it was flapping when an outage began.
+    /// Returns whether the target was flapping just before the outage that started at `outage`.
     pub fn flapped_before(&self, outage: Wall) -> bool {
         self.flapping(Wall(outage.0.saturating_sub(1))).is_some()
     }
 
-    /// The first known state, then each time it went down (`true`) or came back.
-    fn turns(&self) -> impl Iterator<Item = (Wall, bool)> + '_ {
-        let mut before = None;
-        let known = self.changes.iter().filter_map(|(at, state)| Some((*at, !state.answers()?)));
-        known.filter(move |(_, down)| before.replace(*down) != Some(*down))
+    /// Yields the first observed state and then every switch between up and down, as `(time,
+    /// is_down)`.
+    fn transitions(&self) -> impl Iterator<Item = (Wall, bool)> + '_ {
+        let mut previous = None;
+        let observed = self.changes.iter().filter_map(|(at, state)| Some((*at, !state.answers()?)));
+        observed.filter(move |(_, is_down)| previous.replace(*is_down) != Some(*is_down))
     }
 }
 
