@@ -44,11 +44,11 @@ run-manager: build ## opens the manager's menu: CONFIG=FILE DATA=DIR; ARGS=serve
 demo: build ## shows test targets on this machine in the live view; Enter ends it
 	sh tests/demo.sh $(RELEASE)
 
-drill: build ## stops a test target and an agent, and times each alert; ARGS=MS allows so much more on a busy machine
+drill: build ## stops a test target and an agent, and times each alert; ARGS=MS adds tolerance for a busy machine
 	sh tests/drill.sh $(RELEASE) $(ARGS)
 
-# Programs under test write and sync all the time. In memory, no other program's disk traffic delays them. Docker gives
-# containers 64 MB there, which is not enough, and some systems run no programs from there.
+# The programs under test write and fsync constantly, so keep their data in memory, away from other disk traffic.
+# /dev/shm is skipped if it is too small (64 MB in Docker) or mounted noexec.
 MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null || \
     df -Pk /dev/shm 2>/dev/null | awk '$$6 == "/dev/shm" && $$4 > 1048576 { print $$6 }')
 
@@ -58,7 +58,7 @@ test: build ## runs all tests that need only Rust; ARGS= selects some
 	$(TESTS) --test it -- $(ARGS)
 	$(if $(ARGS),,$(MAKE) --no-print-directory crypto)
 
-# Keys and signatures, also as the optimisation of small programs makes them.
+# Tests the cryptography again with the optimisation level of the small builds.
 crypto:
 	@mkdir -p target
 	rustc --edition 2024 --test -C opt-level=z -A warnings -o target/crypto src/base/crypto/mod.rs
@@ -75,7 +75,7 @@ ifeq ($(NAME),)
 	@awk -v called=" $$(sh tests/called.sh | xargs) " 'FNR == 1 { name = FILENAME; gsub(/.*\/|\.sh/, "", name) } \
 	    FNR == 2 { printf "%s %-13s %s\n", index(called, " " name " ") ? "*" : " ", name, substr($$0, 3) } \
 	    /^# Needs: / { printf "%-15s   needs %s\n", "", substr($$0, 10) }' tests/suites/*.sh
-	@echo "* The changes since the last release call for these."
+	@echo "* These cover code that has changed since the last release."
 else
 	sh tests/suites/$(NAME).sh $(ARGS)
 endif
@@ -83,7 +83,7 @@ endif
 bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 	$(CARGO) bench --bench figures -- $(ARGS)
 
-# It says only what it has done.
+# Print only the result, not each command.
 .SILENT: install
 install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	test -x $(BINS)/tcpmon-manager || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
@@ -104,7 +104,7 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
 	$(if $(DESTDIR),,echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $(TO)/bin")
 
-uninstall: ## removes what install has installed, except the configuration
+uninstall: ## removes the installed files, except the configuration
 	rm -f $(TO)/bin/tcpmon-server $(TO)/bin/tcpmon-agent $(TO)/bin/tcpmon-manager
 	rm -f $(TO)/share/man/man1/tcpmon-*.1 $(TO)/share/man/man5/tcpmon-fleet.5
 	rm -f $(TO)/share/bash-completion/completions/tcpmon-* $(TO)/share/zsh/site-functions/_tcpmon $(TO)/share/fish/vendor_completions.d/tcpmon-*
@@ -126,5 +126,5 @@ manager: ## installs a manager on another machine, over ssh: HOST=USER@ADDR
 dist: ## builds all archives and packages in target/dist; ARGS=TARGET builds one archive
 	sh docs/packaging/dist.sh $(ARGS)
 
-clean: ## removes what was built
+clean: ## removes the build output
 	$(CARGO) clean
