@@ -1,5 +1,5 @@
-//! A connection for a program that talks on it itself and then ends, as `tcpmon-agent check` does.
-//! Leaves the server as a probe does.
+//! A connection for a program that runs its own exchange and then exits, such as `tcpmon-agent check`.
+//! It is closed as gracefully as a probe's.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -17,26 +17,30 @@ use crate::net::stream::TimedStream;
 #[derive(Debug)]
 pub struct Call {
     pub line: Connection,
-    /// Whom it has reached, and how long that took; `None` for a Unix socket.
+    /// The server's address and the connect time; `None` for a Unix socket.
     pub peer: Option<(SocketAddr, Duration)>,
-    /// An address that did not answer quickly, and how long it was waited for.
+    /// An address that was tried first and did not respond quickly.
     pub slow: Option<SocketAddr>,
+    /// Time spent waiting that is not part of the response time.
     pub paused: Duration,
 }
 
 impl Call {
-    /// Connects once, until then at the latest. Errors: [`FailureKind::Dns`] if there is no address,
-    /// [`FailureKind::Timeout`], [`FailureKind::Local`] if this host had no descriptors or memory for it, and
-    /// [`FailureKind::Refused`] for whatever else the system says.
+    /// Makes one attempt to connect before `until`.
+    ///
+    /// # Errors
+    ///
+    /// The kind is [`FailureKind::Dns`] if the host has no address, [`FailureKind::Timeout`],
+    /// [`FailureKind::Local`] if this host is out of resources, or otherwise [`FailureKind::Refused`].
     pub fn connect(address: &HostPort, family: Family, until: Mono) -> Result<Call, Failure> {
-        let (resolver, reach) = (Resolver::default(), Reach::default());
+        let resolver = Resolver::default();
+        let reach = Reach::default();
         let dialled = dial(&resolver, &reach, (address, family), until, 0, open_connection::lose);
-        let (tried, exhausted) = (dialled.addr.is_some(), dialled.exhausted);
         let stream = dialled.outcome.map_err(|failure| {
             let why = match failure.why {
                 FailureKind::Timeout => FailureKind::Timeout,
-                _ if exhausted => FailureKind::Local,
-                _ if tried => FailureKind::Refused,
+                _ if dialled.exhausted => FailureKind::Local,
+                _ if dialled.addr.is_some() => FailureKind::Refused,
                 _ => FailureKind::Dns,
             };
             Failure { why, ..failure }
@@ -45,7 +49,7 @@ impl Call {
         Ok(Call { line: Connection::new(stream), peer, slow: dialled.slow, paused: dialled.paused })
     }
 
-    /// The same for a Unix socket.
+    /// Connects to a Unix socket before `until`.
     pub fn connect_local(path: &str, until: Mono) -> Result<Call, Failure> {
         let stream = local::connect(path, until).map_err(|error| {
             let why = match error.kind() {
@@ -60,13 +64,13 @@ impl Call {
         Ok(Call { line, peer: None, slow: None, paused: Duration::ZERO })
     }
 
-    /// Says what is to be said to leave, within this time, and closes.
-    pub fn leave_within(mut self, most: Duration) {
+    /// Ends the session within `timeout`, and closes the connection.
+    pub fn leave_within(mut self, timeout: Duration) {
         match self.peer {
             Some((addr, connect)) => {
-                OpenConnection::new(self.line, addr, connect).as_stranger().leave_within(most);
+                OpenConnection::new(self.line, addr, connect).as_stranger().leave_within(timeout);
             }
-            // Whether it arrives changes nothing.
+            // The connection ends even if the shutdown fails.
             None => drop(self.line.end()),
         }
     }
@@ -84,10 +88,11 @@ mod local {
 
     const STACK_BYTES: usize = 64 * 1024;
 
-    /// On a thread of its own, as the system waits as long as the other side is busy. A stream is
-    /// read and written like one of TCP.
+    /// Connects on another thread, because the call blocks for as long as the server's backlog is
+    /// full. The socket is returned as a `TcpStream`, which reads and writes it the same way.
     pub fn connect(path: &str, until: Mono) -> io::Result<TcpStream> {
-        let ((sender, done), path) = (mpsc::channel(), path.to_string());
+        let (sender, done) = mpsc::channel();
+        let path = path.to_string();
         let work = move || drop(sender.send(UnixStream::connect(path)));
         Pool::new("connect", STACK_BYTES, 1).run(work)?;
         let connected = done.recv_timeout(until.since(clock::mono()));

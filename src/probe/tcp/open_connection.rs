@@ -1,6 +1,8 @@
-//! A connection after its probe's verdict: leaves the server as [`GracefulClose`](crate::net::graceful_close::GracefulClose)
-//! says, closes, and waits until the other side has closed, too. What takes longer than a moment goes
-//! on on a thread of its own, so that it holds up no probe.
+//! Closes a connection gracefully once its probe has a result.
+//!
+//! The agent ends the session as [`GracefulClose`](crate::net::graceful_close::GracefulClose)
+//! directs, shuts down its side, and waits for the server to close too. If that takes longer than
+//! [`MOMENT`], a background thread takes over so that no probe is delayed.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -14,187 +16,193 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
-/// What a probe waits for itself; also at most a quarter of the interval.
+/// How long a probe's own thread waits for the close, unless a quarter of the interval is shorter.
 pub const MOMENT: Duration = Duration::from_millis(100);
-/// What the slowest servers need: some look up the client's name before they greet.
-const LEAVE_WITHIN: Duration = Duration::from_secs(30);
-/// Most visits that end on threads of their own, in all and to one server. Others end after a moment.
-const LEAVING_MAX: usize = 256;
-const LEAVING_ONE_MAX: usize = 32;
-/// How long an unknown server has to greet, beyond twice the time that connecting took.
-const FIRST_LISTEN: Duration = Duration::from_millis(5);
-/// Here servers usually greet: FTP, SSH, SMTP, POP3, IMAP and MySQL, some of them inside TLS.
+/// The time limit for closing. Some servers look up the client's name before they greet it.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of connections that close in the background, in total and per server. Further ones
+/// are dropped after [`MOMENT`].
+const BACKGROUND_MAX: usize = 256;
+const BACKGROUND_PER_SERVER_MAX: usize = 32;
+/// How long to wait for the greeting of an unknown server, in addition to twice the connect time.
+const GREETING_WAIT: Duration = Duration::from_millis(5);
+/// Ports whose servers usually speak first: FTP, SSH, SMTP, POP3, IMAP and MySQL, with or without TLS.
 const GREETING_PORTS: [u16; 10] = [21, 22, 25, 110, 143, 465, 587, 993, 995, 3306];
-/// Most bytes read and ignored after the last words.
+/// Maximum number of bytes that are read and discarded while closing.
 const DRAIN_BYTES_MAX: usize = 1024 * 1024;
 const GREETERS_MAX: usize = 100_000;
 const STACK_BYTES: usize = 64 * 1024;
 
-/// Servers that have greeted, in order. Who connects there and says nothing waits for that.
+/// The servers that are known to send a greeting, sorted. Probes without a script wait for it.
 static GREETERS: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
-/// The servers of visits that end on threads of their own.
-static LEAVING: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
+/// The server of each connection that is closing in the background.
+static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 
+/// A connection that a probe has finished with and that still has to be closed.
 #[derive(Debug)]
 pub struct OpenConnection {
     pub line: Connection,
     addr: SocketAddr,
-    connect: Duration,
-    /// Until when the server may begin to greet.
-    listens_until: Mono,
+    connect_time: Duration,
+    /// How long to wait for a greeting; `None` if none is expected.
+    greeting_deadline: Option<Mono>,
     stage: CloseStage,
     drained: usize,
 }
 
-/// How far it has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum CloseStage {
-    /// Something may be said.
-    ScriptRunner,
-    /// What still comes is ignored, until the other side closes.
+    /// Ending the session in the server's protocol.
+    Goodbye,
+    /// Discarding data until the server closes.
     Drain,
-    Over,
+    Closed,
 }
 
-/// Leaves a server that was reached at another address before.
-pub(crate) fn lose(stream: TcpStream, addr: SocketAddr, connect: Duration) {
+/// Closes a connection that lost the race against another address of the same host.
+pub(crate) fn lose(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
     let line = Connection::new(TimedStream::new(stream, clock::mono()));
-    OpenConnection::new(line, addr, connect).as_stranger().leave(4 * MOMENT);
+    OpenConnection::new(line, addr, connect_time).as_stranger().leave(4 * MOMENT);
 }
 
 impl OpenConnection {
-    pub(crate) fn new(line: Connection, addr: SocketAddr, connect: Duration) -> OpenConnection {
-        OpenConnection {
-            line,
-            addr,
-            connect,
-            listens_until: Mono(0),
-            stage: CloseStage::ScriptRunner,
-            drained: 0,
-        }
+    pub(crate) fn new(
+        line: Connection,
+        addr: SocketAddr,
+        connect_time: Duration,
+    ) -> OpenConnection {
+        let stage = CloseStage::Goodbye;
+        OpenConnection { line, addr, connect_time, greeting_deadline: None, stage, drained: 0 }
     }
 
-    /// It may be the first one to this server, which then gets time to greet.
+    /// Marks this as possibly the first connection to the server, which then gets time to greet.
     pub fn as_stranger(mut self) -> OpenConnection {
-        let is_greeter = GREETING_PORTS.contains(&self.addr.port());
-        let patience = if is_greeter { LEAVE_WITHIN } else { FIRST_LISTEN + 2 * self.connect };
-        self.listens_until = clock::mono().after(patience);
+        let wait = if GREETING_PORTS.contains(&self.addr.port()) {
+            CLOSE_TIMEOUT
+        } else {
+            GREETING_WAIT + 2 * self.connect_time
+        };
+        self.greeting_deadline = Some(clock::mono().after(wait));
         self
     }
 
-    /// Leaves. Returns how long that took, a moment at most.
+    /// Closes the connection, in the background if necessary. Returns how long the caller was blocked.
     pub fn leave(mut self, interval: Duration) -> Duration {
         let began = clock::mono();
         if self.line.leave.is_silent() && lock(&GREETERS).binary_search(&self.addr).is_ok() {
-            self.listens_until = began.after(LEAVE_WITHIN);
+            self.greeting_deadline = Some(began.after(CLOSE_TIMEOUT));
         }
-        if !self.go_on(began.after(MOMENT.min(interval / 4)), CloseStage::Drain) {
-            self.leave_later(began.after(LEAVE_WITHIN));
+        if !self.advance(began.after(MOMENT.min(interval / 4)), CloseStage::Drain) {
+            self.close_in_background(began.after(CLOSE_TIMEOUT));
         }
         clock::mono().since(began)
     }
 
-    /// The same for a program that ends afterwards: says what is to be said within this time, and then
-    /// waits a moment.
-    pub fn leave_within(mut self, most: Duration) {
-        if self.go_on(clock::mono().after(most), CloseStage::ScriptRunner) {
-            self.go_on(clock::mono().after(MOMENT), CloseStage::Drain);
+    /// Closes the connection without a background thread, for a program that is about to exit. Ending
+    /// the session may take `timeout`, and the server then has a [`MOMENT`] to close.
+    pub fn leave_within(mut self, timeout: Duration) {
+        if self.advance(clock::mono().after(timeout), CloseStage::Goodbye) {
+            self.advance(clock::mono().after(MOMENT), CloseStage::Drain);
         }
     }
 
-    fn leave_later(mut self, until: Mono) {
+    fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
-        let mut visits = lock(&LEAVING);
-        let here = visits.iter().filter(|other| **other == addr).count();
-        // Half of the threads are for those to whom something is to be said.
-        let may_speak = self.stage == CloseStage::ScriptRunner && self.line.leave.may_speak();
-        let most = if may_speak { LEAVING_MAX } else { LEAVING_MAX / 2 };
-        if here >= LEAVING_ONE_MAX || visits.len() >= most {
+        // Half of the threads are reserved for connections that still have something to send.
+        let may_send = self.stage == CloseStage::Goodbye && self.line.leave.may_speak();
+        let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };
+
+        let mut closing = lock(&BACKGROUND);
+        let to_this_server = closing.iter().filter(|other| **other == addr).count();
+        if to_this_server >= BACKGROUND_PER_SERVER_MAX || closing.len() >= limit {
             return;
         }
-        let work = move || {
-            self.go_on(until, CloseStage::Drain);
-            note_left(addr);
-        };
-        visits.push(addr);
-        drop(visits);
-        if threads::start("leave", STACK_BYTES, work).is_err() {
-            note_left(addr);
+        closing.push(addr);
+        drop(closing);
+
+        let started = threads::start("leave", STACK_BYTES, move || {
+            self.advance(deadline, CloseStage::Drain);
+            release_background_slot(addr);
+        });
+        if started.is_err() {
+            release_background_slot(addr);
         }
     }
 
-    /// Goes on to the end of this stage, until then at the latest. Returns whether it has ended.
-    fn go_on(&mut self, until: Mono, last: CloseStage) -> bool {
-        let has_ended = loop {
-            if self.stage > last {
-                break true;
-            }
-            match self.step(until) {
+    /// Continues closing until the stage `last` is complete. Returns `false` if `deadline` comes first.
+    fn advance(&mut self, deadline: Mono, last: CloseStage) -> bool {
+        while self.stage <= last {
+            match self.step(deadline) {
                 Err(error) if error.kind() != io::ErrorKind::TimedOut => {
-                    self.stage = CloseStage::Over
+                    self.stage = CloseStage::Closed;
                 }
-                Err(_) if clock::mono() >= until => break false,
+                Err(_) if clock::mono() >= deadline => break,
                 _ => {}
             }
-        };
-        self.remember();
-        has_ended
+        }
+        self.update_greeters();
+        self.stage > last
     }
 
-    fn step(&mut self, until: Mono) -> io::Result<()> {
+    fn step(&mut self, deadline: Mono) -> io::Result<()> {
         let Connection { stream, leave, .. } = &mut self.line;
-        stream.deadline = until;
+        stream.deadline = deadline;
         if self.stage == CloseStage::Drain {
-            return self.ignore_more();
+            return self.discard_input();
         }
-        let is_listening = leave.is_silent() && clock::mono() < self.listens_until;
-        if is_listening {
-            stream.deadline = until.min(self.listens_until);
+
+        let mut awaits_greeting = false;
+        if let Some(greeting_deadline) = self.greeting_deadline {
+            if leave.is_silent() && clock::mono() < greeting_deadline {
+                awaits_greeting = true;
+                stream.deadline = deadline.min(greeting_deadline);
+            }
         }
         match leave.go_on() {
-            CloseStep::Say(words) => {
-                // The time may be up since the server spoke, but nobody says these words again.
+            CloseStep::Say(bytes) => {
+                // The deadline may have passed by now, but this is the only chance to send these bytes.
                 stream.deadline = clock::mono().after(MOMENT);
-                self.line.send(&words)?;
+                self.line.send(&bytes)
             }
-            CloseStep::Close if !is_listening => {
+            CloseStep::Close if !awaits_greeting => {
                 self.stage = CloseStage::Drain;
-                self.line.end()?;
+                self.line.end()
             }
-            CloseStep::Listen | CloseStep::Close => self.ignore_more()?,
+            CloseStep::Listen | CloseStep::Close => self.discard_input(),
         }
-        Ok(())
     }
 
-    /// Reads what still comes. The visit is over at the end of that, or if it is too much.
-    fn ignore_more(&mut self) -> io::Result<()> {
+    /// Reads once. The connection counts as closed at the end of the input, or after too much of it.
+    fn discard_input(&mut self) -> io::Result<()> {
         let count = self.line.hear()?.len();
         self.drained += count;
         if count == 0 || self.drained >= DRAIN_BYTES_MAX {
-            self.stage = CloseStage::Over;
+            self.stage = CloseStage::Closed;
         }
         Ok(())
     }
 
-    /// Notes whether the server greets, for the next visit.
-    fn remember(&self) {
+    /// Records for later connections whether this server sends a greeting.
+    fn update_greeters(&self) {
         let is_greeted = self.line.leave.is_greeted;
-        let has_waited = self.listens_until != Mono(0) && clock::mono() >= self.listens_until;
-        let mut known = lock(&GREETERS);
-        match known.binary_search(&self.addr) {
-            Err(place) if is_greeted && known.len() < GREETERS_MAX => {
-                known.insert(place, self.addr);
+        let has_waited = self.greeting_deadline.is_some_and(|deadline| clock::mono() >= deadline);
+        let mut greeters = lock(&GREETERS);
+        match greeters.binary_search(&self.addr) {
+            Err(index) if is_greeted && greeters.len() < GREETERS_MAX => {
+                greeters.insert(index, self.addr);
             }
-            Ok(place) if !is_greeted && has_waited => drop(known.remove(place)),
+            Ok(index) if !is_greeted && has_waited => {
+                greeters.remove(index);
+            }
             _ => {}
         }
     }
 }
 
-fn note_left(addr: SocketAddr) {
-    let mut visits = lock(&LEAVING);
-    if let Some(place) = visits.iter().position(|other| *other == addr) {
-        visits.swap_remove(place);
+fn release_background_slot(addr: SocketAddr) {
+    let mut closing = lock(&BACKGROUND);
+    if let Some(index) = closing.iter().position(|other| *other == addr) {
+        closing.swap_remove(index);
     }
 }
 
@@ -213,7 +221,7 @@ mod tests {
         let mut line = Connection::new(TimedStream::new(stream, clock::mono()));
         line.leave.heard(b"SSH-2.0-OpenSSH_10.0\r\n");
         let mut visit = OpenConnection::new(line, addr, Duration::ZERO);
-        visit.go_on(clock::mono(), CloseStage::Drain);
+        visit.advance(clock::mono(), CloseStage::Drain);
         drop(visit);
         let mut heard = String::new();
         server.accept().unwrap().0.read_to_string(&mut heard).unwrap();
