@@ -34,18 +34,18 @@ pub const PROGRAMS: &[&Program] = &[&PROGRAM];
 
 const PROGRAM: Program = Program {
     name: "tcpmon-server",
-    about: "A TCP server to monitor, for trying out how failures look.",
+    about: "A TCP test target that can simulate failures.",
     usage: &["tcpmon-server [OPTION]..."],
     opts: &[
-        "--listen ADDR[-LASTPORT]  where to listen: IP:PORT, or a range such as \
+        "--listen ADDR[-LASTPORT]  address to listen on: IP:PORT, or a range such as \
          127.0.0.1:9000-9099; port 0 picks a free one; may be repeated (default: 127.0.0.1:65433)",
-        "--mode MODE  what to do with a connection, see below (default: echo)",
-        r"--banner TEXT  what mode banner says; \r \n \t \\ and \xHH stand for bytes (default: tcpmon-server ready\r\n)",
-        "--delay D  wait before each answer (mode close: before closing) (default: 0s)",
-        "--flap UP,DOWN  listen for UP, refuse connections for DOWN, and so on, such as 30s,5s",
+        "--mode MODE  how to handle connections; see below (default: echo)",
+        r"--banner TEXT  text to send in banner mode; accepts the escapes \r \n \t \\ and \xHH (default: tcpmon-server ready\r\n)",
+        "--delay D  wait before each response, or before closing in close mode (default: 0s)",
+        "--flap UP,DOWN  alternate between listening for UP and refusing connections for DOWN, such as 30s,5s",
         "--quiet  do not log connections",
     ],
-    more: "modes:\n  echo    send back what comes\n  banner  send a line at once, then read and ignore what comes\n  silent  read and ignore what comes\n  close   close at once",
+    more: "modes:\n  echo    send back all received data\n  banner  send the banner, then discard all received data\n  silent  discard all received data and never respond\n  close   close the connection immediately",
     free_max: 0,
 };
 
@@ -158,14 +158,14 @@ fn parse_flap(text: &str) -> Result<(Duration, Duration), String> {
 /// Serves one connection and logs how it ended.
 fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     let port = stream.local_addr().map_or(0, |addr| addr.port());
-    let began = clock::mono();
-    let ended = match respond(&mut TimedStream::new(stream, began), behaviour) {
+    let start = clock::mono();
+    let outcome = match respond(&mut TimedStream::new(stream, start), behaviour) {
         Ok(()) => "closed".to_string(),
         Err(error) => plain(&error.to_string()),
     };
     if !behaviour.is_quiet {
-        let lasted = latency_text(micros(clock::mono().since(began)));
-        log::line(format_args!("{peer} on port {port}: {ended} after {lasted}"));
+        let duration = latency_text(micros(clock::mono().since(start)));
+        log::line(format_args!("{peer} on port {port}: {outcome} after {duration}"));
     }
 }
 

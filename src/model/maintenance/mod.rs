@@ -66,9 +66,10 @@ impl FromStr for Pattern {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Pattern, String> {
-        let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-' | b'*');
         let name = text.strip_prefix(GROUP).unwrap_or(text);
-        if name.is_empty() || name.len() > NAME_LEN_MAX || !name.bytes().all(allowed) {
+        let has_valid_chars =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-*".contains(&byte));
+        if name.is_empty() || name.len() > NAME_LEN_MAX || !has_valid_chars {
             return Err("expected a target's name, a pattern such as \"db*\", or \"group:NAME\""
                 .to_string());
         }

@@ -78,14 +78,18 @@ impl Tally {
     }
 
     fn metrics(&self) -> Vec<Metric<'_>> {
-        let sample = |(why, count)| (Some(("reason", why)), count as f64);
-        let failures =
-            FailureKind::ALL.iter().map(|why| why.as_str()).zip(self.failures).map(sample);
-        let skipped = SkipReason::ALL.iter().map(|why| why.as_str()).zip(self.skipped).map(sample);
-        let skipped = skipped.filter(|(_, count)| *count > 0.0);
+        let failures = FailureKind::ALL
+            .iter()
+            .zip(self.failures)
+            .map(|(kind, count)| (Some(("reason", kind.as_str())), count as f64));
+        let skipped = SkipReason::ALL
+            .iter()
+            .zip(self.skipped)
+            .filter(|(_, count)| *count > 0)
+            .map(|(reason, count)| (Some(("reason", reason.as_str())), count as f64));
         let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
-        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, as when a SYN is lost.";
-        let latest = "tcpmon_probe_last_timestamp_seconds gauge When the latest probe began, by the clock of its agent.";
+        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN.";
+        let latest = "tcpmon_probe_last_timestamp_seconds gauge Start time of the latest probe, by the agent's clock.";
         vec![
             ("tcpmon_probe_failures counter Probes that failed, by reason.", failures.collect()),
             ("tcpmon_probe_skipped counter Probes skipped, by reason.", skipped.collect()),
@@ -104,12 +108,12 @@ pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
 
 /// Writes the probe metrics of all rows.
 pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
-    out.family("tcpmon_probe_duration_seconds histogram How long successful probes took.");
+    out.family("tcpmon_probe_duration_seconds histogram Duration of successful probes.");
     for (labels, tally) in rows {
         let bounds = BOUNDS_US.into_iter().map(seconds).chain([f64::INFINITY]);
         out.histogram(labels, bounds.zip(tally.answers), seconds(tally.answers_us));
     }
-    out.family("tcpmon_probe_phase_seconds summary How long each phase of probes took; first_byte and match count from the end of connect or tls, close follows the result.");
+    out.family("tcpmon_probe_phase_seconds summary Duration of each probe phase; first_byte and match are measured from the end of connect or tls, and close from the result.");
     for (labels, tally) in rows {
         for (phase, (count, sum)) in PHASES.iter().zip(tally.phases.iter().zip(tally.phases_us)) {
             if *count > 0 {
@@ -117,7 +121,7 @@ pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
             }
         }
     }
-    out.family("tcpmon_probe_lateness_seconds summary How late probes began; less than 0.1 s counts as none.");
+    out.family("tcpmon_probe_lateness_seconds summary Delay between the scheduled and the actual start of probes; less than 0.1 s counts as zero.");
     for (labels, tally) in rows {
         out.sum(labels, tally.probes(), seconds(tally.late_us));
     }
@@ -136,14 +140,14 @@ fn expiry_seconds(certificate: &Certificate) -> f64 {
 pub fn of_tls(tls: &Tls) -> Vec<Metric<'_>> {
     let presented = tls.certificate.as_ref();
     let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
-    let earliest = "probe_ssl_earliest_cert_expiry gauge When the server's certificate ends, or one that it needs.";
-    let last = "probe_ssl_last_chain_expiry_timestamp_seconds gauge The same, if a trusted authority has signed it.";
+    let earliest = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";
+    let last = "probe_ssl_last_chain_expiry_timestamp_seconds gauge Expiry of the certificate chain if a trusted CA has signed it, in Unix time.";
     let version = ("version", &*tls.version);
     let cipher = ("cipher", &*tls.cipher);
     vec![
         (earliest, one(presented.map(expiry_seconds))),
         (last, one(trusted.map(expiry_seconds))),
-        ("probe_tls_version_info gauge The version of TLS.", vec![(Some(version), 1.0)]),
+        ("probe_tls_version_info gauge The TLS version.", vec![(Some(version), 1.0)]),
         ("probe_tls_cipher_info gauge The cipher suite.", vec![(Some(cipher), 1.0)]),
     ]
 }

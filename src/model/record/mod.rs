@@ -145,8 +145,8 @@ impl Record {
             Body::Began { target, .. } | Body::Ended { target, .. } | Body::Skip { target, .. } => {
                 is_selected(target)
             }
-            Body::Summary { of, .. } => {
-                of.retain(|sums| is_selected(&sums.target));
+            Body::Summary { of: summaries, .. } => {
+                summaries.retain(|sums| is_selected(&sums.target));
                 true
             }
             Body::Start { .. } | Body::Clock { .. } | Body::Gap { .. } => true,
@@ -234,7 +234,7 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
             o.str("event", "skip").field("target", target).u64("count", *count).field("why", why)
         }
         Body::Gap { why, .. } => o.str("event", "gap").field("why", why),
-        Body::Summary { of, .. } => o.str("event", "summary").field("of", of),
+        Body::Summary { of: summaries, .. } => o.str("event", "summary").field("of", summaries),
     };
 }
 
@@ -288,10 +288,8 @@ pub fn verify(line: &[u8]) -> Result<(), Damage> {
     let (body, end) = line.split_at(line.len().saturating_sub(CHECKSUM_LEN));
     let sum = end.strip_prefix(b"\"c\":\"").and_then(|rest| rest.strip_suffix(b"\"}"));
     match sum {
-        None => Err(Damage("no check at the end".into())),
-        Some(sum) if *sum != hex_digits(crc32(body)) => {
-            Err(Damage("the check does not match".into()))
-        }
+        None => Err(Damage("missing checksum".into())),
+        Some(sum) if *sum != hex_digits(crc32(body)) => Err(Damage("checksum mismatch".into())),
         Some(_) => Ok(()),
     }
 }
@@ -303,7 +301,7 @@ fn hex_digits(sum: u32) -> [u8; 8] {
 /// Verifies a line's checksum and reads its range of sequence numbers, without parsing the rest.
 pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
     verify(line)?;
-    let damage = || Damage(Cow::Borrowed("does not begin with its number"));
+    let damage = || Damage(Cow::Borrowed("does not start with a sequence number"));
     let rest = line.strip_prefix(b"{\"seq\":").ok_or_else(damage)?;
     let (seq, rest) = leading_u64(rest).ok_or_else(damage)?;
     let first = match rest.strip_prefix(b",\"first\":") {
@@ -311,7 +309,7 @@ pub fn span(line: &[u8]) -> Result<SeqSpan, Damage> {
         None => seq,
     };
     if first == 0 || first > seq || seq > SEQ_MAX {
-        return Err(Damage(Cow::Borrowed("covers no numbers")));
+        return Err(Damage(Cow::Borrowed("invalid sequence number range")));
     }
     Ok(SeqSpan { first, seq })
 }
@@ -359,7 +357,7 @@ fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String>
     let is_event = fields.iter().any(|field| field.key == "event");
     let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, names)? };
     if body.first().is_some_and(|first| first == 0 || first > seq) {
-        return Err("covers no numbers".to_string());
+        return Err("invalid sequence number range".to_string());
     }
     Ok(Record { seq, at, body })
 }
@@ -368,7 +366,7 @@ fn optional_address(fields: &[Member<'_>], key: &str) -> Result<Option<Box<Socke
     let Some(text) = field_of::<Option<String>>(fields, key)? else {
         return Ok(None);
     };
-    let address = text.parse().map_err(|_| format!("{key} is no address"))?;
+    let address = text.parse().map_err(|_| format!("{key} is not a valid address"))?;
     Ok(Some(Box::new(address)))
 }
 

@@ -66,11 +66,11 @@ impl Sums {
             return Err("count is 0".to_string());
         }
         if self.to < self.from || self.to.since(self.from) > SUMS_WITHIN {
-            return Err("to is before from, or more than half an hour after it".to_string());
+            return Err("\"to\" is before \"from\", or more than half an hour after it".to_string());
         }
         let range = self.min_us..=self.max_us;
         if !range.contains(&self.mean_us) || !range.contains(&self.p95_us) {
-            return Err("mean_us and p95_us do not lie between min_us and max_us".to_string());
+            return Err("mean_us and p95_us must be between min_us and max_us".to_string());
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ pub(super) fn read(summary: &Value<'_>) -> Result<Vec<Sums>, String> {
     let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
     if rows.len() > SUMS_MAX || results > SUMMED_MAX {
         return Err(format!(
-            "of has more than {SUMS_MAX} rows, or a count above {SUMMED_MAX} results"
+            "the summary has more than {SUMS_MAX} rows or more than {SUMMED_MAX} results"
         ));
     }
     Ok(rows)

@@ -212,7 +212,7 @@ fn replace_atomically(path: &Path, bytes: &[u8], mode: FileMode) -> io::Result<(
     let path = match fs::symlink_metadata(path) {
         Ok(metadata) if metadata.is_symlink() && !is_trusted(path) => {
             return Err(io::Error::other(
-                "it is another user's link: name the file that it leads to",
+                "it is a symlink owned by another user; specify the file that it points to",
             ));
         }
         Ok(metadata) if metadata.is_symlink() => fs::canonicalize(path)?,
@@ -239,7 +239,7 @@ fn write_new(path: &Path, old: &Path, bytes: &[u8], mode: FileMode) -> io::Resul
 /// cross file systems.
 fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
     let Some(name) = path.file_name() else {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a file's name"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"));
     };
     let mut temp = OsString::from(".");
     temp.push(name);
@@ -293,7 +293,8 @@ pub fn ensure_dir(path: &Path) -> Result<()> {
 /// Creates the data directory if necessary and locks it. Logs a warning if other users can access
 /// it.
 pub fn take_dir(dir: &Path) -> Result<DirLock> {
-    ensure_dir(dir).map_err(|error| Error::new(format!("{error}: give another --data")))?;
+    ensure_dir(dir)
+        .map_err(|error| Error::new(format!("{error}; choose another directory with --data")))?;
     let lock = lock(dir)?;
     let metadata = fs::metadata(dir).ok();
     if let Some(mode) = metadata.and_then(|metadata| secret::open_to_others(dir, &metadata)) {
@@ -310,7 +311,7 @@ fn set_aside(path: &Path) -> Result<String> {
     let mut aside = path.as_os_str().to_owned();
     aside.push(".bad");
     let aside = PathBuf::from(aside);
-    disk::rename(path, &aside).context(|| format!("set {} aside", path.display()))?;
+    disk::rename(path, &aside).context(|| format!("move {} aside", path.display()))?;
     Ok(aside.display().to_string())
 }
 
@@ -376,7 +377,7 @@ pub fn own_identity(dir: &Path) -> Result<Identity> {
 
     for (path, stored) in [(copy_path, stored_copy), (path, stored)] {
         if stored.is_none_or(|stored| stored.id != identity.id) {
-            let hint = "a first start needs this file: make room for it, or give another --data";
+            let hint = "the first start must write this file; free up disk space, or choose another directory with --data";
             replace(&path, identity.line().as_bytes())
                 .map_err(|error| Error::new(format!("{error}; {hint}")))?;
         }
@@ -458,7 +459,7 @@ fn data_dir_in(
     let Some(base) = base else {
         let variable = if cfg!(windows) { "LOCALAPPDATA" } else { "HOME" };
         return Err(Error::new(format!(
-            "no place for the data directory: give --data DIR or set {variable}"
+            "can't determine the data directory; pass --data DIR or set {variable}"
         )));
     };
     Ok(base.join("tcpmon").join(program))

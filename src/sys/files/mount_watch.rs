@@ -26,7 +26,7 @@ pub fn stay(
 ) -> Result<()> {
     let original_device = device(dir);
     let dir = dir.to_path_buf();
-    let watch = move || {
+    threads::start("data", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
             let found = if is_on(&lock, &dir) { None } else { read_id(&dir) };
@@ -34,7 +34,7 @@ pub fn stay(
             match found {
                 Some(found) if found == id => {}
                 Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
-                    log::line(format_args!("a disk was mounted at {name}: starting again"));
+                    log::line(format_args!("a disk was mounted at {name}; restarting"));
                     exit_with(&restart(&dir));
                 }
                 _ => continue,
@@ -47,12 +47,12 @@ pub fn stay(
                 Err(_) => continue,
             }
             match on_return() {
-                Ok(()) => log::line(format_args!("data directory {name} is back")),
+                Ok(()) => log::line(format_args!("data directory {name} is available again")),
                 Err(error) => log::line(error),
             }
         }
-    };
-    threads::start("data", STACK_BYTES, watch).map(drop)
+    })?;
+    Ok(())
 }
 
 /// Returns the number of the device that holds `dir`.
@@ -77,9 +77,10 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
 /// been unmounted, exposing another data directory at the mount point.
 pub fn check_own(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
-        Some(found) if found != id => {
-            Err(Error::new(format!("data directory {} is another one now", shown(dir))))
-        }
+        Some(found) if found != id => Err(Error::new(format!(
+            "data directory {} now belongs to a different instance; check that its disk is mounted",
+            shown(dir)
+        ))),
         _ => Ok(()),
     }
 }
@@ -101,11 +102,11 @@ fn restart(dir: &Path) -> Error {
         args = vec!["--data".into(), dir.into()];
     }
     let cause = std::process::Command::new(executable).args(args).exec();
-    Error::new(format!("start again: {cause}"))
+    Error::new(format!("restart this program: {cause}"))
 }
 
 /// Returns an error: without `exec`, restarting is left to the service manager.
 #[cfg(not(unix))]
 fn restart(_: &Path) -> Error {
-    Error::new("it has to be started again")
+    Error::new("this program must be restarted")
 }

@@ -27,10 +27,10 @@ pub fn write_process(out: &mut Exposition, program: &str, started: Wall) {
         ("process_cpu_seconds counter User and system CPU time spent.", cpu_seconds(&stat)),
         ("process_resident_memory_bytes gauge Resident memory.", memory_bytes("VmRSS:")),
         ("process_virtual_memory_bytes gauge Virtual memory.", memory_bytes("VmSize:")),
-        ("process_threads gauge Threads.", number(&status, "Threads:")),
+        ("process_threads gauge Number of threads.", number(&status, "Threads:")),
         ("process_open_fds gauge Open file descriptors.", open),
-        ("process_max_fds gauge Most open file descriptors.", files_max()),
-        ("process_start_time_seconds gauge When the process began, in Unix time.", start_s),
+        ("process_max_fds gauge Maximum number of open file descriptors.", files_max()),
+        ("process_start_time_seconds gauge Start time of the process, in Unix time.", start_s),
     ] {
         if let Some(value) = value {
             out.single(header, value);

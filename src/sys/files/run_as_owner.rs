@@ -55,7 +55,7 @@ impl Deed {
             let _ = stdin.write_all(input);
         }
         let outcome =
-            child.wait_with_output().context(|| "wait for another process".to_string())?;
+            child.wait_with_output().context(|| "wait for the child process".to_string())?;
         let message = String::from_utf8_lossy(&outcome.stderr);
         match (outcome.status.code(), message.trim_end()) {
             (Some(0), _) => Ok(Some(outcome.stdout)),
@@ -139,7 +139,8 @@ impl Owner {
 
     /// Spawns this program with piped standard streams and no controlling terminal.
     fn start(&self, args: &[OsString]) -> Result<Child> {
-        let executable = std::env::current_exe().context(|| "find this program".to_string())?;
+        let executable =
+            std::env::current_exe().context(|| "locate this program's executable".to_string())?;
         let mut command = if has_terminal() {
             let mut setsid = Command::new("setsid");
             setsid.arg(&executable);
@@ -154,7 +155,7 @@ impl Owner {
             let cause = plain(&error.to_string());
             let instead = typed(&format!("sudo -u '#{uid}'"));
             Error::new(format!(
-                "start setsid, which keeps this terminal from user {uid}: {cause}; instead, type: {instead}"
+                "start setsid, which isolates this terminal from user {uid}: {cause}; run this instead: {instead}"
             ))
         })
     }

@@ -25,7 +25,7 @@ pub fn read_token(path: &Path) -> Result<String> {
         return Ok(token);
     }
     Err(Error::new(format!(
-        "token file {}: expected one line of {TOKEN_LEN_MIN} to {TOKEN_LEN_MAX} letters, digits or signs",
+        "token file {}: expected one line of {TOKEN_LEN_MIN} to {TOKEN_LEN_MAX} letters, digits or symbols",
         path.display()
     )))
 }

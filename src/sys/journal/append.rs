@@ -75,7 +75,7 @@ impl OpenSegment {
         if is_own && named.bytes == self.bytes {
             Ok(())
         } else {
-            Err(Error::new(format!("{}: another program changed it", operation())))
+            Err(Error::new(format!("{}: the file was modified by another program", operation())))
         }
     }
 
@@ -214,7 +214,7 @@ impl Appender {
         if self.open.is_none() {
             fresh = Some(self.begin()?);
         }
-        let open = self.open.as_mut().expect("just opened");
+        let open = self.open.as_mut().expect("the segment was opened above");
         let written = (&*open.file).write_all(self.lines.as_bytes());
         written.context(|| format!("write {}", open.path.display()))?;
         open.bytes += self.lines.len() as u64;

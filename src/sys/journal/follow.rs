@@ -62,7 +62,7 @@ impl Follower {
                     }
                 }
                 Ok(Item::End) => {
-                    let mut lock = index.lock().expect("journal index");
+                    let mut lock = index.lock().expect("journal index lock poisoned");
                     if *from == self.next {
                         // A freshly opened segment yielded nothing, so it may have been truncated.
                         lock.shorten(path, self.next - 1);
@@ -135,7 +135,7 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) -> Result<bool> {
-        let mut lock = index.lock().expect("journal index");
+        let mut lock = index.lock().expect("journal index lock poisoned");
         let (path, before, scanner) = loop {
             let Some(segment) = lock.locate(self.epoch, self.next) else {
                 return Ok(false);

@@ -179,8 +179,10 @@ impl Index {
             return Ok(());
         };
         let path = &newest.path;
-        let sync = || disk::sync_file(path).and_then(|()| disk::sync_dir(&self.dir));
-        if trust == SyncTrust::Whole && sync().is_ok() {
+        if trust == SyncTrust::Whole
+            && disk::sync_file(path).is_ok()
+            && disk::sync_dir(&self.dir).is_ok()
+        {
             return Ok(());
         }
         let bytes = read_bounded(path, SEGMENT_BYTES_MAX)?;
@@ -281,9 +283,15 @@ impl Index {
 
     /// Returns the oldest uncompacted segment, excluding the newest segment of the `live` epoch.
     pub fn oldest_whole(&self, live: Option<Epoch>) -> Option<&Segment> {
-        let spare = |e: &EpochIndex| e.segments.len() - usize::from(live == Some(e.epoch));
-        let mut spare = self.epochs().flat_map(|e| &e.segments[..spare(e)]);
-        spare.find(|segment| !segment.base.thinned)
+        for epoch in self.epochs() {
+            let closed = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
+            if let Some(segment) =
+                epoch.segments[..closed].iter().find(|segment| !segment.base.thinned)
+            {
+                return Some(segment);
+            }
+        }
+        None
     }
 
     /// Returns whether uncompacted segments account for more than half of the disk usage.
@@ -367,15 +375,14 @@ fn read_segment(
 ) -> Result<Option<(Segment, Totals)>> {
     let first = from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
-    let metadata = disk::look(path).context(|| format!("look at {}", path.display()))?;
-    let fits = |b: &Base| b.epoch == from_name.epoch && b.last == from_name.last;
-    let base = match scanner.base().filter(fits) {
-        Some(base) => base,
-        None => {
+    let metadata = disk::look(path).context(|| format!("stat {}", path.display()))?;
+    let base = match scanner.base() {
+        Some(base) if base.epoch == from_name.epoch && base.last == from_name.last => base,
+        _ => {
             scanner = Scanner::open(path, first)?;
             if matches!(scanner.item()?, Item::End) {
                 if metadata.bytes > 0 {
-                    warnings.push(format!("{}: nothing in it can be read", path.display()));
+                    warnings.push(format!("{}: no readable records", path.display()));
                 }
                 return Ok(None);
             }
@@ -394,7 +401,7 @@ fn read_segment(
     }
     if scanner.torn {
         warnings.push(format!(
-            "{}: ends within a record; records after number {last} are missing",
+            "{}: ends in the middle of a record; records after number {last} are missing",
             path.display()
         ));
     }

@@ -30,7 +30,8 @@ fn stored(stored: u64) -> Totals {
     Totals { stored, ..Totals::default() }
 }
 
-/// Writes the records up to `last`, each in a write of its own, and keeps an index as the programs do.
+/// Writes the records up to `last`, each in a write of its own, and keeps an index as the programs
+/// do.
 fn append(
     appender: &mut Appender,
     index: &Mutex<Index>,
@@ -473,7 +474,7 @@ fn after_others_shorten_a_file_its_remaining_records_count() {
     let lines = fs::read_to_string(&path).unwrap().matches('\n').count() as u64;
     assert!(append(&mut appender, &index, 10).is_err());
     let (found, notes) = Index::open(dir.path(), Depth::Everything).unwrap();
-    assert!(notes[0].contains("ends within a record"), "{notes:?}");
+    assert!(notes[0].contains("ends in the middle of a record"), "{notes:?}");
     assert_eq!(found.epochs().next().unwrap().last(), lines - 1);
 }
 

@@ -37,7 +37,7 @@ const ENOEXEC: i32 = 8;
 /// Fails if the program cannot be started, exits unsuccessfully or times out.
 pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Path) -> Result<()> {
     let Some((program, args)) = argv.split_first() else {
-        return Err(Error::new("run: no program is named"));
+        return Err(Error::new("run: no program was specified"));
     };
     let operation = || format!("run {}", text::escape(program));
     let deadline = clock::mono().after(timeout);
@@ -45,7 +45,7 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
     match wait(&mut child, deadline).context(operation)? {
         Some(status) if status.success() => Ok(()),
         Some(status) if status.code() == Some(EXIT_NOT_FOUND) => Err(Error::new(format!(
-            "{}: {status}: it calls a program that is missing",
+            "{}: {status}: it calls a program that was not found",
             operation()
         ))),
         Some(status) => Err(Error::new(format!("{}: {status}", operation()))),
@@ -87,12 +87,12 @@ fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
     // A missing interpreter or library is reported as if the program itself were missing.
     if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
         return io::Error::other(
-            "it needs what is missing: a library, or the interpreter in its first line, which must not end with CR LF",
+            "a library or the interpreter in its first line is missing; check also that the line does not end with CR LF",
         );
     }
     if cfg!(unix) && error.raw_os_error() == Some(ENOEXEC) {
         return io::Error::other(
-            "it is for another system, or a script that does not begin with #! in UTF-8 without a mark",
+            "it was built for another system, or is a script that does not begin with #! (save it as UTF-8 without a byte order mark)",
         );
     }
     error

@@ -83,7 +83,7 @@ fn exit_codes_and_signals_are_reported() {
         ("kill -s KILL $$", "run /bin/sh: signal: 9 (SIGKILL)"),
         (
             "no-such-program 2>/dev/null",
-            "run /bin/sh: exit status: 127: it calls a program that is missing",
+            "run /bin/sh: exit status: 127: it calls a program that was not found",
         ),
     ] {
         assert_eq!(outcome_text(shell(&example(), script, &[], LONG)), expected, "{script}");
@@ -135,19 +135,19 @@ fn programs_are_found_by_path_or_by_name() {
         assert_eq!(outcome_text(run(&argv, &example(), LONG, dir)), expected, "{program}");
     }
     let none = run(&[], &example(), LONG, Path::new("/"));
-    assert_eq!(outcome_text(none), "run: no program is named");
+    assert_eq!(outcome_text(none), "run: no program was specified");
 }
 
 #[test]
 fn errors_say_what_a_program_may_lack() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("notify.sh");
-    let needed = "it needs what is missing: a library, or the interpreter in its first line, which must not end with CR LF";
+    let needed = "a library or the interpreter in its first line is missing; check also that the line does not end with CR LF";
     for (text, expected) in [
         ("#!/no/such/bash\n", needed),
         (
             "\u{feff}#!/bin/sh\n",
-            "it is for another system, or a script that does not begin with #! in UTF-8 without a mark",
+            "it was built for another system, or is a script that does not begin with #! (save it as UTF-8 without a byte order mark)",
         ),
         ("#!/bin/sh\r\nexit 0\r\n", needed),
     ] {

@@ -27,7 +27,7 @@ pub fn lock(dir: &Path) -> Result<DirLock> {
         None => {
             let dir = super::shown(dir);
             Err(Error::new(format!(
-                "data directory {dir} is in use by another process: stop it, or give another --data"
+                "data directory {dir} is in use by another process: stop it, or choose another directory with --data"
             )))
         }
     }

@@ -143,17 +143,15 @@ pub enum Holder {
 impl Holder {
     /// Checks that the keys suit this holder, and derives the agent's keys from any master keys.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
-        let invalid =
-            |text: String| Err(Error::new(format!("key file {}: {text}", path.display())));
+        let shown = path.display();
         match (self, keys.first().map(|key| key.agent.as_ref())) {
-            (Holder::Agent, Some(None)) => invalid(
-                "a master key, which never leaves its manager: tcpmon-manager keygen --agent NAME makes the agent's own"
-                    .to_string(),
-            ),
-            (Holder::ManagerOf(name), Some(Some(other))) if name != other => {
-                invalid(format!("the key of agent {other}, not of {name}"))
-            }
-            (Holder::ManagerOf(name), _) => Ok(keys.iter().map(|k| k.of_agent(name)).collect()),
+            (Holder::Agent, Some(None)) => Err(Error::new(format!(
+                "key file {shown}: a master key, which never leaves its manager; create the agent's own key with tcpmon-manager keygen --agent NAME"
+            ))),
+            (Holder::ManagerOf(name), Some(Some(other))) if name != other => Err(Error::new(
+                format!("key file {shown}: the key of agent {other}, not of {name}"),
+            )),
+            (Holder::ManagerOf(name), _) => Ok(keys.iter().map(|key| key.of_agent(name)).collect()),
             _ => Ok(keys),
         }
     }
@@ -201,9 +199,9 @@ impl KeyFile {
             }
             Err(_) if !exists(&self.path) => {
                 state.keys.clear();
-                Some(format!("key file {path} is gone: its keys are no longer valid"))
+                Some(format!("key file {path} was removed: its keys are no longer valid"))
             }
-            Err(error) => Some(format!("{error}; the old keys stay in force")),
+            Err(error) => Some(format!("{error}; the old keys remain valid")),
         };
         let line = if problem == state.problem { None } else { problem.clone() };
         state.problem = problem;

@@ -85,7 +85,7 @@ fn key_files_are_read_again_and_invalid_ones_ignored() {
         chmod(0o640).unwrap();
         let (keys, line) = file.reread();
         assert_eq!(ids(keys), [attic(2), attic(1)]);
-        assert!(line.unwrap().ends_with("the old keys stay in force"));
+        assert!(line.unwrap().ends_with("the old keys remain valid"));
         chmod(0o600).unwrap();
         // A link to itself: it is unknown whether there is a file.
         fs::remove_file(&path).unwrap();

@@ -37,7 +37,7 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// their end times at the cost of space. Readers can keep only 16 series in order.
 pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
-        log::line(format_args!("summarise {}: {error}", segment.path.display()));
+        log::line(format_args!("compact {}: {error}", segment.path.display()));
     });
     let bytes_max = segment.bytes.saturating_mul(SIZE_RATIO_MAX.0) / SIZE_RATIO_MAX.1;
     text.ok().filter(|text| (text.len() as u64) < bytes_max)
@@ -48,11 +48,9 @@ pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<S
 /// missing.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
-        Err(error) if error.is_of_full_disk() => {
-            let shorten = |file: disk::File| file.set_len(text.len() as u64);
-            let shrunk = disk::overwrite(path, text.as_bytes()).and_then(shorten);
-            shrunk.context(|| format!("write {}", path.display()))
-        }
+        Err(error) if error.is_of_full_disk() => disk::overwrite(path, text.as_bytes())
+            .and_then(|file| file.set_len(text.len() as u64))
+            .context(|| format!("write {}", path.display())),
         done => done,
     }
 }
@@ -132,31 +130,24 @@ impl<'u> Compactor<'u> {
             self.flush();
         }
         self.before = span.seq;
-        let stays = self.under_way.iter().any(|part| part.contains(span.seq));
-        let kept = |line| Piece::Line(String::from_utf8_lossy(line).into_owned());
-        match Record::parse(line) {
-            Ok(Record { body: Body::Result(sample), .. }) => {
+        let is_in_flight = self.under_way.iter().any(|part| part.contains(span.seq));
+        match Record::parse(line).map(|record| record.body) {
+            Ok(Body::Result(sample)) => {
                 self.track_failure(&sample);
-                if is_plain(&sample) && !stays {
+                if is_plain(&sample) && !is_in_flight {
                     self.plain(span.seq, &sample);
-                } else {
-                    self.window.kept.push(kept(line));
+                    return;
                 }
             }
-            Ok(record) => {
-                match record.body {
-                    Body::Began { target, .. } | Body::Ended { target, .. } => {
-                        self.window.series_index.remove(&target);
-                    }
-                    Body::Start { .. } => self.window.series_index.clear(),
-                    // Timestamps before and after a clock change are not comparable.
-                    Body::Clock { .. } => self.flush(),
-                    _ => {}
-                }
-                self.window.kept.push(kept(line));
+            Ok(Body::Began { target, .. } | Body::Ended { target, .. }) => {
+                self.window.series_index.remove(&target);
             }
-            Err(_) => self.window.kept.push(kept(line)),
+            Ok(Body::Start { .. }) => self.window.series_index.clear(),
+            // Timestamps before and after a clock change are not comparable.
+            Ok(Body::Clock { .. }) => self.flush(),
+            Ok(_) | Err(_) => {}
         }
+        self.window.kept.push(Piece::Line(String::from_utf8_lossy(line).into_owned()));
     }
 
     /// Tracks consecutive failures, and ends the target's series if necessary.
@@ -188,12 +179,11 @@ impl<'u> Compactor<'u> {
             _ => window.kept.push(Piece::Plain(SeqSpan { first: seq, seq })),
         }
         let target = &sample.target;
-        let index = window.series_index.get(target).copied();
-        let starts_series = |results: &[(Wall, u64)]| {
-            results.len() as u64 == SUMMED_MAX || is_after_pause(results, sample.at)
-        };
-        if index.is_some_and(|index| starts_series(&window.rows[index].1)) {
-            window.series_index.remove(target);
+        if let Some(&index) = window.series_index.get(target) {
+            let results = &window.rows[index].1;
+            if results.len() as u64 == SUMMED_MAX || is_after_pause(results, sample.at) {
+                window.series_index.remove(target);
+            }
         }
         let index = *window.series_index.entry(target.clone()).or_insert_with(|| {
             window.rows.push((target.clone(), Vec::new()));
@@ -240,8 +230,8 @@ impl<'u> Compactor<'u> {
 }
 
 fn is_plain(sample: &Sample) -> bool {
-    let is_usual = sample.tries == 1 && sample.late_us == 0;
-    sample.ok() && is_usual && !sample.is_resent() && sample.tls.is_none()
+    let is_prompt = sample.tries == 1 && sample.late_us == 0;
+    sample.ok() && is_prompt && !sample.is_resent() && sample.tls.is_none()
 }
 
 /// Splits statistics into batches that each fit in one summary line.
