@@ -1,16 +1,18 @@
-//! Pauses between failed tries to reach a peer. Each is twice as long as the one before, up to a
-//! limit.
+//! Exponential backoff with jitter for reconnecting to a peer.
 
 use std::time::Duration;
 
-/// The first and the longest, before the jitter.
-const FIRST: Duration = Duration::from_millis(500);
-const LONGEST: Duration = Duration::from_secs(30);
+/// Delay after the first failure, before jitter.
+const INITIAL_DELAY: Duration = Duration::from_millis(500);
+/// Maximum delay, before jitter.
+const DELAY_MAX: Duration = Duration::from_secs(30);
 
-/// The rest after so many failures in a row, with a jitter of a quarter either way out of `random`,
-/// so that many peers do not come at once.
+/// Returns the delay before the next attempt, given the number of consecutive failures.
+///
+/// `random` adds a jitter of ±25%, so that peers don't all reconnect at the same moment.
 pub fn back_off(failures: u32, random: u64) -> Duration {
-    let base = FIRST.saturating_mul(1 << failures.saturating_sub(1).min(16)).min(LONGEST);
+    let doublings = failures.saturating_sub(1).min(16);
+    let base = INITIAL_DELAY.saturating_mul(1 << doublings).min(DELAY_MAX);
     let jitter = (random % 1001) as u32;
     base * 3 / 4 + base / 2 * jitter / 1000
 }

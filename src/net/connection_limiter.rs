@@ -1,6 +1,7 @@
-//! Gives new connections their places, and closes those that lose theirs: see [`super::connection_slots`].
+//! Limits the number of concurrent incoming connections.
 //!
-//! Always: a flood makes only a few lines in the log.
+//! [`Slots`] decides which connection gets a slot and which is evicted. This module waits for a free
+//! slot and closes evicted connections. Its logging is rate limited, so a flood can't fill the log.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,126 +15,136 @@ use crate::sys::clock;
 use crate::sys::log::LogLimit;
 use crate::sys::threads::lock;
 
-/// Most connections of agents and managers at once that are not authenticated yet, and most more
-/// from addresses that have proved a key before.
-const STRANGERS_MAX: usize = 64;
+/// Maximum number of concurrent unauthenticated links between agents and managers.
+const UNAUTHENTICATED_MAX: usize = 64;
+/// Number of additional slots reserved for addresses that have authenticated with a key before.
 const RESERVED_MAX: usize = 16;
-/// Most threads for them: some wait for a place. Beyond them, connections wait in the kernel.
-pub const THREADS_MAX: usize = STRANGERS_MAX + RESERVED_MAX + 16;
-/// Longest wait for a place.
+/// Maximum number of threads for unauthenticated links, including those that wait for a slot.
+/// Further connections wait in the kernel's backlog.
+pub const THREADS_MAX: usize = UNAUTHENTICATED_MAX + RESERVED_MAX + 16;
+/// Maximum time that a connection waits for a slot.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// How often to look whether others have been idle for long enough.
-const LOOK_EVERY: Duration = Duration::from_millis(25);
-/// Most lines logged in a minute.
+/// How often a waiting connection checks whether another has been idle long enough to be evicted.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// Maximum number of log lines per minute.
 const LINES_MAX: usize = 32;
 
+/// Admits a limited number of connections, evicting idle ones when it is full.
 pub struct ConnectionLimiter {
-    state: Mutex<Visitors>,
-    /// A place may be free.
+    state: Mutex<State>,
+    /// Notified when a slot is released.
     freed: Condvar,
-    say: Box<dyn Fn(String) + Send + Sync>,
+    logger: Box<dyn Fn(String) + Send + Sync>,
 }
 
-struct Visitors {
-    places: Slots,
-    /// Who has which place.
+struct State {
+    slots: Slots,
+    /// The connection in each slot, by slot ID.
     peers: HashMap<u64, (SocketAddr, Weak<TcpStream>)>,
     log: LogLimit,
 }
 
-/// A place, given back when dropped.
+/// A connection's claim on a slot. Dropping it releases the slot.
 pub struct Pass {
-    door: Arc<ConnectionLimiter>,
+    limiter: Arc<ConnectionLimiter>,
     pub peer: SocketAddr,
-    number: u64,
+    slot_id: u64,
 }
 
 impl ConnectionLimiter {
-    /// A door to so many places for everybody, and so many more for those who have proved a key.
+    /// Creates a limiter with `open_max` slots for any peer, and `reserved_max` more for addresses
+    /// that have authenticated before.
     pub fn new(
         open_max: usize,
         reserved_max: usize,
-        say: impl Fn(String) + Send + Sync + 'static,
+        logger: impl Fn(String) + Send + Sync + 'static,
     ) -> Arc<ConnectionLimiter> {
-        let places = Slots::new(open_max, reserved_max);
-        let state = Visitors { places, peers: HashMap::new(), log: LogLimit::default() };
+        let slots = Slots::new(open_max, reserved_max);
+        let state = State { slots, peers: HashMap::new(), log: LogLimit::default() };
         Arc::new(ConnectionLimiter {
             state: Mutex::new(state),
             freed: Condvar::new(),
-            say: Box::new(say),
+            logger: Box::new(logger),
         })
     }
 
-    /// A door for connections between agents and managers.
-    pub fn of_links(say: impl Fn(String) + Send + Sync + 'static) -> Arc<ConnectionLimiter> {
-        ConnectionLimiter::new(STRANGERS_MAX, RESERVED_MAX, say)
+    /// Creates a limiter for links between agents and managers.
+    pub fn of_links(logger: impl Fn(String) + Send + Sync + 'static) -> Arc<ConnectionLimiter> {
+        ConnectionLimiter::new(UNAUTHENTICATED_MAX, RESERVED_MAX, logger)
     }
 
-    /// Gives a new connection a place. It may have to wait for that: if it were refused, whoever
-    /// tries most often would get all places. `None`: it has waited in vain.
+    /// Acquires a slot for a new connection, or returns `None` if none becomes available in time.
+    ///
+    /// This blocks instead of refusing immediately, because otherwise the peer that retries most
+    /// often would get every slot.
     pub fn admit(self: &Arc<Self>, stream: &Arc<TcpStream>, peer: SocketAddr) -> Option<Pass> {
-        let until = clock::mono().after(WAIT_MAX);
+        let deadline = clock::mono().after(WAIT_MAX);
         let mut state = lock(&self.state);
         loop {
             let now = clock::mono();
-            if let Some(given) = state.places.enter(peer.ip(), now) {
-                state.peers.insert(given.number, (peer, Arc::downgrade(stream)));
-                let lost = given.lost.and_then(|lost| state.peers.remove(&lost));
+            if let Some(grant) = state.slots.acquire(peer.ip(), now) {
+                state.peers.insert(grant.id, (peer, Arc::downgrade(stream)));
+                let evicted = grant.evicted.and_then(|id| state.peers.remove(&id));
                 drop(state);
-                lost.into_iter().for_each(|(peer, stream)| self.close(peer, &stream));
-                return Some(Pass { door: Arc::clone(self), peer, number: given.number });
+                if let Some((evicted_peer, evicted_stream)) = evicted {
+                    self.close_evicted(evicted_peer, &evicted_stream);
+                }
+                return Some(Pass { limiter: Arc::clone(self), peer, slot_id: grant.id });
             }
-            if now >= until {
+            if now >= deadline {
                 drop(state);
-                self.log(peer, &" refused: too many others are not authenticated yet");
+                self.log(peer, &" refused: too many unauthenticated connections");
                 return None;
             }
-            state = self.freed.wait_timeout(state, LOOK_EVERY).expect("door").0;
+            state = self.freed.wait_timeout(state, POLL_INTERVAL).expect("limiter lock poisoned").0;
         }
     }
 
-    /// Closes a connection that has lost its place.
-    fn close(&self, peer: SocketAddr, stream: &Weak<TcpStream>) {
-        // One that has ended already needs no end.
-        let _ = stream.upgrade().map(|stream| stream.shutdown(Shutdown::Both));
-        self.log(peer, &" closed: it was not authenticated yet, and others need its place");
+    fn close_evicted(&self, peer: SocketAddr, stream: &Weak<TcpStream>) {
+        if let Some(stream) = stream.upgrade() {
+            // This only fails if the connection is already closed.
+            let _ = stream.shutdown(Shutdown::Both);
+        }
+        self.log(peer, &" closed: too many unauthenticated connections");
     }
 
-    fn log(&self, peer: SocketAddr, what: &dyn fmt::Display) {
-        let line = format!("connection from {peer}{what}");
-        let line = lock(&self.state).log.allow(line, LINES_MAX, clock::mono());
-        line.into_iter().for_each(&self.say);
+    fn log(&self, peer: SocketAddr, suffix: &dyn fmt::Display) {
+        let line = format!("connection from {peer}{suffix}");
+        let allowed = lock(&self.state).log.allow(line, LINES_MAX, clock::mono());
+        allowed.into_iter().for_each(&self.logger);
     }
 }
 
 impl Pass {
-    /// Notes since when we wait for the peer; `None`: the peer waits for us, and keeps its place.
+    /// Records when we started waiting for the peer.
+    ///
+    /// `None` means that the peer is waiting for us, which protects it from eviction.
     pub fn set_idle(&self, since: Option<Mono>) {
-        lock(&self.door.state).places.set_idle(self.number, since);
+        lock(&self.limiter.state).slots.set_idle(self.slot_id, since);
     }
 
-    /// The peer is authenticated. If it has proved a key, strangers can't keep it out from now on.
+    /// Lets the peer's address use the reserved slots from now on, if it authenticated with a key.
     pub fn proved(&self, has_key: bool) {
         if has_key {
-            lock(&self.door.state).places.trust(self.peer.ip());
+            lock(&self.limiter.state).slots.trust(self.peer.ip());
         }
     }
 
-    /// The peer was not authenticated: logs why, unless it has lost its place.
-    pub fn failed(self, why: &dyn fmt::Display) {
-        if lock(&self.door.state).places.has(self.number) {
-            self.door.log(self.peer, &format_args!(": {why}"));
+    /// Logs why authentication failed, unless the connection was evicted, which is already logged.
+    pub fn failed(self, reason: &dyn fmt::Display) {
+        if lock(&self.limiter.state).slots.is_held(self.slot_id) {
+            self.limiter.log(self.peer, &format_args!(": {reason}"));
         }
     }
 }
 
 impl Drop for Pass {
     fn drop(&mut self) {
-        let mut state = lock(&self.door.state);
-        state.places.leave(self.number);
-        state.peers.remove(&self.number);
+        let mut state = lock(&self.limiter.state);
+        state.slots.release(self.slot_id);
+        state.peers.remove(&self.slot_id);
         drop(state);
-        self.door.freed.notify_all();
+        self.limiter.freed.notify_all();
     }
 }
 
@@ -146,13 +157,13 @@ mod tests {
 
     #[test]
     fn who_loses_a_place_is_disconnected_and_a_flood_logs_only_a_few_lines() {
-        let (say, lines) = mpsc::channel();
-        let door = ConnectionLimiter::new(2, 0, move |line| say.send(line).unwrap());
+        let (logger, lines) = mpsc::channel();
+        let limiter = ConnectionLimiter::new(2, 0, move |line| logger.send(line).unwrap());
         let from = |ip: &str| SocketAddr::new(ip.parse().unwrap(), 7);
         let enter = |ip: &str| {
             let (ours, theirs) = listen::pair().unwrap();
             let ours = Arc::new(ours);
-            (door.admit(&ours, from(ip)), ours, theirs)
+            (limiter.admit(&ours, from(ip)), ours, theirs)
         };
         let (mut first, second) = (enter("10.0.0.1"), enter("10.0.0.1"));
         let third = enter("10.0.0.2");
@@ -167,6 +178,6 @@ mod tests {
         }
         assert_eq!(lines.try_iter().count(), LINES_MAX - 1);
         drop(third);
-        assert!(lock(&door.state).peers.is_empty());
+        assert!(lock(&limiter.state).peers.is_empty());
     }
 }

@@ -1,8 +1,11 @@
-//! Decides who gets one of a limited number of places. When all are taken, the address with the
-//! most idle ones loses the oldest of them to a newcomer.
+//! Fair allocation of a limited number of connection slots.
 //!
-//! Pure. Always: an address loses no place to one that has more idle ones. Who has proved a key has
-//! places that strangers can't take.
+//! When all slots are taken, the source address with the most idle connections loses its oldest one
+//! to the new connection. An address never loses a slot to an address with more idle connections, so
+//! a flood from one host can't lock out the others. Addresses that have authenticated with a key can
+//! also use a pool of reserved slots.
+//!
+//! This module does no I/O.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
@@ -11,76 +14,76 @@ use std::time::Duration;
 
 use crate::model::Mono;
 
-/// Most addresses remembered from which a key was proved: those of a large fleet.
+/// Maximum number of trusted addresses that are remembered. This is enough for a large fleet.
 const TRUSTED_MAX: usize = 1000;
-/// A place is idle for so long before a newcomer with as many gets it: a distant peer has answered by
-/// then.
+/// How long a connection must be idle before an address with about as many idle connections can
+/// evict it. Even a distant peer responds within this time.
 const GRACE: Duration = Duration::from_secs(1);
 
+/// The slots that are in use, and the addresses that may use the reserved ones.
 #[derive(Debug)]
 pub struct Slots {
-    /// Most places for everybody, and most more for trusted addresses.
+    /// Number of slots available to any address.
     open_max: usize,
+    /// Number of additional slots for trusted addresses.
     reserved_max: usize,
     taken: Vec<Slot>,
-    /// Addresses from which a key was proved, the latest last.
+    /// Addresses that have authenticated with a key, least recent first.
     trusted: VecDeque<IpAddr>,
-    last: u64,
+    last_id: u64,
 }
 
 #[derive(Debug)]
 struct Slot {
-    number: u64,
+    id: u64,
     source: IpAddr,
     is_reserved: bool,
-    /// `None` while the peer waits for us, not we for the peer.
+    /// When we started waiting for the peer, or `None` while the peer is waiting for us.
     idle_since: Option<Mono>,
 }
 
+/// A newly acquired slot.
 #[derive(Debug, PartialEq, Eq)]
 pub struct GivenSlot {
-    pub number: u64,
-    /// The place that was taken away for it.
-    pub lost: Option<u64>,
+    pub id: u64,
+    /// The ID of the slot that was evicted to free this one, if any.
+    pub evicted: Option<u64>,
 }
 
 impl Slots {
     pub fn new(open_max: usize, reserved_max: usize) -> Slots {
-        let (taken, trusted) = (Vec::new(), VecDeque::new());
-        Slots { open_max, reserved_max, taken, trusted, last: 0 }
+        Slots { open_max, reserved_max, taken: Vec::new(), trusted: VecDeque::new(), last_id: 0 }
     }
 
-    /// Gives a newcomer a place, which is idle at first. `None`: there is none for it now.
-    pub fn enter(&mut self, peer: IpAddr, now: Mono) -> Option<GivenSlot> {
+    /// Acquires a slot, which starts out idle. Returns `None` if none is free or can be evicted.
+    pub fn acquire(&mut self, peer: IpAddr, now: Mono) -> Option<GivenSlot> {
         let source = source(peer);
-        let is_trusted = self.trusted.contains(&source);
-        let kinds = [true, false].into_iter().filter(|is_reserved| is_trusted || !is_reserved);
-        let room = |is_reserved| Some((is_reserved, self.room(is_reserved, source, now)?));
-        let (is_reserved, lost) = kinds.into_iter().find_map(room)?;
-        lost.into_iter().for_each(|lost| self.leave(lost));
-        self.last += 1;
-        let (number, idle_since) = (self.last, Some(now));
-        self.taken.push(Slot { number, source, is_reserved, idle_since });
-        Some(GivenSlot { number, lost })
+        if self.trusted.contains(&source) {
+            if let Some(grant) = self.acquire_from_pool(true, source, now) {
+                return Some(grant);
+            }
+        }
+        self.acquire_from_pool(false, source, now)
     }
 
-    /// Gives a place back. One that is gone is ignored, here and below.
-    pub fn leave(&mut self, number: u64) {
-        self.taken.retain(|place| place.number != number);
+    /// Releases a slot. Does nothing if the slot was evicted.
+    pub fn release(&mut self, id: u64) {
+        self.taken.retain(|slot| slot.id != id);
     }
 
-    /// Notes since when a place is idle; `None`: it is not.
-    pub fn set_idle(&mut self, number: u64, since: Option<Mono>) {
-        let place = self.taken.iter_mut().find(|place| place.number == number);
-        place.into_iter().for_each(|place| place.idle_since = since);
+    /// Records when a slot became idle, or marks it busy if `since` is `None`.
+    pub fn set_idle(&mut self, id: u64, since: Option<Mono>) {
+        if let Some(slot) = self.taken.iter_mut().find(|slot| slot.id == id) {
+            slot.idle_since = since;
+        }
     }
 
-    /// Whether the place was not taken away.
-    pub fn has(&self, number: u64) -> bool {
-        self.taken.iter().any(|place| place.number == number)
+    /// Returns whether a slot has been neither released nor evicted.
+    pub fn is_held(&self, id: u64) -> bool {
+        self.taken.iter().any(|slot| slot.id == id)
     }
 
-    /// Notes that somebody has proved a key from this address.
+    /// Records that a peer at this address has authenticated with a key.
     pub fn trust(&mut self, peer: IpAddr) {
         let source = source(peer);
         self.trusted.retain(|known| *known != source);
@@ -90,30 +93,49 @@ impl Slots {
         }
     }
 
-    /// Whether there is room for a newcomer, and which place has to be taken away for it.
-    fn room(&self, is_reserved: bool, newcomer: IpAddr, now: Mono) -> Option<Option<u64>> {
-        let taken = self.taken.iter().filter(|place| place.is_reserved == is_reserved);
-        let max = if is_reserved { self.reserved_max } else { self.open_max };
-        if taken.clone().count() < max {
-            return Some(None);
+    /// Acquires a slot from either the reserved or the open pool.
+    fn acquire_from_pool(
+        &mut self,
+        is_reserved: bool,
+        source: IpAddr,
+        now: Mono,
+    ) -> Option<GivenSlot> {
+        let capacity = if is_reserved { self.reserved_max } else { self.open_max };
+        let in_use = self.taken.iter().filter(|slot| slot.is_reserved == is_reserved).count();
+        let mut evicted = None;
+        if in_use >= capacity {
+            let victim = self.choose_victim(is_reserved, source, now)?;
+            self.release(victim);
+            evicted = Some(victim);
         }
-        let idle = taken.filter_map(|place| Some((place, place.idle_since?)));
-        let mut counts = HashMap::from([(newcomer, 0)]);
-        idle.clone().for_each(|(place, _)| *counts.entry(place.source).or_default() += 1);
-        let own = counts[&newcomer];
-        let may_go = |(place, since): &(&Slot, Mono)| {
-            let theirs = counts[&place.source];
-            theirs > own + 1 || theirs >= own && now.since(*since) >= GRACE
-        };
-        let order = |(place, since): &(&Slot, Mono)| {
-            (counts[&place.source], Reverse((*since, place.number)))
-        };
-        idle.filter(may_go).max_by_key(order).map(|(place, _)| Some(place.number))
+
+        self.last_id += 1;
+        self.taken.push(Slot { id: self.last_id, source, is_reserved, idle_since: Some(now) });
+        Some(GivenSlot { id: self.last_id, evicted })
+    }
+
+    /// Returns the ID of the slot that `newcomer` may evict from a full pool, if there is one.
+    fn choose_victim(&self, is_reserved: bool, newcomer: IpAddr, now: Mono) -> Option<u64> {
+        let pool = self.taken.iter().filter(|slot| slot.is_reserved == is_reserved);
+        let idle = pool.filter_map(|slot| Some((slot, slot.idle_since?)));
+        let mut idle_counts = HashMap::from([(newcomer, 0)]);
+        for (slot, _) in idle.clone() {
+            *idle_counts.entry(slot.source).or_default() += 1;
+        }
+
+        let newcomer_count = idle_counts[&newcomer];
+        let evictable = idle.filter(|(slot, since)| {
+            let count = idle_counts[&slot.source];
+            count > newcomer_count + 1 || (count >= newcomer_count && now.since(*since) >= GRACE)
+        });
+        let (victim, _) = evictable
+            .max_by_key(|(slot, since)| (idle_counts[&slot.source], Reverse((*since, slot.id))))?;
+        Some(victim.id)
     }
 }
 
-/// What counts as one address: of an IPv6 address its /64, as a host picks the other half as it
-/// likes (RFC 4291, section 2.5.1).
+/// Returns the address under which a peer is counted. For IPv6 this is the /64 prefix, because a
+/// host can choose its interface identifier freely (RFC 4291, section 2.5.1).
 fn source(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() & (u128::MAX << 64)).into(),
@@ -131,25 +153,25 @@ mod tests {
         text.parse().unwrap()
     }
 
-    /// Six places, taken in this order: the letter of an address, in upper case if it is busy.
-    fn six(taken: &str) -> Slots {
-        let mut places = Slots::new(6, 0);
+    /// Fills six slots in order. Each letter stands for an address; upper case marks a busy slot.
+    fn six_slots(taken: &str) -> Slots {
+        let mut slots = Slots::new(6, 0);
         for letter in taken.chars() {
-            let given = places.enter(of(letter), Mono(0)).unwrap();
+            let given = slots.acquire(address_of(letter), Mono(0)).unwrap();
             if letter.is_uppercase() {
-                places.set_idle(given.number, None);
+                slots.set_idle(given.id, None);
             }
         }
-        places
+        slots
     }
 
-    fn of(letter: char) -> IpAddr {
+    fn address_of(letter: char) -> IpAddr {
         IpAddr::from([10, 0, 0, letter.to_ascii_lowercase() as u8])
     }
 
     #[test]
     fn the_address_with_the_most_idle_places_loses_its_oldest() {
-        // The newcomer's address; then the place that it gets at once, and after a while. 0: none.
+        // The slot that the newcomer evicts immediately and after the grace period (0 for none).
         for (taken, newcomer, at_once, later) in [
             ("baaaaa", 'c', 2, 2),
             ("baaaaa", 'b', 2, 2),
@@ -165,47 +187,56 @@ mod tests {
             ("AAAAAA", 'b', 0, 0),
         ] {
             for (now, expected) in [(Mono(0), at_once), (LATER, later)] {
-                let lost = six(taken).enter(of(newcomer), now).and_then(|given| given.lost);
-                assert_eq!(lost.unwrap_or(0), expected, "{taken} {newcomer} {now:?}");
+                let evicted = six_slots(taken)
+                    .acquire(address_of(newcomer), now)
+                    .and_then(|given| given.evicted);
+                assert_eq!(evicted.unwrap_or(0), expected, "{taken} {newcomer} {now:?}");
             }
         }
     }
 
     #[test]
     fn a_place_that_was_taken_away_or_given_back_is_free_for_others() {
-        let mut places = six("aaaaaa");
-        assert_eq!(places.enter(of('b'), Mono(0)), Some(GivenSlot { number: 7, lost: Some(1) }));
-        assert!(!places.has(1) && places.has(2));
-        places.leave(2);
-        assert_eq!(places.enter(of('a'), Mono(0)), Some(GivenSlot { number: 8, lost: None }));
-        assert_eq!(places.enter(of('a'), Mono(0)), None);
+        let mut slots = six_slots("aaaaaa");
+        assert_eq!(
+            slots.acquire(address_of('b'), Mono(0)),
+            Some(GivenSlot { id: 7, evicted: Some(1) })
+        );
+        assert!(!slots.is_held(1) && slots.is_held(2));
+        slots.release(2);
+        assert_eq!(
+            slots.acquire(address_of('a'), Mono(0)),
+            Some(GivenSlot { id: 8, evicted: None })
+        );
+        assert_eq!(slots.acquire(address_of('a'), Mono(0)), None);
     }
 
     #[test]
     fn strangers_cannot_take_the_places_of_trusted_addresses() {
-        let mut places = Slots::new(2, 2);
-        places.trust(of('a'));
-        let mut enter = |letter, now| places.enter(of(letter), now).map(|given| given.lost);
-        assert_eq!([enter('x', Mono(0)), enter('y', Mono(0))], [Some(None); 2]);
-        assert_eq!([enter('a', Mono(0)), enter('a', Mono(0))], [Some(None); 2]);
+        let mut slots = Slots::new(2, 2);
+        slots.trust(address_of('a'));
+        let mut acquire =
+            |letter, now| slots.acquire(address_of(letter), now).map(|given| given.evicted);
+        assert_eq!([acquire('x', Mono(0)), acquire('y', Mono(0))], [Some(None); 2]);
+        assert_eq!([acquire('a', Mono(0)), acquire('a', Mono(0))], [Some(None); 2]);
         // Strangers only get places of strangers.
-        assert_eq!([enter('z', LATER), enter('x', LATER)], [Some(Some(1)), Some(Some(2))]);
+        assert_eq!([acquire('z', LATER), acquire('x', LATER)], [Some(Some(1)), Some(Some(2))]);
         // So do trusted ones, when their own are taken and not idle for long.
-        assert_eq!(enter('a', Mono(0)), None);
-        assert_eq!(enter('a', LATER), Some(Some(3)));
+        assert_eq!(acquire('a', Mono(0)), None);
+        assert_eq!(acquire('a', LATER), Some(Some(3)));
     }
 
     #[test]
     fn the_latest_trusted_addresses_are_remembered() {
-        let mut places = Slots::new(0, 1);
+        let mut slots = Slots::new(0, 1);
         let address = |n: usize| IpAddr::from((n as u32).to_be_bytes());
-        places.trust(address(0));
-        (1..TRUSTED_MAX).for_each(|n| places.trust(address(n)));
-        places.trust(address(0));
-        places.trust(address(TRUSTED_MAX));
-        assert_eq!(places.trusted.len(), TRUSTED_MAX);
-        assert!(places.enter(address(1), LATER).is_none());
-        assert!(places.enter(address(0), LATER).is_some());
+        slots.trust(address(0));
+        (1..TRUSTED_MAX).for_each(|n| slots.trust(address(n)));
+        slots.trust(address(0));
+        slots.trust(address(TRUSTED_MAX));
+        assert_eq!(slots.trusted.len(), TRUSTED_MAX);
+        assert!(slots.acquire(address(1), LATER).is_none());
+        assert!(slots.acquire(address(0), LATER).is_some());
     }
 
     #[test]

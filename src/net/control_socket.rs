@@ -1,8 +1,11 @@
-//! The control socket: `control` in the data directory, for commands to a running program by its
-//! owner. A command is a line, and so is the answer. Errors begin with `error: `.
+//! The control socket, through which a program's owner sends it commands while it runs.
 //!
-//! On Unix it is a socket with mode 0600. If the directory can't hold one, as on FAT, it is a file that says
-//! where the socket is. Elsewhere it is a file with a port on loopback and a token.
+//! The socket is named `control` and lives in the data directory. Requests and responses are one
+//! line each, and error responses start with `error: `.
+//!
+//! On Unix it is a Unix domain socket with mode 0600. If the directory can't hold a socket (on FAT,
+//! for example), `control` is a regular file that contains the socket's path. On other systems it is
+//! a file that contains a loopback port and an access token.
 
 use std::io::{self, Write};
 use std::net::TcpStream;
@@ -23,110 +26,114 @@ use self::loopback as system;
 #[cfg(unix)]
 use self::socket as system;
 
-/// Longest wait for either side, and for an answer that may take long.
-const SCRIPT_TIMEOUT: Duration = Duration::from_secs(5);
-const ANSWER_MAX: Duration = Duration::from_secs(600);
-/// Longest request, in bytes.
-const LINE_BYTES_MAX: usize = 64 * 1024;
-/// Longest answer, in bytes: a large fleet.
-const ANSWER_BYTES_MAX: usize = 32 << 20;
-/// Rest after a failed accept.
-const BACK_OFF: Duration = Duration::from_millis(100);
-const ERROR: &str = "error: ";
+/// Timeout for ordinary reads and writes, on both the client and the server.
+const IO_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for the response to a long-running request.
+const SLOW_RESPONSE_TIMEOUT: Duration = Duration::from_secs(600);
+const REQUEST_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of a response. The status of a large fleet must fit.
+const RESPONSE_BYTES_MAX: usize = 32 << 20;
+/// Delay after a failed `accept`.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const ERROR_PREFIX: &str = "error: ";
 
-/// Answers every request for `dir`, up to `at_once` together. The caller holds the directory's lock, so a socket
-/// that is there already was left by a program that has ended.
+/// Serves the control socket of `dir` on `thread_count` background threads.
+///
+/// The caller must hold the directory's lock. An existing socket is therefore stale, and is replaced.
 pub fn serve(
     dir: &Path,
-    at_once: usize,
+    thread_count: usize,
     answer: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
 ) -> Result<()> {
-    serve_on(system::listen(&dir.join(CONTROL))?, at_once, answer)
+    serve_on(system::listen(&dir.join(CONTROL))?, thread_count, answer)
 }
 
-/// Asks the program that runs on a directory; `None` when none listens. Errors: it answers with an error or
-/// not at all, or another user runs it.
-pub const ASK: Deed = Deed("@ask", |dir, request| ask(dir, request, SCRIPT_TIMEOUT));
-/// The same for what may take long.
-pub const AWAIT: Deed = Deed("@await", |dir, request| ask(dir, request, ANSWER_MAX));
+/// Sends a request to the program that is running in a directory, and returns its response, or
+/// `None` if no program is listening.
+///
+/// Fails if the program returns an error, doesn't respond, or belongs to another user.
+pub const ASK: Deed = Deed("@ask", |dir, request| ask(dir, request, IO_TIMEOUT));
+/// Like [`ASK`], but with a timeout suitable for long-running requests.
+pub const AWAIT: Deed = Deed("@await", |dir, request| ask(dir, request, SLOW_RESPONSE_TIMEOUT));
 
-fn ask(dir: &Path, request: &[u8], patience: Duration) -> Result<Option<Vec<u8>>> {
-    let (path, request) = (&dir.join(CONTROL), String::from_utf8_lossy(request));
-    let answer = ask_on(path, system::connect(path, patience), &request)?;
-    Ok(answer.map(String::into_bytes))
+fn ask(dir: &Path, request: &[u8], read_timeout: Duration) -> Result<Option<Vec<u8>>> {
+    let path = dir.join(CONTROL);
+    let request = String::from_utf8_lossy(request);
+    let response = exchange(&path, system::connect(&path, read_timeout), &request)?;
+    Ok(response.map(String::into_bytes))
 }
 
-/// Answers the connections that `accept` gives, if they show the token. Its threads start now: later, the system
-/// may have none left.
+/// Serves the connections that `accept` returns. Requests must start with `token`.
+///
+/// All threads are spawned up front, so that commands still work if the system runs out of threads.
 fn serve_on(
     (accept, token): (impl Fn() -> io::Result<TcpStream> + Send + Sync + 'static, String),
-    at_once: usize,
+    thread_count: usize,
     answer: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
 ) -> Result<()> {
     let shared = Arc::new((accept, token, answer));
-    for _ in 0..at_once {
+    for _ in 0..thread_count {
         let shared = Arc::clone(&shared);
-        let work = move || {
+        threads::start("control", STACK_BYTES, move || {
             let (accept, token, answer) = &*shared;
             loop {
                 match accept() {
-                    // The peer may be gone.
-                    Ok(stream) => drop(converse(stream, token, answer)),
-                    Err(_) => clock::sleep(BACK_OFF),
+                    // An error only means that the client has disconnected.
+                    Ok(stream) => drop(handle_connection(stream, token, answer)),
+                    Err(_) => clock::sleep(ACCEPT_RETRY_DELAY),
                 }
             }
-        };
-        threads::start("control", STACK_BYTES, work)?;
+        })?;
     }
     Ok(())
 }
 
-/// One request and its answer; without the token there is none.
-fn converse(
+/// Reads one request and writes the response. A request without the token gets no response.
+fn handle_connection(
     mut stream: TcpStream,
     token: &str,
     answer: &impl Fn(&str) -> Result<String>,
 ) -> io::Result<()> {
-    let mut reader = LineReader::new(&mut stream, LINE_BYTES_MAX);
+    let mut reader = LineReader::new(&mut stream, REQUEST_BYTES_MAX);
     let Ok(LineEnd::Whole) = reader.step() else {
         return Ok(());
     };
     let line = String::from_utf8_lossy(reader.line()).into_owned();
-    let (shown, request) = line.split_at_checked(token.len()).unwrap_or_default();
-    if !same(shown.as_bytes(), token.as_bytes()) {
+    let (presented, request) = line.split_at_checked(token.len()).unwrap_or_default();
+    if !same(presented.as_bytes(), token.as_bytes()) {
         return Ok(());
     }
     let reply = match answer(request) {
         Ok(text) => json::quote(&text),
-        Err(error) => format!("{ERROR}{error}"),
+        Err(error) => format!("{ERROR_PREFIX}{error}"),
     };
     stream.write_all(format!("{reply}\n").as_bytes())
 }
 
-fn ask_on(
+fn exchange(
     path: &Path,
     connected: io::Result<Option<(TcpStream, String)>>,
     request: &str,
 ) -> Result<Option<String>> {
-    let doing = || format!("connect to {}", path.display());
-    let Some((mut stream, token)) = connected.context(doing)? else {
+    let operation = || format!("connect to {}", path.display());
+    let Some((mut stream, token)) = connected.context(operation)? else {
         return Ok(None);
     };
-    stream.write_all(format!("{token}{request}\n").as_bytes()).context(doing)?;
-    let mut reader = LineReader::new(stream, ANSWER_BYTES_MAX);
-    if reader.step().context(doing)? != LineEnd::Whole {
-        return Err(Error::new(format!("{}: no answer", doing())));
+    stream.write_all(format!("{token}{request}\n").as_bytes()).context(operation)?;
+    let mut reader = LineReader::new(stream, RESPONSE_BYTES_MAX);
+    if reader.step().context(operation)? != LineEnd::Whole {
+        return Err(Error::new(format!("{}: no answer", operation())));
     }
-    if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR) {
+    if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR_PREFIX) {
         return Err(Error::new(error));
     }
-    let text = json::parse(reader.line()).context(doing)?;
+    let text = json::parse(reader.line()).context(operation)?;
     String::read(&text).map(Some).map_err(Error::new)
 }
 
-fn patient(stream: TcpStream, patience: Duration) -> io::Result<TcpStream> {
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(SCRIPT_TIMEOUT))?;
+fn with_timeouts(stream: TcpStream, read_timeout: Duration) -> io::Result<TcpStream> {
+    stream.set_read_timeout(Some(read_timeout))?;
+    stream.set_write_timeout(Some(IO_TIMEOUT))?;
     Ok(stream)
 }
 
@@ -142,50 +149,55 @@ mod socket {
     use crate::sys::files::TempDir;
 
     pub fn listen(path: &Path) -> Result<(impl Fn() -> io::Result<TcpStream> + use<>, String)> {
-        let doing = || format!("listen on {}", path.display());
+        let operation = || format!("listen on {}", path.display());
         files::remove(path)?;
-        let (mut bound, mut place, mut private) = (UnixListener::bind(path), path.into(), None);
+        let mut bound = UnixListener::bind(path);
+        let mut socket_path = path.to_path_buf();
+        let mut fallback_dir = None;
         if bound.is_err() {
             let dir = TempDir::new("tcpmon-control-")?;
-            place = dir.path.join(CONTROL);
-            // The lock keeps others from removing the directory.
-            private = Some((files::lock(&dir.path)?, dir));
-            bound = UnixListener::bind(&place);
-            files::replace(path, place.as_os_str().as_encoded_bytes())?;
+            socket_path = dir.path.join(CONTROL);
+            // The lock prevents other processes from cleaning up the directory.
+            fallback_dir = Some((files::lock(&dir.path)?, dir));
+            bound = UnixListener::bind(&socket_path);
+            files::replace(path, socket_path.as_os_str().as_encoded_bytes())?;
         }
-        let listener = bound.context(doing)?;
-        fs::set_permissions(&place, Permissions::from_mode(0o600)).context(doing)?;
+        let listener = bound.context(operation)?;
+        fs::set_permissions(&socket_path, Permissions::from_mode(0o600)).context(operation)?;
+
         let accept = move || {
-            let _in_use = &private;
+            // Capture the directory and its lock, so that they live as long as the listener.
+            let _in_use = &fallback_dir;
             listener
                 .accept()
-                .and_then(|(stream, _)| patient(OwnedFd::from(stream).into(), SCRIPT_TIMEOUT))
+                .and_then(|(stream, _)| with_timeouts(OwnedFd::from(stream).into(), IO_TIMEOUT))
         };
         Ok((accept, String::new()))
     }
 
-    pub fn connect(path: &Path, patience: Duration) -> io::Result<Option<(TcpStream, String)>> {
-        let is_none = |error: &io::Error| {
-            matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)
-        };
+    pub fn connect(path: &Path, read_timeout: Duration) -> io::Result<Option<(TcpStream, String)>> {
         let connected = fs::symlink_metadata(path).and_then(|found| {
-            let place = if found.is_file() { place_in(path)? } else { path.into() };
-            patient(OwnedFd::from(UnixStream::connect(place)?).into(), patience)
+            let socket_path = if found.is_file() { read_socket_path(path)? } else { path.into() };
+            with_timeouts(OwnedFd::from(UnixStream::connect(socket_path)?).into(), read_timeout)
         });
         match connected {
-            // There is none, or it has ended.
-            Err(error) if is_none(&error) => Ok(None),
+            Err(error) if is_not_running(&error) => Ok(None),
             stream => Ok(Some((stream?, String::new()))),
         }
     }
 
-    /// Where the socket is, as a file says that [`listen`] has made.
-    fn place_in(path: &Path) -> io::Result<PathBuf> {
-        let place = PathBuf::from(fs::read_to_string(path)?);
-        if place.exists() && !files::is_trusted(&place) {
+    /// Returns whether a connect error means that the program never started or has exited.
+    fn is_not_running(error: &io::Error) -> bool {
+        matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)
+    }
+
+    /// Reads the socket's path from the regular file that [`listen`] writes as a fallback.
+    fn read_socket_path(path: &Path) -> io::Result<PathBuf> {
+        let socket_path = PathBuf::from(fs::read_to_string(path)?);
+        if socket_path.exists() && !files::is_trusted(&socket_path) {
             return Err(io::Error::other("the manager is another user's: use that user's account"));
         }
-        Ok(place)
+        Ok(socket_path)
     }
 }
 
@@ -195,35 +207,39 @@ mod loopback {
 
     use super::*;
 
-    /// Largest file of a port and a token, in bytes.
+    /// Maximum size of the file that holds the port and the token.
     const FILE_BYTES_MAX: usize = 256;
 
     pub fn listen(path: &Path) -> Result<(impl Fn() -> io::Result<TcpStream> + use<>, String)> {
-        let doing = || format!("listen for {}", path.display());
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(doing)?;
-        let port = listener.local_addr().context(doing)?.port();
+        let operation = || format!("listen for {}", path.display());
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(operation)?;
+        let port = listener.local_addr().context(operation)?.port();
         let token: String = files::secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
         files::replace(path, format!("{port} {token}\n").as_bytes())?;
         let accept =
-            move || listener.accept().and_then(|(stream, _)| patient(stream, SCRIPT_TIMEOUT));
+            move || listener.accept().and_then(|(stream, _)| with_timeouts(stream, IO_TIMEOUT));
         Ok((accept, format!("{token} ")))
     }
 
-    pub fn connect(path: &Path, patience: Duration) -> io::Result<Option<(TcpStream, String)>> {
+    pub fn connect(path: &Path, read_timeout: Duration) -> io::Result<Option<(TcpStream, String)>> {
         if !files::exists(path) {
             return Ok(None);
         }
         let text = files::read_bounded(path, FILE_BYTES_MAX).unwrap_or_default();
         let text = String::from_utf8(text).unwrap_or_default();
-        let told = text.trim_end().split_once(' ');
-        let told = told.and_then(|(port, token)| Some((port.parse().ok()?, token)));
-        let (port, token) = told.ok_or_else(|| io::Error::other("not a port and a token"))?;
+        let (port, token) = parse_port_and_token(&text)
+            .ok_or_else(|| io::Error::other("not a port and a token"))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        match TcpStream::connect_timeout(&addr, SCRIPT_TIMEOUT) {
-            // It has ended.
+        match TcpStream::connect_timeout(&addr, IO_TIMEOUT) {
+            // The program has exited.
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => Ok(None),
-            stream => Ok(Some((patient(stream?, patience)?, format!("{token} ")))),
+            stream => Ok(Some((with_timeouts(stream?, read_timeout)?, format!("{token} ")))),
         }
+    }
+
+    fn parse_port_and_token(text: &str) -> Option<(u16, &str)> {
+        let (port, token) = text.trim_end().split_once(' ')?;
+        Some((port.parse().ok()?, token))
     }
 }
 
@@ -242,8 +258,8 @@ mod tests {
         serve(&deep, 1, |request| Ok(format!("{request} is it"))).unwrap();
         assert_eq!(ASK.on(&deep, b"who"), Ok(Some(b"who is it".to_vec())));
         // Others may be able to read that directory, so the file holds no secret.
-        let place = std::fs::read_to_string(deep.join(CONTROL)).unwrap();
-        let private = std::fs::metadata(Path::new(&place).parent().unwrap()).unwrap();
+        let socket_path = std::fs::read_to_string(deep.join(CONTROL)).unwrap();
+        let private = std::fs::metadata(Path::new(&socket_path).parent().unwrap()).unwrap();
         assert_eq!(std::os::unix::fs::PermissionsExt::mode(&private.permissions()) & 0o077, 0);
     }
 
@@ -252,8 +268,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(CONTROL);
         let answer = || {
-            let connected = loopback::connect(&path, SCRIPT_TIMEOUT);
-            ask_on(&path, connected, "the status").map_err(|error| error.to_string())
+            let connected = loopback::connect(&path, IO_TIMEOUT);
+            exchange(&path, connected, "the status").map_err(|error| error.to_string())
         };
         assert_eq!(answer(), Ok(None));
         let listening = loopback::listen(&path).unwrap();

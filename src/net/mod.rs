@@ -1,5 +1,5 @@
-//! TCP with deadlines: lines with a limit, connecting, name resolution, accepting connections,
-//! pauses between tries, and who gets a place.
+//! Networking: name resolution, connecting and listening with deadlines and connection limits, and
+//! the protocols on top (TLS, HTTP and the link between agent and manager).
 
 pub mod backoff;
 pub(crate) mod connection;

@@ -1,4 +1,4 @@
-//! A connection whose every read and write ends at a deadline, which is set before it.
+//! A TCP stream whose reads and writes are bounded by a deadline.
 
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Shutdown, TcpStream};
@@ -8,15 +8,17 @@ use std::time::Duration;
 use crate::model::Mono;
 use crate::sys::clock;
 
-/// Longest wait for the other side after the last byte was sent, and most reads meanwhile.
-const FINISH_WITHIN: Duration = Duration::from_millis(100);
+/// How long [`TimedStream::finish`] waits for the peer to close.
+const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
+/// Limits how many reads [`TimedStream::finish`] spends on discarding input.
 const FINISH_READS_MAX: u32 = 64;
 
+/// A TCP stream whose reads and writes fail with `TimedOut` once `deadline` has passed.
 #[derive(Debug)]
 pub struct TimedStream {
     stream: Arc<TcpStream>,
     pub deadline: Mono,
-    /// When the last byte came: any byte counts as life.
+    /// When the last byte was received. Any byte shows that the peer is alive.
     pub heard: Mono,
 }
 
@@ -29,39 +31,45 @@ impl TimedStream {
         self.stream.peer_addr().ok().map(|addr| addr.ip())
     }
 
-    /// Another handle to the connection, which knows nothing of the deadline.
+    /// Returns another handle to the socket. The deadline does not apply to it.
     pub fn handle(&self) -> io::Result<TcpStream> {
         self.stream.try_clone()
     }
 
-    /// Says that nothing more will be sent.
+    /// Shuts down the write half of the connection.
     pub fn end_writing(&self) -> io::Result<()> {
         self.stream.shutdown(Shutdown::Write)
     }
 
-    /// Closes properly: says that nothing more will be sent, waits a moment for the other side, and
-    /// closes. Otherwise what was sent may get lost.
+    /// Shuts down the write half, drains input briefly, and closes the connection.
+    ///
+    /// Closing with unread input would reset the connection, and the peer could lose what was sent.
     pub fn finish(mut self) {
-        self.deadline = clock::mono().after(FINISH_WITHIN);
-        let (mut sink, mut rounds) = ([0; 1024], 0..FINISH_READS_MAX);
-        if self.end_writing().is_ok() {
-            while matches!(self.read(&mut sink), Ok(1..)) && rounds.next().is_some() {}
+        self.deadline = clock::mono().after(FINISH_TIMEOUT);
+        if self.end_writing().is_err() {
+            return;
+        }
+        let mut discarded = [0; 1024];
+        for _ in 0..=FINISH_READS_MAX {
+            if !matches!(self.read(&mut discarded), Ok(1..)) {
+                break;
+            }
         }
     }
 
-    /// Does it in the time that is left, again where a signal interrupts it.
-    fn in_time(
+    /// Runs `operation` with the remaining time as its timeout, retrying if a signal interrupts it.
+    fn with_deadline(
         &mut self,
-        mut work: impl FnMut(&TcpStream, Option<Duration>) -> io::Result<usize>,
+        mut operation: impl FnMut(&TcpStream, Option<Duration>) -> io::Result<usize>,
     ) -> io::Result<usize> {
         loop {
-            let left = self.deadline.since(clock::mono());
-            if left.is_zero() {
+            let remaining = self.deadline.since(clock::mono());
+            if remaining.is_zero() {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            match work(&self.stream, Some(left)) {
+            match operation(&self.stream, Some(remaining)) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                done => return done.map_err(timed_out),
+                result => return result.map_err(timed_out),
             }
         }
     }
@@ -69,8 +77,8 @@ impl TimedStream {
 
 impl Read for TimedStream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.in_time(|mut stream, left| {
-            stream.set_read_timeout(left)?;
+        let count = self.with_deadline(|mut stream, timeout| {
+            stream.set_read_timeout(timeout)?;
             stream.read(buffer)
         })?;
         if count > 0 {
@@ -82,9 +90,9 @@ impl Read for TimedStream {
 
 impl Write for TimedStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.in_time(|mut stream, left| {
-            stream.set_write_timeout(left)?;
-            // Small pieces are sent at once, if the system can do that.
+        self.with_deadline(|mut stream, timeout| {
+            stream.set_write_timeout(timeout)?;
+            // Send small writes immediately. Not every kind of socket supports this option.
             let _ = stream.set_nodelay(true);
             stream.write(bytes)
         })
@@ -95,8 +103,7 @@ impl Write for TimedStream {
     }
 }
 
-/// The error of a socket with a timeout of its own: that the time is up shows as `WouldBlock` on
-/// Unix and `TimedOut` on Windows.
+/// Normalizes a socket timeout to `TimedOut`. Unix reports it as `WouldBlock`.
 pub fn timed_out(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),

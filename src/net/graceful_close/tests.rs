@@ -1,4 +1,4 @@
-//! Servers' words played against [`GracefulClose`]: what is said to each on the way out.
+//! Replays server traffic against [`GracefulClose`] and checks what it sends before closing.
 
 use super::*;
 use crate::model::script::escape;
@@ -8,7 +8,7 @@ use crate::sys::clock::simulated::Dice;
 type Said<'t> = (char, &'t [u8]);
 
 /// What is said after that. The server gives the `answers` in turn.
-fn last_words(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
+fn closing_messages(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
     let (mut leave, mut answers) = (GracefulClose::default(), answers.iter());
     for (who, bytes) in said {
         match who {
@@ -40,7 +40,7 @@ fn after(talk: &str) -> Vec<String> {
     let parts = talk.split('|').filter(|part| !part.is_empty());
     let said = parts.map(|part| (char::from(part.as_bytes()[0]), &part.as_bytes()[1..]));
     let said: Vec<Said<'_>> = said.collect();
-    last_words(&said, &[])
+    closing_messages(&said, &[])
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_postgres_session_is_terminated_only_after_a_successful_login() {
         (startup, POSTGRES_AUTHENTICATED, "<listens>"),
         (startup, &ready, "X\\x00\\x00\\x00\\x04"),
     ] {
-        assert_eq!(last_words(&[('>', request), ('<', reply)], &[]).concat(), expected);
+        assert_eq!(closing_messages(&[('>', request), ('<', reply)], &[]).concat(), expected);
     }
 }
 
@@ -124,11 +124,11 @@ fn a_mysql_server_gets_a_whole_handshake() {
         (&[], &["<listens>"]),
     ] {
         let expected = [&[login.as_str()], expected].concat();
-        assert_eq!(last_words(&[('<', GREETING)], answers), expected);
+        assert_eq!(closing_messages(&[('<', GREETING)], answers), expected);
     }
     // A script has logged in, and the server is content.
     let said = [('<', GREETING), ('>', &b"\x01\0\0\x01x"[..]), ('<', accepted)];
-    assert_eq!(last_words(&said, &[]), [quit]);
+    assert_eq!(closing_messages(&said, &[]), [quit]);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_mysql_server_without_tls_is_not_asked_for_it() {
 #[test]
 fn a_server_that_never_ends_the_login_is_left() {
     let more: &[u8] = b"\x01\0\0\x02\xfe";
-    assert_eq!(last_words(&[('<', GREETING)], &[more; 9]).len(), ANSWERS_MAX as usize);
+    assert_eq!(closing_messages(&[('<', GREETING)], &[more; 9]).len(), ANSWERS_MAX as usize);
 }
 
 #[test]
@@ -160,8 +160,8 @@ fn it_does_not_matter_how_bytes_are_split() {
         let at = dice.below(bytes.len() as u64) as usize;
         bytes[at] = dice.throw() as u8;
         bytes.extend((0..dice.below(20)).map(|_| dice.throw() as u8));
-        let whole = last_words(&[('<', &bytes)], &[]);
+        let whole = closing_messages(&[('<', &bytes)], &[]);
         let pieces: Vec<Said<'_>> = bytes.chunks(1).map(|byte| ('<', byte)).collect();
-        assert_eq!(last_words(&pieces, &[]), whole, "{bytes:?}");
+        assert_eq!(closing_messages(&pieces, &[]), whole, "{bytes:?}");
     }
 }

@@ -1,8 +1,7 @@
-//! HTTP/1.1 (RFC 9110, RFC 9112), as little of it as the product needs: posting to a
-//! receiver, and answering requests. No redirects.
+//! A minimal HTTP/1.1 client and server (RFC 9110, RFC 9112).
 //!
-//! Always: whatever the other side sends or does not read, there is a deadline over it, and
-//! what is kept of it is bounded.
+//! The client posts to webhooks and doesn't follow redirects. On both sides, every read and write
+//! has a deadline and every buffer is bounded, regardless of what the peer does.
 
 pub mod access;
 mod client;

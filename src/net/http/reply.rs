@@ -1,16 +1,18 @@
-//! What is answered: status, headers and body (RFC 9110, RFC 9112). The connection ends with it.
+//! HTTP responses (RFC 9110, RFC 9112).
 //!
-//! Always: browsers do not guess the type of a reply, and a page loads nothing unless it says so
-//! itself.
+//! Every response closes the connection and disables MIME sniffing. Its content security policy
+//! forbids loading any resources, unless the handler sets its own.
 
 use crate::base::error::Error;
 use crate::base::units::http_date;
 use crate::model::Wall;
 
-/// What a page may load, be loaded into and send to: nothing.
-const POLICY: (&str, &str) =
-    ("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'");
-const ORIGIN: (&str, &str) = ("Cross-Origin-Resource-Policy", "same-origin");
+/// Security headers that are sent unless the handler overrides them. They prevent a page from
+/// loading anything and from being embedded by another site.
+const DEFAULT_HEADERS: [(&str, &str); 2] = [
+    ("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'"),
+    ("Cross-Origin-Resource-Policy", "same-origin"),
+];
 
 pub const TEXT: &str = "text/plain; charset=utf-8";
 pub const HTML: &str = "text/html; charset=utf-8";
@@ -19,70 +21,77 @@ pub const SVG: &str = "image/svg+xml";
 pub const ATOM: &str = "application/atom+xml";
 pub const EVENTS: &str = "text/event-stream";
 
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     pub status: u16,
-    kind: &'static str,
+    media_type: &'static str,
     pub body: Vec<u8>,
     headers: Vec<(&'static str, String)>,
-    /// Why something failed here: for the log, and for whoever may see everything.
+    /// The cause of an internal error. It is logged, and shown only to fully authorized clients.
     pub cause: Option<String>,
 }
 
 impl Reply {
-    /// 200, of a media type; never kept by the client.
-    pub fn new(kind: &'static str, body: impl Into<Vec<u8>>) -> Reply {
-        Reply { status: 200, kind, body: body.into(), headers: Vec::new(), cause: None }
+    /// Creates an uncacheable 200 response with the given media type.
+    pub fn new(media_type: &'static str, body: impl Into<Vec<u8>>) -> Reply {
+        Reply { status: 200, media_type, body: body.into(), headers: Vec::new(), cause: None }
     }
 
-    /// Something failed here. Strangers are told only that, as the cause may name files.
+    /// Creates a response for an internal error. The body omits the cause, which may name files.
     pub fn failure(status: u16, cause: &Error) -> Reply {
         let text = "this can't be answered now; the log of the program says why";
         Reply { cause: Some(cause.to_string()), ..Reply::text(status, text) }
     }
 
-    /// The same for whoever may see everything: with the cause of a failure.
-    pub fn explained(self) -> Reply {
-        let body = self.cause.as_ref().map(|cause| format!("{cause}\n").into_bytes());
-        Reply { body: body.unwrap_or(self.body), ..self }
+    /// Replaces the body with the cause of the error, if any. Use only for fully authorized clients.
+    pub fn explained(mut self) -> Reply {
+        if let Some(cause) = &self.cause {
+            self.body = format!("{cause}\n").into_bytes();
+        }
+        self
     }
 
     pub fn text(status: u16, text: &str) -> Reply {
         Reply { status, ..Reply::new(TEXT, format!("{text}\n")) }
     }
 
-    /// The same status and headers with another body.
-    pub fn saying(self, kind: &'static str, body: String) -> Reply {
-        Reply { kind, body: body.into(), ..self }
+    /// Replaces the body and its media type, keeping the status and headers.
+    pub fn saying(self, media_type: &'static str, body: String) -> Reply {
+        Reply { media_type, body: body.into(), ..self }
     }
 
+    /// Adds a header.
     pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {
         self.headers.push((name, value.into()));
         self
     }
 
+    /// Serializes the status line and headers, including the blank line that ends them.
     pub fn head(&self, now: Wall) -> String {
         let mut head = format!(
             "HTTP/1.1 {} {}\r\nDate: {}\r\nConnection: close\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nContent-Type: {}\r\n",
             self.status,
             reason(self.status),
             http_date(now),
-            self.kind,
+            self.media_type,
         );
-        if self.kind != EVENTS {
+        if self.media_type != EVENTS {
             head += &format!("Content-Length: {}\r\n", self.body.len());
         }
-        let has = |name: &str| self.headers.iter().any(|(known, _)| *known == name);
-        let usual = [POLICY, ORIGIN].into_iter().filter(|(name, _)| !has(name));
-        let own = self.headers.iter().map(|(name, value)| (*name, value.as_str()));
-        for (name, value) in usual.chain(own) {
+        for (name, value) in DEFAULT_HEADERS {
+            if !self.headers.iter().any(|(custom, _)| *custom == name) {
+                head += &format!("{name}: {value}\r\n");
+            }
+        }
+        for (name, value) in &self.headers {
             head += &format!("{name}: {value}\r\n");
         }
         head + "\r\n"
     }
 }
 
-/// What a status means (RFC 9110, section 15).
+/// Returns the reason phrase of a common status code (RFC 9110, section 15), or an empty string.
 pub fn reason(status: u16) -> &'static str {
     match status {
         200 => "OK",
@@ -103,8 +112,8 @@ pub fn reason(status: u16) -> &'static str {
         429 => "Too Many Requests",
         500 => "Internal Server Error",
         502 => "Bad Gateway",
-        504 => "Gateway Timeout",
         503 => "Service Unavailable",
+        504 => "Gateway Timeout",
         _ => "",
     }
 }

@@ -1,5 +1,5 @@
-//! One POST: connect, send, read what the server says, say goodbye. The deadline covers it all,
-//! name resolution too.
+//! An HTTP client that sends a single POST request. One deadline covers name resolution, connecting
+//! and the whole exchange.
 
 use std::io;
 use std::time::Duration;
@@ -13,26 +13,26 @@ use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 
-/// How long the rest of an answer is waited for, once its status is known: it may ask for a pause.
-const REST_WAIT_MAX: Duration = Duration::from_secs(1);
-const ANSWER_BYTES_MAX: usize = 8 * 1024;
-
+/// How long to wait for the rest of an error response, which may contain a retry delay.
+const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_BYTES_MAX: usize = 8 * 1024;
+/// Maximum retry delay that a server can request.
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
-/// What follows if something may not have been taken.
+/// Whether and how to retry a failed delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
-    /// The same again, after this pause.
+    /// Retry the same message after this delay.
     Again(Duration),
-    /// The same would always be refused. Less of it, or something else, may be taken.
+    /// The message is too large. A shorter or different one may be accepted.
     Less,
-    /// The same would always be refused. Something else may be taken.
+    /// The message was permanently rejected. A different one may be accepted.
     SomethingElse,
-    /// Nothing more: the receiver is gone for good.
+    /// The receiver no longer exists, so nothing more should be sent.
     Nothing,
 }
 
-/// Why something may not have been taken, and what follows.
+/// A delivery that failed or could not be confirmed.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Failed {
     pub error: Error,
@@ -45,17 +45,17 @@ impl From<Error> for Failed {
     }
 }
 
-/// The statuses with which a service refuses for good, as its own documents say.
+/// The status codes that a service documents as permanent failures.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Refusals {
-    /// What was posted.
+    /// Codes that reject this particular message.
     pub content: &'static [u16],
-    /// Whatever is posted there.
+    /// Codes that reject every message to this URL.
     pub everything: &'static [u16],
 }
 
 impl Refusals {
-    fn next(self, status: u16, pause: Duration) -> Retry {
+    fn retry_policy(self, status: u16, pause: Duration) -> Retry {
         match status {
             _ if self.everything.contains(&status) => Retry::Nothing,
             // RFC 9110, section 15.5.14.
@@ -66,9 +66,12 @@ impl Refusals {
     }
 }
 
-/// Posts `body` to `url` within `timeout`; `headers` are names and values beside those that
-/// every request has. Errors: `post to http://HOST: ` and why it may not have taken that; neither the path nor
-/// a word of the server's, which may be secret.
+/// Posts `body` to `url` within `timeout`. `headers` are sent in addition to the standard ones.
+///
+/// # Errors
+///
+/// Fails unless the server returns a 2xx status. The message includes neither the URL's path nor any
+/// text from the server, since both may contain secrets.
 pub fn post(
     resolver: &Resolver,
     url: &HttpUrl,
@@ -77,16 +80,18 @@ pub fn post(
     timeout: Duration,
     refusals: Refusals,
 ) -> Result<(), Failed> {
-    let doing = || format!("post to {}", url.origin());
+    let operation = || format!("post to {}", url.origin());
     let request = [head(url, headers, body.len()).as_bytes(), body].concat();
-    let heard = exchange(resolver, url, &request, timeout).context(doing)?;
-    let status = status(&heard).ok_or_else(|| Error::new(format!("{}: expected HTTP", doing())))?;
+    let response = exchange(resolver, url, &request, timeout).context(operation)?;
+    let status =
+        status(&response).ok_or_else(|| Error::new(format!("{}: expected HTTP", operation())))?;
     if status / 100 == 2 {
         return Ok(());
     }
-    let text = format!("{}: answered {status} {}", doing(), reason(status));
-    let error = Error::new(text.trim_end().to_string() + &moved(&heard, url));
-    Err(Failed { error, next: refusals.next(status, pause(&heard, clock::wall())) })
+    let text = format!("{}: answered {status} {}", operation(), reason(status));
+    let error = Error::new(text.trim_end().to_string() + &describe_redirect(&response, url));
+    let next = refusals.retry_policy(status, pause(&response, clock::wall()));
+    Err(Failed { error, next })
 }
 
 fn head(url: &HttpUrl, headers: &[(&str, &str)], body_len: usize) -> String {
@@ -103,6 +108,7 @@ fn head(url: &HttpUrl, headers: &[(&str, &str)], body_len: usize) -> String {
     out + "\r\n"
 }
 
+/// Sends `request` and returns the start of the raw response.
 fn exchange(
     resolver: &Resolver,
     url: &HttpUrl,
@@ -111,91 +117,112 @@ fn exchange(
 ) -> Result<Vec<u8>, String> {
     let deadline = clock::mono().after(timeout);
     let dialled = dial_once(resolver, &url.address, deadline);
-    let mut line = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
-    let broken = |error: io::Error| match error.kind() {
-        io::ErrorKind::TimedOut => format!("timed out after {}", duration_text(timeout)),
-        _ => plain(&error.to_string()),
-    };
+    let mut connection = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
     if url.is_secure {
-        line.begin_trusted(&url.address.host.to_string()).map_err(|failure| failure.text)?;
+        connection.begin_trusted(&url.address.host.to_string()).map_err(|failure| failure.text)?;
     }
-    let sent = line.send(request);
-    let mut heard = Vec::new();
-    let is_heard = hear(&mut line, &mut heard, |heard| final_answer(heard).contains(&b'\n'));
-    // A server may refuse and close before it has read everything: its answer comes first.
-    match (is_heard, sent) {
-        (Ok(()), _) if !heard.is_empty() => {}
-        (_, Err(error)) | (Err(error), _) => return Err(broken(error)),
+    let sent = connection.send(request);
+    let mut response = Vec::new();
+    let received = read_until(&mut connection, &mut response, |response| {
+        skip_interim_responses(response).contains(&b'\n')
+    });
+    // A server may reject a request and close before reading all of it, so a response takes
+    // precedence over a send error.
+    match (received, sent) {
+        (Ok(()), _) if !response.is_empty() => {}
+        (_, Err(error)) | (Err(error), _) => return Err(describe_io_error(&error, timeout)),
         _ => return Err("closed without an answer".to_string()),
     }
-    if status(&heard).is_some_and(|status| status / 100 != 2) {
-        line.stream.deadline = line.stream.deadline.min(clock::mono().after(REST_WAIT_MAX));
-        // What came before it broke off says enough.
-        let _ = hear(&mut line, &mut heard, |_| false);
+
+    if status(&response).is_some_and(|status| status / 100 != 2) {
+        connection.stream.deadline =
+            connection.stream.deadline.min(clock::mono().after(ERROR_BODY_TIMEOUT));
+        // The status is already known, so a truncated response is good enough.
+        let _ = read_until(&mut connection, &mut response, |_| false);
     }
-    let _ = line.end();
-    line.stream.finish();
-    Ok(heard)
+    let _ = connection.end();
+    connection.stream.finish();
+    Ok(response)
 }
 
-/// What was heard, without answers that only say that another one follows, such as `100 Continue` (RFC 9110, section
-/// 15.2).
-fn final_answer(heard: &[u8]) -> &[u8] {
-    let is_early = heard.starts_with(b"HTTP/1.") && heard.get(8..10) == Some(b" 1");
-    let end = heard.windows(4).position(|bytes| bytes == b"\r\n\r\n");
-    match end {
-        _ if !is_early => heard,
-        Some(end) => final_answer(&heard[end + 4..]),
+fn describe_io_error(error: &io::Error, timeout: Duration) -> String {
+    match error.kind() {
+        io::ErrorKind::TimedOut => format!("timed out after {}", duration_text(timeout)),
+        _ => plain(&error.to_string()),
+    }
+}
+
+/// Skips interim responses such as `100 Continue` (RFC 9110, section 15.2).
+fn skip_interim_responses(response: &[u8]) -> &[u8] {
+    let is_interim = response.starts_with(b"HTTP/1.") && response.get(8..10) == Some(b" 1");
+    if !is_interim {
+        return response;
+    }
+    match response.windows(4).position(|bytes| bytes == b"\r\n\r\n") {
+        Some(end) => skip_interim_responses(&response[end + 4..]),
         None => &[],
     }
 }
 
-/// The status in the first line: `HTTP/1.1 200 OK` (RFC 9112, section 4).
-fn status(heard: &[u8]) -> Option<u16> {
-    let digits = final_answer(heard).strip_prefix(b"HTTP/1.")?.get(2..5)?;
+/// Parses the code from a status line such as `HTTP/1.1 200 OK` (RFC 9112, section 4).
+fn status(response: &[u8]) -> Option<u16> {
+    let digits = skip_interim_responses(response).strip_prefix(b"HTTP/1.")?.get(2..5)?;
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// Where a redirect leads, which is not followed. The path may be a secret.
-fn moved(heard: &[u8], from: &HttpUrl) -> String {
-    let mut headers =
-        final_answer(heard).split(|byte| *byte == b'\n').take_while(|line| line.len() > 1);
-    let place = headers.find_map(|header| {
-        let (name, place) = std::str::from_utf8(header).ok()?.split_once(':')?;
-        name.eq_ignore_ascii_case("location").then(|| place.trim().parse::<HttpUrl>().ok())
-    });
-    match place {
-        Some(Some(url)) if url.origin() != from.origin() => {
-            format!(": it is at {} now", url.origin())
-        }
-        Some(_) => ": it has another path now".to_string(),
-        None => String::new(),
+/// Describes a redirect as a suffix for an error message, or returns an empty string if there is no
+/// `Location` header. The new path is omitted because it may be a secret.
+fn describe_redirect(response: &[u8], from: &HttpUrl) -> String {
+    let Some(location) = location_header(response) else {
+        return String::new();
+    };
+    match location.parse::<HttpUrl>() {
+        Ok(url) if url.origin() != from.origin() => format!(": it is at {} now", url.origin()),
+        _ => ": it has another path now".to_string(),
     }
 }
 
-/// What `Retry-After` asks for, as seconds or as a date (RFC 9110, section 10.2.3), or the JSON of Discord and
-/// Telegram.
-fn pause(heard: &[u8], now: Wall) -> Duration {
-    let heard = String::from_utf8_lossy(heard).to_ascii_lowercase();
-    let after = |key| Some(heard.split_once(key)?.1.trim_start());
-    let seconds =
-        |text: &str| parse_seconds(text.split(|c: char| !c.is_ascii_digit() && c != '.').next()?);
-    let date = |text: &str| Some(parse_http_date(text.lines().next()?)?.since(now));
-    let (header, body) = (after("\nretry-after:"), after("\"retry_after\":"));
-    let all = [header.and_then(seconds), header.and_then(date), body.and_then(seconds)];
-    let pause = all.into_iter().flatten().max().unwrap_or_default().min(PAUSE_MAX);
-    Duration::from_secs(micros(pause).div_ceil(1_000_000))
+fn location_header(response: &[u8]) -> Option<&str> {
+    let lines = skip_interim_responses(response).split(|byte| *byte == b'\n');
+    lines.take_while(|header| header.len() > 1).find_map(|header| {
+        let (name, value) = std::str::from_utf8(header).ok()?.split_once(':')?;
+        name.eq_ignore_ascii_case("location").then_some(value.trim())
+    })
 }
 
-fn hear(
-    line: &mut Connection,
-    heard: &mut Vec<u8>,
+/// Returns the retry delay that the server requested, rounded up to whole seconds, or zero.
+///
+/// The delay comes from `Retry-After`, as seconds or a date (RFC 9110, section 10.2.3), or from the
+/// `retry_after` field that Discord and Telegram put in the JSON body. The longest one wins.
+fn pause(response: &[u8], now: Wall) -> Duration {
+    let text = String::from_utf8_lossy(response).to_ascii_lowercase();
+    let mut delay = None;
+    if let Some((_, rest)) = text.split_once("\nretry-after:") {
+        let date = rest.trim_start().lines().next().and_then(parse_http_date);
+        delay = leading_seconds(rest).max(date.map(|date| date.since(now)));
+    }
+    if let Some((_, rest)) = text.split_once("\"retry_after\":") {
+        delay = delay.max(leading_seconds(rest));
+    }
+    let delay = delay.unwrap_or_default().min(PAUSE_MAX);
+    Duration::from_secs(micros(delay).div_ceil(1_000_000))
+}
+
+/// Parses the decimal number of seconds at the start of `text`, ignoring leading whitespace.
+fn leading_seconds(text: &str) -> Option<Duration> {
+    parse_seconds(text.trim_start().split(|c: char| !c.is_ascii_digit() && c != '.').next()?)
+}
+
+/// Appends to `response` until it satisfies `enough`, reaches the size limit, or the server closes.
+fn read_until(
+    connection: &mut Connection,
+    response: &mut Vec<u8>,
     enough: impl Fn(&[u8]) -> bool,
 ) -> io::Result<()> {
-    while !enough(heard) && heard.len() < ANSWER_BYTES_MAX {
-        match line.hear()? {
+    while !enough(response) && response.len() < RESPONSE_BYTES_MAX {
+        match connection.hear()? {
             bytes if bytes.is_empty() => break,
-            bytes => heard.extend(bytes),
+            bytes => response.extend(bytes),
         }
     }
     Ok(())

@@ -212,7 +212,7 @@ fn what_follows_depends_on_the_status_and_the_service() {
         (429, again, again),
         (502, again, again),
     ] {
-        let next = [service, Refusals::default()].map(|refusals| refusals.next(status, pause));
+        let next = [service, Refusals::default()].map(|refusals| refusals.retry_policy(status, pause));
         assert_eq!(next, [of_service, of_others], "{status}");
     }
 }

@@ -1,4 +1,4 @@
-//! The request of a connection (RFC 9112, sections 2 to 6), read within limits and taken apart.
+//! Reads and parses HTTP requests, within size limits (RFC 9112, sections 2 to 6).
 
 use std::io::{BufRead, Read};
 use std::net::IpAddr;
@@ -7,7 +7,7 @@ use super::reply::Reply;
 use crate::base::keyword::words;
 use crate::base::text::disturbs;
 
-/// Most bytes of a request's line and headers.
+/// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const BODY_BYTES_MAX: usize = 4 * 1024;
 
@@ -23,18 +23,22 @@ words! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     pub method: Method,
-    /// Without the query, percent signs decoded.
+    /// The percent-decoded path, without the query.
     pub path: String,
-    /// Names and values in their order, decoded.
+    /// The decoded query parameters, in order.
     pub query: Vec<(String, String)>,
-    /// Names in lower case.
+    /// The headers, with lowercase names.
     headers: Vec<(String, String)>,
     pub body: Vec<u8>,
-    /// The address that it came from, if it came over a network.
+    /// The client's address, if the request came over the network.
     pub from: Option<IpAddr>,
 }
 
-/// Reads a request. Errors: what the client is told, or `None` if it is gone.
+/// Reads a request.
+///
+/// # Errors
+///
+/// Returns the error response to send, or `None` if the client disconnected or timed out.
 pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
     let mut start = source.take(HEAD_BYTES_MAX as u64);
     let mut head = Vec::new();
@@ -51,62 +55,69 @@ pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<R
 }
 
 impl Request {
-    /// Takes a line and its headers apart. The body has its length, and is zeros. Errors: what the
-    /// client is told.
+    /// Parses the request line and headers.
+    ///
+    /// The body is zero-filled to its announced length, for the caller to read into.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error response to send.
     pub fn parse(head: &[u8]) -> Result<Request, Reply> {
-        let bad = |text| Reply::text(400, text);
-        let text = std::str::from_utf8(head).map_err(|_| bad("expected a request in UTF-8"))?;
+        let text =
+            std::str::from_utf8(head).map_err(|_| bad_request("expected a request in UTF-8"))?;
         let mut lines = text.lines();
-        let first = lines.next().unwrap_or_default();
-        let words: Vec<&str> = first.split(' ').collect();
+        let request_line = lines.next().unwrap_or_default();
+        let words: Vec<&str> = request_line.split(' ').collect();
         let [method, target, _] = words[..] else {
-            return Err(bad("expected METHOD TARGET HTTP/1.1"));
+            return Err(bad_request("expected METHOD TARGET HTTP/1.1"));
         };
-        let headers = lines.take_while(|line| !line.is_empty()).map(|line| {
-            let (name, value) = line.split_once(':')?;
-            let value = value.trim();
-            let is_whole = !name.contains(' ') && !value.contains(disturbs);
-            is_whole.then(|| (name.to_ascii_lowercase(), value.to_string()))
-        });
-        let headers: Option<Vec<(String, String)>> = headers.collect();
+        let method = Method::from_word(method).ok_or_else(method_not_allowed)?;
+
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let mut request = Request {
-            method: Method::from_word(method).ok_or_else(method_not_allowed)?,
-            path: decoded(path)
-                .filter(|path| path.starts_with('/'))
-                .ok_or_else(|| bad("expected a path"))?,
-            query: query_pairs(query).ok_or_else(|| bad("expected a query"))?,
-            headers: headers.ok_or_else(|| bad("expected headers of the form Name: value"))?,
-            body: Vec::new(),
-            from: None,
+        let path = match percent_decode(path) {
+            Some(path) if path.starts_with('/') => path,
+            _ => return Err(bad_request("expected a path")),
         };
-        let length = request.header("content-length").unwrap_or("0").parse().ok();
-        let length = length.filter(|length| *length <= BODY_BYTES_MAX);
-        let too_long = || Reply::text(413, &format!("a body has at most {BODY_BYTES_MAX} bytes"));
-        request.body = vec![0; length.ok_or_else(too_long)?];
-        Ok(request)
+        let query = query_pairs(query).ok_or_else(|| bad_request("expected a query"))?;
+
+        let mut headers = Vec::new();
+        for line in lines.take_while(|line| !line.is_empty()) {
+            let Some(header) = parse_header(line) else {
+                return Err(bad_request("expected headers of the form Name: value"));
+            };
+            headers.push(header);
+        }
+
+        let body = match find_value(&headers, "content-length").unwrap_or("0").parse::<usize>() {
+            Ok(length) if length <= BODY_BYTES_MAX => vec![0; length],
+            _ => {
+                return Err(Reply::text(413, &format!("a body has at most {BODY_BYTES_MAX} bytes")));
+            }
+        };
+        Ok(Request { method, path, query, headers, body, from: None })
     }
 
-    /// The value of a header, whose name is given in lower case.
+    /// Returns the value of a header. `name` must be lowercase.
     pub fn header(&self, name: &str) -> Option<&str> {
-        value(&self.headers, name)
+        find_value(&self.headers, name)
     }
 
     pub fn only_reads(&self) -> bool {
         matches!(self.method, Method::Get | Method::Head)
     }
 
-    /// Whether a web page may have made a browser send this. Browsers say so (Fetch Metadata,
-    /// section 2.3), but without TLS only to this host itself. Elsewhere a browser is known by its
-    /// name.
+    /// Returns whether a web page may have caused a browser to send this request.
+    ///
+    /// Browsers report this in `Sec-Fetch-Site` (Fetch Metadata, section 2.3), but over plain HTTP
+    /// they only send that header to localhost. Without it, any request from a browser is suspect.
     pub fn may_come_from_a_page(&self) -> bool {
         let is_browser = self.header("user-agent").is_some_and(|name| name.starts_with("Mozilla/"));
         let is_likely = is_browser || self.header("origin").is_some();
         self.header("sec-fetch-site").map_or(is_likely, |site| site != "none")
     }
 
-    /// Whether a page of another site embeds the answer, or only measures it. Links open a document,
-    /// and that is no part of the other page.
+    /// Returns whether another site's page is embedding or timing the response. Following a link
+    /// doesn't count, because it opens a separate document.
     pub fn is_for_another_site(&self) -> bool {
         let site = self.header("sec-fetch-site");
         matches!(site, Some("cross-site" | "same-site"))
@@ -114,11 +125,25 @@ impl Request {
     }
 
     pub fn query(&self, name: &str) -> Option<&str> {
-        value(&self.query, name)
+        find_value(&self.query, name)
     }
 }
 
-fn value<'p>(pairs: &'p [(String, String)], name: &str) -> Option<&'p str> {
+fn bad_request(message: &str) -> Reply {
+    Reply::text(400, message)
+}
+
+/// Splits a header line into its lowercase name and its value. Returns `None` if it is malformed.
+fn parse_header(line: &str) -> Option<(String, String)> {
+    let (name, value) = line.split_once(':')?;
+    let value = value.trim();
+    if name.contains(' ') || value.contains(disturbs) {
+        return None;
+    }
+    Some((name.to_ascii_lowercase(), value.to_string()))
+}
+
+fn find_value<'p>(pairs: &'p [(String, String)], name: &str) -> Option<&'p str> {
     let found = pairs.iter().find(|(known, _)| known == name);
     found.map(|(_, value)| value.as_str())
 }
@@ -127,33 +152,42 @@ pub fn method_not_allowed() -> Reply {
     Reply::text(405, "only GET and HEAD are answered here").with("Allow", "GET, HEAD")
 }
 
-/// Names and values of a query, decoded; `None` if they are no text.
+/// Decodes a query string into names and values. Returns `None` if its encoding is invalid.
 pub fn query_pairs(query: &str) -> Option<Vec<(String, String)>> {
-    // Here a plus sign stands for a space.
+    // In a query, a plus sign encodes a space.
     let query = query.replace('+', " ");
     let parts = query.split('&').filter(|part| !part.is_empty());
     let pairs = parts.map(|part| part.split_once('=').unwrap_or((part, "")));
-    pairs.map(|(name, value)| Some((decoded(name)?, decoded(value)?))).collect()
+    pairs.map(|(name, value)| Some((percent_decode(name)?, percent_decode(value)?))).collect()
 }
 
-/// Decodes percent signs; `None` if they stand for no text.
-fn decoded(text: &str) -> Option<String> {
+/// Decodes percent-encoding. Returns `None` for an invalid escape or invalid UTF-8.
+fn percent_decode(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
     while let Some(byte) = rest.next() {
-        let mut digit = || char::from(rest.next()?).to_digit(16);
-        bytes.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
+        if byte == b'%' {
+            let high = char::from(rest.next()?).to_digit(16)?;
+            let low = char::from(rest.next()?).to_digit(16)?;
+            bytes.push((high * 16 + low) as u8);
+        } else {
+            bytes.push(byte);
+        }
     }
     String::from_utf8(bytes).ok()
 }
 
-/// A text as part of a query or a path.
+/// Percent-encodes text for use in a path or query.
 pub fn encoded(text: &str) -> String {
-    let encode = |byte: u8| match char::from(byte) {
-        plain if plain.is_ascii_alphanumeric() || "-._~".contains(plain) => plain.to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
+    let mut output = String::new();
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            output.push(char::from(byte));
+        } else {
+            output += &format!("%{byte:02X}");
+        }
+    }
+    output
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
-//! Answering HTTP/1.1, one request a connection, and streams of events (HTML standard, section
-//! 9.2, server-sent events).
+//! An HTTP/1.1 server that handles one request per connection and supports server-sent events (HTML
+//! standard, section 9.2).
 //!
-//! The handler decides what is answered. It runs on the connection's own thread, so a slow reader
-//! delays nobody else.
+//! Each connection has its own thread, so a slow client doesn't delay the others.
 
 use std::io::{self, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -20,24 +19,27 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 
-/// Most connections at once, and most more from addresses that have shown the token.
+/// Maximum number of concurrent connections from any address.
 const CONNECTIONS_MAX: usize = 256;
+/// Number of additional connections reserved for addresses that have presented the token.
 const RESERVED_MAX: usize = 32;
-/// Most more that wait for a place, on threads of their own. Beyond them, connections wait in the kernel.
+/// Maximum number of threads waiting for a slot. Further connections wait in the kernel's backlog.
 const WAITING_MAX: usize = 32;
+/// Maximum number of concurrent event streams.
 const STREAMS_MAX: usize = 192;
-/// Most failures that are logged in a minute.
+/// Maximum number of internal errors logged per minute.
 const FAILURE_LINES_MAX: usize = 5;
-const REQUEST_WITHIN: Duration = Duration::from_secs(10);
-/// A reader gets this long for an answer, and a second more for so many bytes of it.
-const SEND_WITHIN: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Base timeout for sending a response. One second is added per [`SEND_BYTES_PER_S`] bytes.
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 const SEND_BYTES_PER_S: usize = 16 * 1024;
-/// A reader that takes longer than this is idle: others may get its place.
-const READ_WITHIN: Duration = Duration::from_secs(2);
+/// A client that takes longer than this to read its response counts as idle and can be evicted.
+const SLOW_READER_AFTER: Duration = Duration::from_secs(2);
 
+/// A handler's response to a request.
 pub enum Answer {
     Whole(Reply),
-    /// Events, until the function ends or the client is gone.
+    /// An event stream, which lasts until the function returns or the client disconnects.
     Events(Box<EventSource>),
 }
 
@@ -49,6 +51,7 @@ impl From<Reply> for Answer {
     }
 }
 
+/// An open stream of server-sent events.
 pub struct Events(TimedStream);
 
 impl Events {
@@ -59,38 +62,43 @@ impl Events {
     }
 }
 
+/// State shared by all connections.
 #[derive(Debug, Default)]
-struct Served {
+struct ServerState {
     streams: AtomicUsize,
     failures: Mutex<LogLimit>,
 }
 
-/// Answers requests for as long as the process lives, and so many slow ones more. Returns the bound address.
+/// Serves requests in the background until the process exits, and returns the bound address.
+///
+/// `slow` is the number of extra connections to allow for long-running requests.
 pub fn start<H>(access: &Arc<Access>, slow: usize, handler: H) -> Result<SocketAddr>
 where
     H: Fn(&Request) -> Answer + Send + Sync + 'static,
 {
-    let (addr, access, served) = (access.listen, Arc::clone(access), Served::default());
-    // Browsers close connections all the time: that is nothing for the log.
-    let door = ConnectionLimiter::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
+    let addr = access.listen;
+    let access = Arc::clone(access);
+    let state = ServerState::default();
+    // Browsers abandon connections all the time, so evictions aren't worth logging.
+    let limiter = ConnectionLimiter::new(CONNECTIONS_MAX + slow, RESERVED_MAX, |_| {});
     let threads_max = CONNECTIONS_MAX + slow + RESERVED_MAX + WAITING_MAX;
     listen::start(addr, "http", threads_max, move |stream, peer| {
         let stream = Arc::new(stream);
-        if let Some(pass) = door.admit(&stream, peer) {
-            // Whoever leaves early has had what it wanted.
-            let _ = connection(stream, &pass, &access, &served, &handler);
+        if let Some(pass) = limiter.admit(&stream, peer) {
+            // A client that disconnects early is not an error.
+            let _ = handle_connection(stream, &pass, &access, &state, &handler);
         }
     })
 }
 
-fn connection(
+fn handle_connection(
     stream: Arc<TcpStream>,
     pass: &Pass,
     access: &Access,
-    served: &Served,
+    state: &ServerState,
     handler: &dyn Fn(&Request) -> Answer,
 ) -> io::Result<()> {
-    let stream = TimedStream::new(stream, clock::mono().after(REQUEST_WITHIN));
+    let stream = TimedStream::new(stream, clock::mono().after(REQUEST_TIMEOUT));
     let mut source = BufReader::new(stream);
     let request = request::read(&mut source, pass.peer.ip());
     pass.set_idle(None);
@@ -101,41 +109,47 @@ fn connection(
         Err(Some(refusal)) => (refusal.into(), Method::Get),
         Err(None) => return Ok(()),
     };
+
     let mut stream = source.into_inner();
-    let (reply, run) = match answer {
+    let (reply, event_source) = match answer {
         Answer::Whole(reply) => (reply, None),
-        Answer::Events(_) if served.streams.load(Ordering::Relaxed) >= STREAMS_MAX => {
+        Answer::Events(_) if state.streams.load(Ordering::Relaxed) >= STREAMS_MAX => {
             (Reply::text(503, "too many pages are open"), None)
         }
-        Answer::Events(run) => (Reply::new(EVENTS, ""), Some(run)),
+        Answer::Events(event_source) => (Reply::new(EVENTS, ""), Some(event_source)),
     };
     if let Some(cause) = &reply.cause {
-        let mut limit = served.failures.lock().expect("failures");
+        let mut limit = state.failures.lock().expect("log limit lock poisoned");
         let line = limit.allow(format!("http: {cause}"), FAILURE_LINES_MAX, clock::mono());
         line.into_iter().for_each(log::line);
     }
+
     let head = reply.head(clock::wall());
     let mut bytes = if method == Method::Head { Vec::new() } else { reply.body };
-    // A copy of a large body would take as much memory again.
+    // Insert the head in place, because copying a large body would double its memory use.
     bytes.splice(..0, head.into_bytes());
-    pass.set_idle(Some(clock::mono().after(READ_WITHIN)).filter(|_| !has_token));
+    // A client with the token is never evicted, however slowly it reads.
+    let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
+    pass.set_idle(idle_from);
     send(&mut stream, &bytes)?;
-    if let Some(run) = run.filter(|_| method == Method::Get) {
-        served.streams.fetch_add(1, Ordering::Relaxed);
+
+    if let (Some(event_source), Method::Get) = (event_source, method) {
+        state.streams.fetch_add(1, Ordering::Relaxed);
         pass.set_idle(None);
-        // The connection closes after the count went down, so that a client can open the next one.
+        // Decrement the count before `events` closes the connection, so that the client can
+        // reconnect immediately.
         let mut events = Events(stream);
-        let ended = run(&mut events);
-        served.streams.fetch_sub(1, Ordering::Relaxed);
-        return ended;
+        let result = event_source(&mut events);
+        state.streams.fetch_sub(1, Ordering::Relaxed);
+        return result;
     }
     stream.finish();
     Ok(())
 }
 
 fn send(out: &mut TimedStream, bytes: &[u8]) -> io::Result<()> {
-    let more = Duration::from_secs((bytes.len() / SEND_BYTES_PER_S) as u64);
-    out.deadline = clock::mono().after(SEND_WITHIN + more);
+    let transfer_time = Duration::from_secs((bytes.len() / SEND_BYTES_PER_S) as u64);
+    out.deadline = clock::mono().after(SEND_TIMEOUT + transfer_time);
     out.write_all(bytes)
 }
 
