@@ -42,7 +42,7 @@ pub fn not_running(dir: &Path) -> Error {
         String::new()
     };
     let dir = files::shown(dir);
-    Error::new(format!("no agent runs on {dir}: start one with {start}{more}"))
+    Error::new(format!("no agent is running on {dir}: start one with {start}{more}"))
 }
 
 fn status_text(agent: &Agent) -> String {

@@ -1,5 +1,7 @@
-//! The agent within a manager's process: the same code and files as the program's. Its only manager
-//! is in the same process, so nobody else can connect and it needs no key.
+//! The built-in agent, which runs inside a manager's process.
+//!
+//! It uses the same code and files as a standalone agent. It doesn't listen on any socket, so only
+//! its own manager can reach it and no key is needed.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -17,15 +19,16 @@ use crate::net::resolve::Resolver;
 use crate::sys::files::{self, DirLock};
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// See the module text. It probes for as long as the process lives.
+/// A handle to the built-in agent, which keeps probing until the process exits.
 pub struct BuiltIn {
     agent: Arc<Agent>,
     _lock: DirLock,
 }
 
 impl BuiltIn {
-    /// Goes on from what is in `dir`. Results without a failure may wait
-    /// for `sync_plain_every` until they are made durable.
+    /// Starts the agent, resuming from the state in `dir`.
+    ///
+    /// Successful results may wait up to `sync_plain_every` before they are fsynced.
     pub fn start(dir: &Path, name: &Name, sync_plain_every: Duration) -> Result<BuiltIn> {
         files::ensure_dir(dir)?;
         let lock = files::lock(dir)?;
@@ -34,21 +37,25 @@ impl BuiltIn {
         Ok(BuiltIn { agent, _lock: lock })
     }
 
-    /// A new connection to it, which it answers like any other.
+    /// Opens an in-process connection, which the agent serves like any other link.
     pub fn connect(&self) -> Result<TcpStream> {
-        let doing = || "connect to the built-in agent".to_string();
-        let (ours, theirs) = listen::pair().context(doing)?;
+        let (manager_end, agent_end) =
+            listen::pair().context(|| "connect to the built-in agent".to_string())?;
         let agent = Arc::clone(&self.agent);
-        let answer = move || {
-            let admit =
-                |hello: &_, key: Option<&_>, _: &_| session::admit(&agent, hello, key, None);
-            if let Ok((channel, session)) =
-                channel::answer(theirs, &agent.me(), |_| Ok(None), admit)
-            {
-                accept::attend(session, channel, "within its process");
-            }
-        };
-        threads::start("session", STACK_BYTES, answer)?;
-        Ok(ours)
+        threads::start("session", STACK_BYTES, move || serve(&agent, agent_end))?;
+        Ok(manager_end)
+    }
+}
+
+/// Performs the handshake without a key, and runs the session until it ends.
+fn serve(agent: &Arc<Agent>, stream: TcpStream) {
+    let handshake = channel::answer(
+        stream,
+        &agent.me(),
+        |_| Ok(None),
+        |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
+    );
+    if let Ok((channel, session)) = handshake {
+        accept::attend(session, channel, "within its process");
     }
 }

@@ -83,7 +83,10 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
             let probed = if web.probes.fetch_add(1, Ordering::Relaxed) < web.probes_max {
                 handle_probe(web, request)
             } else {
-                Err(Reply::text(503, &format!("{} other probes are under way", web.probes_max)))
+                Err(Reply::text(
+                    503,
+                    &format!("too many probes in progress (limit: {})", web.probes_max),
+                ))
             };
             web.probes.fetch_sub(1, Ordering::Relaxed);
             probed.unwrap_or_else(|refusal| refusal)
@@ -93,9 +96,10 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
             write_process(&mut out, "tcpmon-agent", web.started);
             Reply::new(metrics::KIND, out.finish())
         }
-        _ => {
-            Reply::text(404, "there is /probe?target=HOST:PORT&module=NAME, /metrics, and /healthz")
-        }
+        _ => Reply::text(
+            404,
+            "not found; try /probe?target=HOST:PORT&module=NAME, /metrics or /healthz",
+        ),
     }
     .into()
 }
@@ -125,11 +129,11 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
     // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
-    let (sample, visit) = tcp::once(&resolver, reach, &target, target.retries, clock::mono())
+    let (sample, connection) = tcp::once(&resolver, reach, &target, target.retries, clock::mono())
         .map_err(|text| Reply::text(503, &text))?;
-    let text = metrics_of(&sample, &target, visit.as_ref());
-    if let Some(visit) = visit {
-        visit.as_stranger().leave(target.timeout);
+    let text = format_metrics(&sample, &target, connection.as_ref());
+    if let Some(connection) = connection {
+        connection.as_stranger().leave(target.timeout);
     }
     Ok(Reply::new(metrics::KIND, text))
 }
@@ -145,15 +149,15 @@ fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
 }
 
 /// Returns the shorter of the module's timeout and the scraper's, less a margin for the response.
-fn timeout(module: Option<Duration>, asked: Option<Duration>) -> Duration {
-    let asked = asked.filter(|asked| !asked.is_zero());
-    let asked = asked.map(|asked| asked.saturating_sub(TIMEOUT_MARGIN).max(asked / 2));
-    let least = module.into_iter().chain(asked).min();
-    least.unwrap_or(TIMEOUT_DEFAULT).min(MODULE_TIMEOUT_MAX)
+fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
+    let scraper = scraper.filter(|scraper| !scraper.is_zero());
+    let scraper = scraper.map(|scraper| scraper.saturating_sub(TIMEOUT_MARGIN).max(scraper / 2));
+    let shortest = module.into_iter().chain(scraper).min();
+    shortest.unwrap_or(TIMEOUT_DEFAULT).min(MODULE_TIMEOUT_MAX)
 }
 
 fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
-    let terms = ProbeSettings {
+    let settings = ProbeSettings {
         interval: timeout,
         timeout,
         family: module.family,
@@ -161,22 +165,23 @@ fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target 
         script: module.exchange.expand(&address),
         ..ProbeSettings::default()
     };
-    Target::new(module.name.clone(), address, terms)
+    Target::new(module.name.clone(), address, settings)
 }
 
 /// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.
-fn metrics_of(sample: &Sample, target: &Target, visit: Option<&OpenConnection>) -> String {
+fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConnection>) -> String {
     let mut out = Exposition::default();
     let addr = sample.addr.as_deref().copied().or(target.address.literal());
     let why = sample.failure.as_ref().map(|failure| failure.why);
     let dns = sample.phases.dns.map_or(0.0, seconds);
-    let is_wrong = why == Some(FailureKind::Mismatch);
+    let is_mismatch = why == Some(FailureKind::Mismatch);
     let version = addr.map_or(0.0, |addr| if addr.is_ipv4() { 4.0 } else { 6.0 });
-    let wrong = "probe_failed_due_to_regex gauge Whether the reply was not the expected one.";
+    let mismatch_help =
+        "probe_failed_due_to_regex gauge Whether the response did not match the script.";
     for (about, value) in [
-        ("probe_dns_lookup_time_seconds gauge How long the name took to be looked up.", dns),
+        ("probe_dns_lookup_time_seconds gauge How long the DNS lookup took.", dns),
         ("probe_duration_seconds gauge How long the probe took to complete.", seconds(sample.us)),
-        (wrong, f64::from(is_wrong)),
+        (mismatch_help, f64::from(is_mismatch)),
         ("probe_ip_protocol gauge The IP version, 4 or 6; 0 without an address.", version),
         ("probe_success gauge Whether the probe succeeded.", f64::from(sample.ok())),
     ] {
@@ -193,7 +198,9 @@ fn metrics_of(sample: &Sample, target: &Target, visit: Option<&OpenConnection>) 
         out.sample(&[("reason", reason.as_str())], f64::from(why == Some(reason)));
     }
     out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| of_tls(tls));
-    if let Some(labels) = visit.and_then(|visit| tls::labels(&visit.line.certificate)) {
+    if let Some(labels) =
+        connection.and_then(|connection| tls::labels(&connection.line.certificate))
+    {
         out.family("probe_ssl_last_chain_info gauge The server's own certificate.");
         out.sample(&labels.each_ref().map(|(name, value)| (*name, &**value)), 1.0);
     }
@@ -207,7 +214,7 @@ mod tests {
     #[test]
     fn the_shorter_timeout_is_used_and_leaves_time_to_answer() {
         let s = Duration::from_secs_f64;
-        for (module, asked, expected) in [
+        for (module, scraper, expected) in [
             (None, None, 10.0),
             (Some(5.0), None, 5.0),
             (None, Some(10.0), 9.5),
@@ -217,7 +224,11 @@ mod tests {
             (None, Some(0.0), 10.0),
             (None, Some(900.0), 120.0),
         ] {
-            assert_eq!(timeout(module.map(s), asked.map(s)), s(expected), "{module:?} {asked:?}");
+            assert_eq!(
+                timeout(module.map(s), scraper.map(s)),
+                s(expected),
+                "{module:?} {scraper:?}"
+            );
         }
     }
 }

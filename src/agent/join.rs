@@ -30,11 +30,11 @@ const WORDS_MAX: usize = 8;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent join",
-    about: "Joins the manager that made the invitation, then runs the agent.",
+    about: "Joins the manager that created the invitation, then runs the agent.",
     usage: &["tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]"],
     opts: &[
-        "--data DIR  the agent's data directory (default: as for tcpmon-agent)",
-        "--no-run  only join; tcpmon-agent then starts without arguments",
+        "--data DIR  the agent's data directory (default: the same as for tcpmon-agent)",
+        "--no-run  join without running the agent; start it later with tcpmon-agent",
     ],
     more: "tcpmon-manager invite NAME prints the whole command.",
     free_max: WORDS_MAX,
@@ -66,7 +66,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::ensure_dir(dir)?;
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
         Error::new(format!(
-            "an agent runs on {} already: stop it first, or give another --data; for a service, ./install.sh agent 'tcpmon:...' does it all",
+            "an agent is already running on {}: stop it first, or use a different --data; for a service, run ./install.sh agent 'tcpmon:...' instead",
             files::shown(dir)
         ))
     })?;
@@ -100,7 +100,7 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
         ));
     }
     Error::new(format!(
-        "the manager at {manager} refuses this invitation: it was used, replaced by a newer one or revoked, or is older than a day; each agent needs another one: run tcpmon-manager invite NAME there"
+        "the manager at {manager} refuses this invitation: it was already used, replaced or revoked, or is older than a day; each agent needs its own, so run tcpmon-manager invite NAME there"
     ))
 }
 

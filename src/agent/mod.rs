@@ -1,7 +1,7 @@
-//! The `tcpmon-agent` program: probes on schedule, records every result on disk, and sends records
-//! to its managers. `check` makes a single probe.
+//! The `tcpmon-agent` program, which probes targets on a schedule, spools every result to disk, and
+//! sends the records to its managers. Its `check` command runs a single probe.
 //!
-//! There is no clean shutdown. Everything that a restart needs is on disk.
+//! The agent has no clean shutdown: all state that a restart needs is already on disk.
 
 mod active_config;
 mod control;
@@ -53,15 +53,16 @@ use spool::{RunPart, Spool};
 #[doc(hidden)]
 pub use crate::compat::in_agent::*;
 
-/// How to join a manager.
+/// The hint that tells users how to join a manager.
 const INVITE: &str = "run tcpmon-manager invite NAME on the manager's host";
-/// Most connections at once, of whatever kind. A manager may have another one when it reconnects.
+/// Maximum number of concurrent connections, authenticated or not. A manager can briefly have two
+/// while it reconnects.
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
-/// The program and its command, for manuals and completions.
+/// The program and its subcommands, for generating man pages and shell completions.
 pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM];
 
-/// Runs the program with its arguments (without its own name).
+/// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
     files::begin(&mut args, &[control_socket::ASK]);
     if let Some(plugin) = plugin::plugin() {
@@ -70,16 +71,13 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     match args.first().and_then(|first| first.to_str()) {
         Some(word @ ("help" | "status")) => args[0] = format!("--{word}").into(),
         Some("check") => return plugin::main("tcp", args.split_off(1)),
-        Some("join") => {
-            let run = |dir: &Path| Ok(run(dir, AgentOptions::usual(join::joined(dir)?)?)?);
-            return join::main(args.split_off(1), run);
-        }
+        Some("join") => return join::main(args.split_off(1), run_joined),
         _ => {}
     }
     cli::run(&PROGRAM, args, |args| {
         if args.flag("--status") {
             if args.get("--forget").is_some() {
-                return Err(Fail::Usage("--status and --forget: one at a time".into()));
+                return Err(Fail::Usage("--status and --forget: cannot be combined".into()));
             }
             let dir = files::data_dir("agent", args.get("--data"))?;
             cli::print(&control::ask_status(&dir, args.flag("--json"))?);
@@ -88,7 +86,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         let dir = own_dir(&args)?;
         let options = AgentOptions::read(&args, join::joined(&dir)?)?;
         if args.flag("--json") {
-            return Err(Fail::Usage("--json: goes with --status".into()));
+            return Err(Fail::Usage("--json: requires --status".into()));
         }
         match args.parsed("--forget", |text| text.parse::<Name>())? {
             Some(name) => forget(&dir, &name)?,
@@ -98,7 +96,14 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     })
 }
 
-/// The data directory. Root goes on as its owner: see [`Owner`].
+/// Runs the agent with the default options, after it has joined a manager.
+fn run_joined(dir: &Path) -> Result<(), Fail> {
+    let options = AgentOptions::usual(join::joined(dir)?)?;
+    Ok(run(dir, options)?)
+}
+
+/// Returns the data directory. If root runs the agent on another user's directory, this re-executes
+/// the program as that user instead; see [`Owner`].
 fn own_dir(args: &Args) -> Result<PathBuf> {
     let dir = files::data_dir("agent", args.get("--data"))?;
     match Owner::of(&dir) {
@@ -109,17 +114,17 @@ fn own_dir(args: &Args) -> Result<PathBuf> {
     }
 }
 
-/// What every part of the running agent shares.
+/// State shared by all threads of a running agent.
 struct Agent {
-    /// Whether it runs within the manager. That logs what happens, so this agent does not.
+    /// Whether the agent runs inside a manager, which then does the informational logging.
     is_built_in: bool,
     identity: Identity,
-    /// Those of its managers; `None` if it uses no keys.
+    /// The managers' keys, or `None` if links are unauthenticated.
     keys: Option<Vec<Key>>,
     name: Name,
-    /// Different for every process.
+    /// A random ID that distinguishes this process from other runs of the same agent.
     instance: Id,
-    /// Rings when there is something to send.
+    /// Notified when there is something to send.
     bell: Arc<Notifier>,
     recorder: Arc<Recorder>,
     prober: Arc<Prober>,
@@ -128,7 +133,7 @@ struct Agent {
 }
 
 impl Agent {
-    /// Logs what is no problem.
+    /// Logs an informational message, unless the agent is built in.
     fn say(&self, line: fmt::Arguments<'_>) {
         if !self.is_built_in {
             log::line(line);
@@ -136,7 +141,8 @@ impl Agent {
     }
 }
 
-/// Forgets a manager, and its configuration if that is in force. The agent must not be running.
+/// Removes a manager, and the active configuration if that manager owns it. The agent must not be
+/// running.
 fn forget(dir: &Path, name: &Name) -> Result<()> {
     if !files::is_dir(dir) {
         return Err(control::not_running(dir));
@@ -150,36 +156,44 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
         (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
         (Err(error), _) => return Err(error),
     };
-    let more = if settings.forget(id)? { " and its configuration" } else { "" };
+    let suffix = if settings.forget(id)? { " and its configuration" } else { "" };
     managers.forget(id)?;
-    cli::print(&format!("forgot manager {name}{more}\n"));
+    cli::print(&format!("forgot manager {name}{suffix}\n"));
     Ok(())
 }
 
+/// Runs the agent until the process is killed. Returns only if startup fails.
 fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
-    let held = files::take_dir(dir)?;
+    let dir_lock = files::take_dir(dir)?;
     let listener = options.listen.map(listen::bind).transpose()?;
     let managers = std::mem::take(&mut options.managers);
-    let (web, alert) = (options.web.take(), options.alert.take());
+    let web = options.web.take();
+    let alert = options.alert.take();
     let resolver = Resolver::default();
     let agent = start(dir, options, resolver.clone())?;
+
     if let Err(error) = control::listen(&agent, dir) {
         log::line(format_args!("{error}; --status will not work"));
     }
-    let (same, own) = (Arc::clone(&agent), dir.to_path_buf());
-    files::stay(dir, held, agent.identity.id, move || control::listen(&same, &own))?;
+    files::stay(dir, dir_lock, agent.identity.id, {
+        let agent = Arc::clone(&agent);
+        let dir = dir.to_path_buf();
+        move || control::listen(&agent, &dir)
+    })?;
+
     match &listener {
         Some(listener) => {
             let address = listen::local_addr(listener)?;
             cli::print(&format!("listening on {address}\n"));
             if agent.keys.is_none() && lock(&agent.settings).revision.is_none() {
                 log::line(format_args!(
-                    "no manager joined yet: {INVITE}; if that is this one, type 1 in its menu"
+                    "no manager joined yet: {INVITE}; if the manager runs on this host, type 1 in its menu"
                 ));
             }
         }
         None => cli::print("not listening: dials its managers\n"),
     }
+
     if let Some(web) = web {
         let bound = http::start(&agent, web)?;
         cli::print(&format!("http on {bound}\n"));
@@ -188,22 +202,23 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         manager_watchdog::start(&agent, resolver.clone(), rule, dir)?;
     }
     for address in managers {
-        crate::agent::link::reconnect::start(&agent, resolver.clone(), address)?;
+        link::reconnect::start(&agent, resolver.clone(), address)?;
     }
+
     let Some(listener) = listener else {
         loop {
             std::thread::park();
         }
     };
     let pool = Pool::new("session", STACK_BYTES, CONNECTIONS_MAX);
-    let door = ConnectionLimiter::of_links(log::line);
-    let handler =
-        move |stream, peer| crate::agent::link::accept::serve(&agent, &door, stream, peer);
-    listen::serve_until(&AtomicBool::new(false), &listener, &pool, handler);
+    let limiter = ConnectionLimiter::of_links(log::line);
+    listen::serve_until(&AtomicBool::new(false), &listener, &pool, move |stream, peer| {
+        link::accept::serve(&agent, &limiter, stream, peer);
+    });
     Ok(())
 }
 
-/// Opens the data directory and starts probing from the last good configuration.
+/// Opens the data directory and starts probing with the saved configuration.
 fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Agent>> {
     files::remove_leftovers(dir);
     let identity = files::own_identity(dir)?;
@@ -214,12 +229,14 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
     recorder.spool.push(clock::wall(), &Body::Start { version });
     recorder.clock(clock::wall(), clock::mono());
     let prober = Prober::start(resolver, options.reach, Arc::clone(&recorder))?;
+
     let mut managers = Managers::open(dir, recorder.spool.order)?;
     let runs = recorder.spool.runs();
     managers.keep_runs(&runs);
     for RunPart { range, .. } in runs {
         recorder.spool.note_under_way(range.epoch, managers.under_way(range.epoch));
     }
+
     let revision = settings.revision.clone();
     let count = counted(targets.len(), "target");
     prober.replace(targets, true);
@@ -236,7 +253,8 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         managers: Mutex::new(managers),
     };
     if let Some(revision) = revision {
-        let (counter, owner) = (revision.counter, revision.owner_name);
+        let counter = revision.counter;
+        let owner = revision.owner_name;
         agent.say(format_args!("configuration {counter} of manager {owner} loaded: {count}"));
     }
     Ok(Arc::new(agent))

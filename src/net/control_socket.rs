@@ -195,7 +195,9 @@ mod socket {
     fn read_socket_path(path: &Path) -> io::Result<PathBuf> {
         let socket_path = PathBuf::from(fs::read_to_string(path)?);
         if socket_path.exists() && !files::is_trusted(&socket_path) {
-            return Err(io::Error::other("the manager is another user's: use that user's account"));
+            return Err(io::Error::other(
+                "the manager belongs to another user: run this command as that user",
+            ));
         }
         Ok(socket_path)
     }

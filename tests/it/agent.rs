@@ -163,7 +163,7 @@ fn the_configuration_has_one_owner_until_another_takes_over() {
     let refused = verdict(&standby.configure(2, 2, false, &two)).unwrap_err();
     assert!(refused.contains("belongs to manager m1"), "{refused}");
     let lower = verdict(&main.configure(1, 4, false, &two)).unwrap_err();
-    assert!(lower.contains("revision 4 is not newer than 5"), "{lower}");
+    assert!(lower.contains("revision 4 is not newer than the active revision 5"), "{lower}");
     assert!(verdict(&standby.configure(2, 3, true, &two)).is_ok());
     let refused = verdict(&main.configure(1, 6, false, &one)).unwrap_err();
     assert!(refused.contains("belongs to manager m2"), "{refused}");
@@ -179,7 +179,7 @@ fn a_manager_can_reconnect_but_its_second_process_is_refused() {
     agent.stderr.line("replaced by a newer connection");
     let mut other = Peer::introduce(addr, 1, 2);
     let line = other.line().unwrap();
-    assert!(line.contains("\"bye\"") && line.contains("is connected already"), "{line}");
+    assert!(line.contains("\"bye\"") && line.contains("is already connected"), "{line}");
 }
 
 #[test]
@@ -218,9 +218,9 @@ fn the_status_option_prints_the_state_of_the_agent() {
     let dir = tempfile::tempdir().unwrap();
     let ask =
         |data: &Path| run(program("tcpmon-agent").args(["--status", "--json", "--data"]).arg(data));
-    ask(dir.path()).code(1).stderr_has("no agent runs on");
+    ask(dir.path()).code(1).stderr_has("no agent is running on");
     let both = run(program("tcpmon-agent").args(["--status", "--forget", "m1"]));
-    both.code(2).stderr_has("one at a time");
+    both.code(2).stderr_has("cannot be combined");
     let mut server = Running::start(program("tcpmon-server").args(["--listen", "127.0.0.1:0"]));
     let target = server.listening();
     let (_agent, addr) = start(dir.path());
@@ -313,7 +313,7 @@ fn listening_beyond_loopback_without_a_key_needs_insecure() {
     let dir = tempfile::tempdir().unwrap();
     let refused =
         run(program("tcpmon-agent").args(["--listen", "0.0.0.0:0", "--data"]).arg(dir.path()));
-    refused.code(2).stderr_has("beyond loopback a link needs a key").stderr_has("--insecure");
+    refused.code(2).stderr_has("a non-loopback link needs a key").stderr_has("--insecure");
     let mut allowed = Running::start(
         program("tcpmon-agent")
             .args(["--listen", "0.0.0.0:0", "--insecure", "--data"])

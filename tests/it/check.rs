@@ -158,7 +158,7 @@ fn check_creates_no_files() {
 #[test]
 fn check_prints_errors_on_stdout() {
     let done = run(program("tcpmon-agent").args(["check", "-p", "x"]));
-    let expected = "tcpmon-agent check: -p: expected a whole number";
+    let expected = "tcpmon-agent check: -p: expected a positive integer";
     assert!(done.code(3).stdout.starts_with(expected), "{done}");
     assert_eq!(done.stderr, "");
 }

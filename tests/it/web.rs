@@ -324,8 +324,8 @@ fn the_options_decide_who_can_see_the_pages() {
         let done = run(site.manager(&["serve"]).args(args));
         done.code(2).stderr_has(text);
     };
-    refused(&["--http", "0.0.0.0:0"], "beyond loopback everyone could read it");
-    refused(&["--http-public"], "--http-public: goes with --http");
+    refused(&["--http", "0.0.0.0:0"], "anyone could read a non-loopback address");
+    refused(&["--http-public"], "--http-public: requires --http");
     refused(&["--http", "nowhere"], "--http: expected IP:PORT");
     let token = site.path("token");
     fs::write(&token, "0123456789abcdef\n").unwrap();
@@ -554,7 +554,7 @@ fn every_mistake_in_a_modules_file_is_reported() {
         .stderr_has("m.json:1:14: modules[0]: unknown key \"nam\"")
         .stderr_has("modules are JSON, such as { \"modules\": [ { \"name\": ");
     let mut command = program("tcpmon-agent");
-    run(command.args(["--modules", "m.json"])).code(2).stderr_has("--modules: goes with --http");
+    run(command.args(["--modules", "m.json"])).code(2).stderr_has("--modules: requires --http");
 }
 
 #[test]

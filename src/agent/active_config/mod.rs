@@ -1,6 +1,8 @@
-//! The configuration in force, its owner, and its copy on disk for the next start. Always: a
-//! configuration is saved before it is in force. `--allow` and `--deny` are checked when one is
-//! offered. A saved one is used even if new rules forbid some of its targets: only these fail.
+//! The agent's active configuration, which is saved to disk so that it survives a restart.
+//!
+//! A configuration is always saved before it takes effect. `--allow` and `--deny` are checked when a
+//! manager offers one. A saved configuration is loaded even if those rules have changed since; only
+//! the targets that they now forbid will fail.
 
 use std::path::{Path, PathBuf};
 
@@ -13,11 +15,15 @@ use crate::model::{Id, Revision, Target, Wall};
 use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
 
-/// The revision's line adds this much at most to the kept file.
+/// Maximum size of the revision line that precedes the configuration in the file.
 const REVISION_BYTES_MAX: usize = 1024;
 
-/// Whether an offered configuration replaces the `current` one: not if it is in force already. Errors: why it is
-/// refused.
+/// Returns whether `offered` should replace `current`, which was applied at `since`. Returns `false`
+/// if they have the same content.
+///
+/// # Errors
+///
+/// Unless `take_over` is set, fails if `offered` has a different owner or is not newer.
 fn replaces(
     current: Option<&Revision>,
     since: Option<Wall>,
@@ -31,8 +37,9 @@ fn replaces(
         return Ok(current.hash != offered.hash);
     }
     if current.owner != offered.owner {
-        // Two managers may have the same name.
-        let (owner, id) = (&current.owner_name, current.owner);
+        // Include the ID, because two managers can have the same name.
+        let owner = &current.owner_name;
+        let id = current.owner;
         let since = since.map(|since| format!(", since {}", timestamp(since)));
         let since = since.unwrap_or_default();
         return Err(format!(
@@ -41,29 +48,30 @@ fn replaces(
     }
     if offered.counter <= current.counter {
         return Err(format!(
-            "revision {} is not newer than {}, which is in force (a manager restored from a backup?); --take-over replaces it",
+            "revision {} is not newer than the active revision {} (was the manager restored from a backup?); --take-over replaces it",
             offered.counter, current.counter
         ));
     }
     Ok(true)
 }
 
-/// The configuration in force and its file.
+/// The active configuration's revision and file.
 #[derive(Debug)]
 pub struct InForce {
     path: PathBuf,
     reach: Reach,
     pub revision: Option<Revision>,
-    /// Its owner has no targets for this agent.
+    /// Whether the configuration has no targets.
     is_empty: bool,
-    /// Log lines about rejected configurations.
+    /// Rate limit for log messages about rejected configurations.
     pub rejected: LogLimit,
 }
 
 impl InForce {
-    /// Reads the last good configuration kept in `dir`, and its targets. A file that
-    /// can't be used is logged and kept; there are no targets then. What is offered
-    /// later has to lie within `reach`.
+    /// Loads the saved configuration from `dir`, and returns it with its targets.
+    ///
+    /// An unusable file is logged and left in place, and yields no targets. `reach` restricts the
+    /// configurations that are offered later.
     pub fn open(dir: &Path, reach: Reach) -> (InForce, Vec<Target>) {
         let path = dir.join("config.jsonl");
         let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {
@@ -81,24 +89,31 @@ impl InForce {
         (InForce { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
     }
 
-    /// Checks an offered configuration. With `Ok(Some(targets))` it is kept on disk and
-    /// in force, and the targets are to be probed; `Ok(None)` says nothing changes. Else
-    /// all its problems.
+    /// Validates, saves and activates an offered configuration.
+    ///
+    /// Returns the targets to probe from now on, or `None` if the configuration is already active.
+    ///
+    /// # Errors
+    ///
+    /// Returns all problems with the configuration, or the reason why it could not be saved.
     pub fn offer(
         &mut self,
         offered: &Revision,
         take_over: bool,
         mut text: String,
     ) -> Result<Option<Vec<Target>>, Vec<String>> {
-        // Without targets from its owner, the agent is free for others.
-        let is_taken = |r: &&Revision| !self.is_empty || r.owner == offered.owner;
-        let current = self.revision.as_ref().filter(is_taken);
+        // Any manager may replace an empty configuration.
+        let current = self
+            .revision
+            .as_ref()
+            .filter(|current| !self.is_empty || current.owner == offered.owner);
         let since = files::modified(&self.path);
         if !replaces(current, since, offered, take_over).map_err(|text| vec![text])? {
             return Ok(None);
         }
-        let targets = config::parse_agent_config(text.as_bytes(), &self.reach).map_err(listed)?;
-        // The text itself, as a copy may be large.
+        let targets =
+            config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
+        // Modify the text in place, because it may be too large to copy cheaply.
         text.insert_str(0, &format!("{}\n", offered.json()));
         text.push('\n');
         files::replace(&self.path, text.as_bytes()).map_err(|error| vec![error.to_string()])?;
@@ -107,7 +122,7 @@ impl InForce {
         Ok(Some(targets))
     }
 
-    /// Drops the configuration in force if this manager owns it. Returns whether it did.
+    /// Deletes the active configuration if it belongs to `owner`. Returns whether it was deleted.
     pub fn forget(&mut self, owner: Id) -> Result<bool> {
         if self.revision.as_ref().is_none_or(|r| r.owner != owner) {
             return Ok(false);
@@ -119,10 +134,11 @@ impl InForce {
     }
 }
 
-fn listed(problems: Vec<Problem>) -> Vec<String> {
+fn problem_texts(problems: Vec<Problem>) -> Vec<String> {
     problems.iter().map(Problem::to_string).collect()
 }
 
+/// Reads the saved file, which is a revision line followed by the configuration.
 fn read(path: &Path) -> Result<(Revision, Vec<Target>), String> {
     let bytes = files::read_bounded(path, AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX)
         .map_err(|error| error.to_string())?;
@@ -131,7 +147,7 @@ fn read(path: &Path) -> Result<(Revision, Vec<Target>), String> {
     let value = json::parse(head).map_err(|error| format!("revision line: {error}"))?;
     let revision = Revision::read(&value)?;
     let targets = config::parse_agent_config(text, &Reach::default())
-        .map_err(|problems| listed(problems).join("; "))?;
+        .map_err(|problems| problem_texts(problems).join("; "))?;
     Ok((revision, targets))
 }
 

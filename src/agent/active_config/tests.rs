@@ -1,4 +1,4 @@
-//! Who may configure an agent, and what survives a restart.
+//! Tests of who may configure an agent, and of what survives a restart.
 
 use super::*;
 use crate::model::ContentHash;
@@ -20,8 +20,8 @@ fn replacing_needs_a_newer_revision_of_the_owner_or_take_over() {
         (revision(1, 5, 0xa), false, "same"),
         (revision(2, 1, 0xa), false, "same"),
         (revision(1, 6, 0xb), false, "replace"),
-        (revision(1, 5, 0xb), false, "revision 5 is not newer than 5"),
-        (revision(1, 4, 0xb), false, "revision 4 is not newer than 5"),
+        (revision(1, 5, 0xb), false, "revision 5 is not newer than the active revision 5"),
+        (revision(1, 4, 0xb), false, "revision 4 is not newer than the active revision 5"),
         (revision(1, 4, 0xb), true, "replace"),
         (
             revision(2, 9, 0xb),

@@ -1,10 +1,12 @@
-//! The managers that an agent knows, and how many records each has.
+//! The managers that an agent knows, and the records that each has acknowledged.
 //!
-//! The list of managers is saved, but not how many records they have: each manager says that in
-//! every session, as it may have been restored from a backup. Until then nothing is deleted that it
-//! may need. A manager has one session. A newer connection of the same process replaces the old
-//! one; another process with the same id is refused. A key that may only read can't use the id of a
-//! manager that may configure, nor take all the places.
+//! The list of managers is saved, but their cursors are not. A manager reports its cursors at the
+//! start of every session, because it may have been restored from a backup. Until it has done so, no
+//! record that it might need is deleted.
+//!
+//! Each manager has at most one session, identified by a serial number. A new connection from the
+//! same process replaces the old one, while another process with the same ID is refused. A read-only
+//! key can neither use the ID of a manager with full rights nor fill all the slots.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -21,63 +23,69 @@ use crate::sys::files;
 use crate::sys::journal::UnderWay;
 use crate::sys::log;
 
-/// Most managers that records are kept for.
+/// Maximum number of managers for which records are retained.
 pub const MANAGERS_MAX: usize = 8;
-/// Most parts of runs that a manager calls by an epoch of their own.
+/// Maximum number of forks per manager. See [`rollbacks`].
 const FORKS_MAX: usize = 100;
-/// Most of those whose keys may only read.
+/// Maximum number of managers with read-only keys.
 pub const READERS_MAX: usize = 4;
 
 struct KnownManager {
     id: Id,
     name: Name,
-    /// What its key may do; everything without keys.
+    /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
-    /// The run in which it connected first. It need not get all records of earlier ones.
+    /// The run in which the manager first connected. Records deleted from earlier runs are not
+    /// reported to it as missing.
     since_run: u64,
-    /// This agent has left its fleet.
+    /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
-    /// See [`rollbacks`]. Cursors have the epochs of parts.
+    /// The points at which runs were split for this manager. See [`rollbacks`].
     forks: Vec<Fork>,
-    cursors: HashMap<Epoch, Fetched>,
-    /// The latest session, and the process that it is with; `None` once it has ended.
-    latest: u64,
+    /// The manager's progress by epoch. Each part of a forked run has its own epoch.
+    cursors: HashMap<Epoch, Progress>,
+    /// The serial number of the most recent session.
+    last_serial: u64,
+    /// The instance ID of the connected manager process, or `None` if it is disconnected.
     session: Option<Id>,
-    /// When it was heard last; 0 if this process never has.
-    heard: Mono,
+    /// When the last message arrived, or zero if none has since the agent started.
+    last_contact: Mono,
 }
 
 object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
-    cursors, latest, session, heard);
+    cursors, last_serial, session, last_contact);
 
-/// How far a manager has got with an epoch.
-struct Fetched {
-    /// The session in which it last said so.
+/// A manager's progress through one epoch.
+struct Progress {
+    /// The session in which this was last updated.
     serial: u64,
     under_way: UnderWay,
 }
 
+/// The list of known managers, as saved in `managers.json`.
 pub struct Managers {
     path: PathBuf,
-    /// The first run of which a new manager gets all records: the current one, or 0 if the list was
-    /// lost, as the manager may have been on it.
+    /// The `since_run` of a new manager. This is the current run, or 0 if the list was lost, because
+    /// the manager may have been on it.
     since: u64,
     known: Vec<KnownManager>,
+    /// The serial number of the most recently started session.
     serial: u64,
-    /// The list on disk lacks something.
+    /// Whether a save failed and needs to be retried.
     unsaved: bool,
 }
 
 impl Managers {
-    /// Reads the list from `dir`. `run` is the current run's number. A damaged file is renamed:
-    /// managers are listed again when they connect. The file is there from the first run on, so a
-    /// missing one is noticed.
+    /// Loads the list from `dir`. `run` is the ordinal number of the current run.
+    ///
+    /// A corrupt file is renamed, and managers are added again as they connect. The first run always
+    /// creates the file, so that a later run can tell if it has been lost.
     pub fn open(dir: &Path, run: u64) -> Result<Managers> {
         let path = dir.join("managers.json");
         let known = files::load_own::<Vec<KnownManager>>(&path, "a list of managers")?;
         let is_new = known.is_none() && run == 1;
         let was_lost = match &known {
-            Some(known) => known.iter().any(|k| k.since_run == 0),
+            Some(known) => known.iter().any(|known| known.since_run == 0),
             None => !is_new,
         };
         let managers = Managers {
@@ -93,42 +101,45 @@ impl Managers {
         Ok(managers)
     }
 
-    /// Begins a session with a manager that uses `key`. Returns the session's number. An older
-    /// session of it ends.
+    /// Starts a session for a manager that uses `key`, replacing any older session of that manager.
+    /// Returns the new session's serial number.
     ///
     /// # Errors
-    /// Why it is refused, for the manager and for the log.
+    ///
+    /// Returns the reason for refusing the manager, to be logged and sent to it.
     pub fn admit(&mut self, hello: &Hello, key: Option<&Key>, now: Mono) -> Result<u64, String> {
         let rights = key.map_or(Rights::Own, |key| key.rights);
-        let at = match self.known.iter().position(|k| k.id == hello.id) {
-            Some(at) => at,
-            None => self.learn(hello, rights)?,
+        let index = match self.known.iter().position(|known| known.id == hello.id) {
+            Some(index) => index,
+            None => self.add(hello, rights)?,
         };
-        let known = &mut self.known[at];
+
+        let known = &mut self.known[index];
         if rights < known.rights {
             let name = &known.name;
             return Err(format!(
-                "manager {name} ({}) has used a key that may configure, and this one may only read; to accept it, run tcpmon-agent --forget {name}",
+                "manager {name} ({}) previously used a key with full rights, but this key is read-only; to accept it, run tcpmon-agent --forget {name}",
                 hello.id
             ));
         }
-        let is_silent = now.since(known.heard).as_secs() >= SILENCE_MAX_S;
+        let is_unresponsive = now.since(known.last_contact).as_secs() >= SILENCE_MAX_S;
         if rights > known.rights {
-            // A session with a weaker key was somebody else's, or is outdated.
+            // Cursors reported with a weaker key are outdated or came from an impostor.
             known.cursors.clear();
-        } else if known.session.is_some_and(|other| other != hello.instance) && !is_silent {
+        } else if known.session.is_some_and(|other| other != hello.instance) && !is_unresponsive {
             let name = &known.name;
             return Err(format!(
-                "manager {name} ({}) is connected already, from another process with its id",
+                "manager {name} ({}) is already connected from another process with the same id",
                 hello.id
             ));
         }
+
         self.serial += 1;
-        known.latest = self.serial;
+        known.last_serial = self.serial;
         known.session = Some(hello.instance);
-        known.heard = now;
-        let is_back = std::mem::take(&mut known.has_left);
-        let changed = is_back || known.name != hello.name || known.rights != rights;
+        known.last_contact = now;
+        let has_rejoined = std::mem::take(&mut known.has_left);
+        let changed = has_rejoined || known.name != hello.name || known.rights != rights;
         known.name = hello.name.clone();
         known.rights = rights;
         if changed {
@@ -137,16 +148,17 @@ impl Managers {
         Ok(self.serial)
     }
 
-    fn learn(&mut self, hello: &Hello, rights: Rights) -> Result<usize, String> {
-        let readers = self.known.iter().filter(|k| k.rights == Rights::Read);
+    /// Adds a new manager, saves the list, and returns the manager's index.
+    fn add(&mut self, hello: &Hello, rights: Rights) -> Result<usize, String> {
+        let readers = self.known.iter().filter(|known| known.rights == Rights::Read);
         if rights == Rights::Read && readers.count() >= READERS_MAX {
             return Err(format!(
-                "{READERS_MAX} managers that may only read are known already; to make room, run tcpmon-agent --forget NAME"
+                "the limit of {READERS_MAX} read-only managers is reached; to remove one, run tcpmon-agent --forget NAME"
             ));
         }
         if self.known.len() >= MANAGERS_MAX {
             return Err(format!(
-                "{MANAGERS_MAX} managers are known already; to make room, run tcpmon-agent --forget NAME"
+                "the limit of {MANAGERS_MAX} managers is reached; to remove one, run tcpmon-agent --forget NAME"
             ));
         }
         self.known.push(KnownManager {
@@ -157,9 +169,9 @@ impl Managers {
             has_left: false,
             forks: Vec::new(),
             cursors: HashMap::new(),
-            latest: 0,
+            last_serial: 0,
             session: None,
-            heard: Mono(0),
+            last_contact: Mono(0),
         });
         if let Err(error) = self.save() {
             self.known.pop();
@@ -168,191 +180,228 @@ impl Managers {
         Ok(self.known.len() - 1)
     }
 
-    /// Notes that a session's manager has sent something. Returns false if the session was ended.
+    fn in_session(&self, serial: u64) -> Option<&KnownManager> {
+        self.known.iter().find(|known| known.has_session(serial))
+    }
+
+    fn in_session_mut(&mut self, serial: u64) -> Option<&mut KnownManager> {
+        self.known.iter_mut().find(|known| known.has_session(serial))
+    }
+
+    /// Records that a message arrived in a session, and retries any failed save. Returns `false` if
+    /// the session has ended or been replaced.
     pub fn heard(&mut self, serial: u64, now: Mono) -> bool {
         if self.unsaved {
             self.unsaved = self.save().is_err();
         }
-        let known = self.known.iter_mut().find(|known| known.is_in(serial));
-        known.map(|known| known.heard = now).is_some()
+        let Some(known) = self.in_session_mut(serial) else {
+            return false;
+        };
+        known.last_contact = now;
+        true
     }
 
-    /// Notes that a session has ended.
+    /// Marks a session as ended.
     pub fn left(&mut self, serial: u64) {
-        let known = self.known.iter_mut().find(|known| known.is_in(serial));
-        known.into_iter().for_each(|known| known.session = None);
+        if let Some(known) = self.in_session_mut(serial) {
+            known.session = None;
+        }
     }
 
-    /// Notes that a session's manager wants no more. One that came in this run and has only looked is forgotten.
+    /// Handles a manager's `bye`. If the manager is new in this run and never asked for records, it is
+    /// forgotten, so that no records are retained for it.
     pub fn said_goodbye(&mut self, serial: u64) {
-        let is_new =
-            |known: &KnownManager| known.since_run == self.since && known.cursors.is_empty();
-        self.known.retain(|known| !(known.is_in(serial) && is_new(known)));
+        self.known.retain(|known| {
+            let is_new = known.since_run == self.since && known.cursors.is_empty();
+            !(known.has_session(serial) && is_new)
+        });
         self.save_or_log();
     }
 
-    /// Notes that this agent has left the fleet of a session's manager.
+    /// Records that the session's manager has removed this agent from its fleet.
     pub fn note_left(&mut self, serial: u64) {
-        if let Some(known) = self.known.iter_mut().find(|known| known.is_in(serial)) {
+        if let Some(known) = self.in_session_mut(serial) {
             known.has_left = true;
             self.save_or_log();
         }
     }
 
-    /// Whether the session is still its manager's.
+    /// Returns whether the session has neither ended nor been replaced.
     pub fn is_current(&self, serial: u64) -> bool {
-        self.known.iter().any(|k| k.is_in(serial))
+        self.in_session(serial).is_some()
     }
 
-    /// Notes the last record of `epoch` that a session's manager has. The first such message in a
-    /// session counts even if the number is lower than before.
+    /// Records that the session's manager has the records of `epoch` up to `seq`.
+    ///
+    /// The first report in a session can move the cursor backwards. Later ones only advance it.
     pub fn reached(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.note(serial, epoch, |under_way| {
+        self.update_cursor(serial, epoch, |under_way| {
             under_way.acknowledged = seq.max(under_way.acknowledged);
             under_way.sent = under_way.acknowledged.max(under_way.sent);
         });
     }
 
-    /// Notes the last record of `epoch` that was sent to a session's manager.
+    /// Records that the records of `epoch` up to `seq` were sent to the session's manager.
     pub fn sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.note(serial, epoch, |under_way| under_way.sent = seq);
+        self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
     }
 
-    fn note(&mut self, serial: u64, epoch: Epoch, change: impl FnOnce(&mut UnderWay)) {
-        if let Some(known) = self.known.iter_mut().find(|k| k.is_in(serial)) {
-            let cursor = known.cursors.get(&epoch);
-            let said = cursor.filter(|cursor| cursor.serial == serial);
-            let mut under_way = said.map(|cursor| cursor.under_way).unwrap_or_default();
-            change(&mut under_way);
-            known.cursors.insert(epoch, Fetched { serial, under_way });
-        }
+    /// Updates a cursor, starting from zero if it dates from an earlier session.
+    fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut UnderWay)) {
+        let Some(known) = self.in_session_mut(serial) else {
+            return;
+        };
+        let mut under_way = match known.cursors.get(&epoch) {
+            Some(cursor) if cursor.serial == serial => cursor.under_way,
+            _ => UnderWay::default(),
+        };
+        update(&mut under_way);
+        known.cursors.insert(epoch, Progress { serial, under_way });
     }
 
-    /// The last number of a run that every known manager has; 0 while none is known.
+    /// Returns the highest sequence number of a run that all managers have, or 0 if there are no
+    /// managers.
     pub fn floor(&self, run: Epoch) -> u64 {
-        self.known.iter().map(|known| known.reached(run)).min().unwrap_or(0)
+        self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
 
-    /// Records of a run that were sent to managers and not acknowledged yet, and where its parts
-    /// begin.
+    /// Returns the ranges of a run that were sent to managers and are not acknowledged yet. An empty
+    /// range marks each point at which the run was forked.
     pub fn under_way(&self, run: Epoch) -> Vec<UnderWay> {
-        let parts = self.known.iter().flat_map(|known| {
-            let parts = known.parts(whole(run)).into_iter();
-            parts.map(|part| (part.range, known.cursors.get(&part.range.epoch)))
-        });
-        let all = parts.flat_map(|(part, cursor)| {
-            let begins = UnderWay { acknowledged: part.first - 1, sent: part.first - 1 };
-            let begins = Some(begins).filter(|_| part.first > 1);
-            begins.into_iter().chain(cursor.map(|cursor| cursor.under_way))
-        });
-        all.collect()
+        let mut ranges = Vec::new();
+        for known in &self.known {
+            for RunPart { range, .. } in known.parts(whole_run(run)) {
+                if range.first > 1 {
+                    ranges.push(UnderWay { acknowledged: range.first - 1, sent: range.first - 1 });
+                }
+                if let Some(cursor) = known.cursors.get(&range.epoch) {
+                    ranges.push(cursor.under_way);
+                }
+            }
+        }
+        ranges
     }
 
-    /// The last number of `epoch` that a session's manager has acknowledged to this process, in
-    /// whatever session.
+    /// Returns the last sequence number of `epoch` that the session's manager has acknowledged to
+    /// this process, in this or an earlier session.
     pub fn acknowledged(&self, serial: u64, epoch: Epoch) -> u64 {
-        let known = self.known.iter().find(|k| k.is_in(serial));
-        let cursor = known.and_then(|known| known.cursors.get(&epoch));
+        let cursor = self.in_session(serial).and_then(|known| known.cursors.get(&epoch));
         cursor.map_or(0, |cursor| cursor.under_way.acknowledged)
     }
 
-    /// The parts of these runs, as a session's manager calls them.
+    /// Splits `runs` at the forks of the session's manager.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
-        match self.known.iter().find(|k| k.is_in(serial) && !k.forks.is_empty()) {
-            Some(known) => runs.into_iter().flat_map(|run| known.parts(run)).collect(),
-            None => runs,
+        match self.in_session(serial) {
+            Some(known) if !known.forks.is_empty() => {
+                runs.into_iter().flat_map(|run| known.parts(run)).collect()
+            }
+            _ => runs,
         }
     }
 
-    /// How runs were divided for a session's manager.
+    /// Returns the forks of the session's manager.
     pub fn forks(&self, serial: u64) -> &[Fork] {
-        let known = self.known.iter().find(|k| k.is_in(serial));
-        known.map_or(&[], |known| &known.forks)
+        self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// The run that an epoch of whatever manager belongs to, and the last number before the epoch.
+    /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch starts.
+    /// An epoch that is not a fork of any manager is a run of its own.
     pub fn place_of(&self, epoch: Epoch) -> (Epoch, u64) {
-        let found = self.known.iter().find_map(|KnownManager { forks, .. }| {
-            let fork = forks.iter().find(|fork| fork.epoch == epoch)?;
-            Some((rollbacks::run_of(forks, epoch), fork.after))
-        });
-        found.unwrap_or((epoch, 0))
+        for known in &self.known {
+            if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
+                return (rollbacks::run_of(&known.forks, epoch), fork.after);
+            }
+        }
+        (epoch, 0)
     }
 
-    /// Gives the rest of an epoch a new one, for a session's manager.
+    /// Adds a fork for the session's manager, which gives the rest of an epoch a new ID.
     ///
     /// # Errors
-    /// Why it is not done.
+    ///
+    /// Fails if the manager already has [`FORKS_MAX`] forks.
     pub fn fork(&mut self, serial: u64, fork: Fork) -> Result<(), String> {
-        if let Some(known) = self.known.iter_mut().find(|k| k.is_in(serial)) {
+        if let Some(known) = self.in_session_mut(serial) {
             if known.forks.len() >= FORKS_MAX {
-                return Err(format!("has had other records than this agent {FORKS_MAX} times"));
+                return Err(format!(
+                    "its records have diverged from this agent's {FORKS_MAX} times"
+                ));
             }
             known.forks.push(fork);
-            // If the disk fails now, it is tried again.
+            // A failed save is retried on the manager's next message.
             self.unsaved = self.save().inspect_err(|error| log::line(error)).is_err();
         }
         Ok(())
     }
 
-    /// Forgets how runs were divided that are not among these.
+    /// Discards the forks of all runs that are not in `runs`.
     pub fn keep_runs(&mut self, runs: &[RunPart]) {
-        for KnownManager { forks, .. } in &mut self.known {
-            let all = forks.clone();
-            let is_kept = |epoch| runs.iter().any(|run| run.range.epoch == epoch);
-            forks.retain(|fork| is_kept(rollbacks::run_of(&all, fork.of)));
+        for known in &mut self.known {
+            let all_forks = known.forks.clone();
+            known.forks.retain(|fork| {
+                let forked_run = rollbacks::run_of(&all_forks, fork.of);
+                runs.iter().any(|run| run.range.epoch == forked_run)
+            });
         }
     }
 
-    /// Whether a session's manager may lack records of a run. Of runs from before its first
-    /// connection it only gets what is still there.
+    /// Returns whether the session's manager may be missing records of `run`. A run from before the
+    /// manager first connected only counts if some of its records are still in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
-        let Some(known) = self.known.iter().find(|k| k.is_in(serial)) else {
+        let Some(known) = self.in_session(serial) else {
             return false;
         };
-        let held = run.range.first <= run.range.last;
+        let is_spooled = run.range.first <= run.range.last;
         let cursor = known.cursor(run.range.epoch);
-        cursor.unwrap_or(0) < run.range.last && (held || run.order >= known.since_run)
+        cursor.unwrap_or(0) < run.range.last && (is_spooled || run.order >= known.since_run)
     }
 
-    /// Their names, and whether each is connected.
+    /// Returns each manager's name and whether it is connected.
     pub fn links(&self) -> impl Iterator<Item = (&Name, bool)> {
         self.known.iter().map(|known| (&known.name, known.session.is_some()))
     }
 
-    /// The manager that was heard last, of those in whose fleet this agent is, and when; 0 if this
-    /// process has heard none.
+    /// Returns the manager that sent the most recent message, and when. The time is zero if none has
+    /// connected since the agent started. Managers that have removed this agent are ignored.
     pub fn last_heard(&self) -> Option<(Name, Mono)> {
         let all = self.known.iter().filter(|known| !known.has_left);
-        let last = all.max_by_key(|known| known.heard)?;
-        Some((last.name.clone(), last.heard))
+        let last = all.max_by_key(|known| known.last_contact)?;
+        Some((last.name.clone(), last.last_contact))
     }
 
-    /// The id of the manager with this name, or with this id if several have the same name.
+    /// Looks up a manager by name or, to tell apart managers with the same name, by ID.
+    ///
+    /// # Errors
+    ///
+    /// Fails with a message for `--forget` unless exactly one manager matches.
     pub fn meant(&self, name: &Name) -> Result<Id> {
-        let means = |k: &&KnownManager| k.name == *name || k.id.to_string() == name.as_str();
-        let meant: Vec<Id> = self.known.iter().filter(means).map(|k| k.id).collect();
-        let list = |known: &mut dyn Iterator<Item = String>| known.collect::<Vec<_>>().join(", ");
-        let why = match meant[..] {
+        let matches: Vec<Id> = self
+            .known
+            .iter()
+            .filter(|known| known.name == *name || known.id.to_string() == name.as_str())
+            .map(|known| known.id)
+            .collect();
+        let reason = match matches[..] {
             [id] => return Ok(id),
             [] if self.known.is_empty() => "no such manager; none is known".to_string(),
             [] => {
-                let known = list(&mut self.known.iter().map(|k| k.name.to_string()));
-                format!("no such manager; known: {known}")
+                let names: Vec<&str> = self.known.iter().map(|known| known.name.as_str()).collect();
+                format!("no such manager; known: {}", names.join(", "))
             }
             _ => {
-                let ids = list(&mut meant.iter().map(Id::to_string));
-                format!("several have that name; give the id: {ids}")
+                let ids: Vec<String> = matches.iter().map(Id::to_string).collect();
+                format!("several managers have that name; use the id instead: {}", ids.join(", "))
             }
         };
-        Err(Error::new(format!("forget manager {name}: {why}")))
+        Err(Error::new(format!("forget manager {name}: {reason}")))
     }
 
+    /// Removes a manager from the list, if it is there.
     pub fn forget(&mut self, id: Id) -> Result<()> {
-        let Some(at) = self.known.iter().position(|k| k.id == id) else {
+        let Some(index) = self.known.iter().position(|known| known.id == id) else {
             return Ok(());
         };
-        self.known.remove(at);
+        self.known.remove(index);
         self.save()
     }
 
@@ -365,21 +414,21 @@ impl Managers {
     }
 }
 
-/// A run with every number that it may have.
-fn whole(run: Epoch) -> RunPart {
+/// Returns a range that covers every possible sequence number of a run.
+fn whole_run(run: Epoch) -> RunPart {
     RunPart { order: 0, range: EpochRange { epoch: run, first: 1, last: SEQ_MAX } }
 }
 
 impl KnownManager {
-    /// The parts of a run, as this manager calls them.
+    /// Splits a run at this manager's forks.
     fn parts(&self, run: RunPart) -> Vec<RunPart> {
         rollbacks::parts(&self.forks, run)
     }
 
-    /// The last number of a run up to which it has all parts.
-    fn reached(&self, run: Epoch) -> u64 {
+    /// Returns the sequence number up to which this manager has the whole run, across all its forks.
+    fn acknowledged_through(&self, run: Epoch) -> u64 {
         let mut reached = 0;
-        for part in self.parts(whole(run)) {
+        for part in self.parts(whole_run(run)) {
             let EpochRange { epoch, first, last } = part.range;
             reached = self.cursor(epoch).unwrap_or(0).clamp(first - 1, last);
             if reached < last {
@@ -389,16 +438,16 @@ impl KnownManager {
         reached
     }
 
-    /// The last number of `epoch` that it has, if it has said so in its latest session.
+    /// Returns the last acknowledged sequence number of `epoch`, if the manager has reported one in
+    /// its most recent session.
     fn cursor(&self, epoch: Epoch) -> Option<u64> {
-        let cursor = self.cursors.get(&epoch);
-        let said = cursor.filter(|cursor| cursor.serial == self.latest);
-        said.map(|cursor| cursor.under_way.acknowledged)
+        let cursor = self.cursors.get(&epoch).filter(|cursor| cursor.serial == self.last_serial)?;
+        Some(cursor.under_way.acknowledged)
     }
 
-    /// Whether it is connected in this session.
-    fn is_in(&self, serial: u64) -> bool {
-        self.session.is_some() && self.latest == serial
+    /// Returns whether this manager is connected in the session with this serial number.
+    fn has_session(&self, serial: u64) -> bool {
+        self.session.is_some() && self.last_serial == serial
     }
 }
 

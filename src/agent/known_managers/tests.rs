@@ -1,4 +1,4 @@
-//! Which managers may have a session, and which records an agent may delete.
+//! Tests of session admission, and of which records the agent may delete.
 
 use super::*;
 use crate::model::Wall;

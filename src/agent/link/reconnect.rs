@@ -1,5 +1,7 @@
-//! Connects to managers, for agents behind NAT. It has a thread for each manager, which reconnects
-//! again and again. Once connected, there is no difference to a manager that has connected.
+//! Outgoing connections to managers, for agents behind NAT.
+//!
+//! One thread per manager connects, and reconnects with backoff whenever the link fails. After the
+//! handshake, the session is the same as for an incoming connection.
 
 use std::sync::Arc;
 
@@ -15,37 +17,38 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
 
-/// Keeps a session with the manager at `address` from now on.
+/// Starts a thread that maintains a session with the manager at `address`.
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Result<()> {
     let agent = Arc::clone(agent);
-    threads::start("outward", STACK_BYTES, move || keep(&agent, &resolver, &address)).map(drop)
+    threads::start("reconnect", STACK_BYTES, move || reconnect_loop(&agent, &resolver, &address))
+        .map(drop)
 }
 
-fn keep(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
+fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     let mut failures = 0u32;
-    let mut told = String::new();
-    // Of several keys, use the one that worked last, else try each in turn.
-    let mut turn = 0usize;
+    let mut last_logged = String::new();
+    // The index of the key to try. The last key that worked is reused; otherwise they are rotated.
+    let mut key_index = 0usize;
     loop {
-        match greet(agent, resolver, address, &mut turn) {
+        match connect(agent, resolver, address, &mut key_index) {
             Ok((channel, session)) => {
-                told.clear();
+                last_logged.clear();
                 if accept::attend(session, channel, &format!("at {address}")) {
                     failures = 0;
                 }
             }
             Err(error) => {
-                // A manager that can't be reached is reported once, not at every try.
                 let mut text = error.to_string();
-                let is_unauthentic = error.kind() == ErrorKind::AuthenticationFailed;
-                if is_unauthentic {
+                let is_auth_failure = error.kind() == ErrorKind::AuthenticationFailed;
+                if is_auth_failure {
                     text += &format!("; to join again, {INVITE}");
                 }
-                // Another key may fit.
-                let keys = agent.keys.as_ref().map_or(0, Vec::len);
-                if text != told && !(is_unauthentic && failures as usize + 1 < keys) {
+                let key_count = agent.keys.as_ref().map_or(0, Vec::len);
+                let has_untried_key = is_auth_failure && failures as usize + 1 < key_count;
+                // Log each error once, rather than on every attempt.
+                if text != last_logged && !has_untried_key {
                     log::line(format_args!("manager at {address}: {text}"));
-                    told = text;
+                    last_logged = text;
                 }
             }
         }
@@ -54,14 +57,14 @@ fn keep(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Connects, and takes the manager's hello.
-fn greet(
+/// Connects to the manager, performs the handshake, and starts a session.
+fn connect(
     agent: &Arc<Agent>,
     resolver: &Resolver,
     address: &HostPort,
-    turn: &mut usize,
+    key_index: &mut usize,
 ) -> Result<(Channel, Arc<Session>)> {
-    let mut channel = channel::dial(resolver, address, agent.keys.clone(), turn, &agent.me())?;
+    let mut channel = channel::dial(resolver, address, agent.keys.clone(), key_index, &agent.me())?;
     let peer = channel.reader.stream().peer();
     match session::admit(agent, &channel.peer, channel.key.as_ref(), peer) {
         Ok(session) => Ok((channel, session)),

@@ -1,7 +1,8 @@
-//! Notifies people when no manager is there, and when one is back: alerts come from managers.
+//! Sends an alert (`--alert`) when no manager has been connected for a while, and when one returns.
 //!
-//! [`Watch`] decides, and is pure. Always: while this host's own network is down, and until a manager
-//! has had time to come back after that, nothing is sent.
+//! All other alerts come from managers, so a dead manager would otherwise go unnoticed. To avoid
+//! false alarms, nothing is sent while this host's own network is down, or before a manager has had
+//! time to reconnect afterwards. [`Watchdog`] makes that decision, and does no I/O.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,133 +22,178 @@ use crate::sys::files;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-const AWAY_AFTER: Duration = Duration::from_secs(300);
-/// So long the network has to work before that. Managers and agents connect again within 40 s.
+/// How long all managers must be disconnected before an alert is sent.
+const ALERT_AFTER: Duration = Duration::from_secs(300);
+/// How long this host must have been online before it alerts. Links reconnect within 40 s.
 const ONLINE_FOR: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-const TRY_EVERY: Duration = Duration::from_secs(60);
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Minimum delay before retrying a failed delivery.
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(60);
+/// Timeout for the connectivity check.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The state of the alert.
 #[derive(Debug, Default)]
-struct Watch {
-    /// Since when no manager is there, if people were notified of that.
+struct Watchdog {
+    /// When the last manager disconnected, if an alert has been sent for that.
     notified: Option<Wall>,
-    /// Since when this host is online, while no manager is there.
+    /// Since when this host has been continuously online without a manager.
     online: Option<Mono>,
-    /// The id of the message that could not be delivered, and when to try again.
+    /// The ID of a message whose delivery failed, and the time of the next attempt.
     failed: Option<(u64, Mono)>,
 }
 
-impl Watch {
-    /// What to notify people of now, if a manager was `heard` last then, or never.
+impl Watchdog {
+    /// Updates the state, and returns the condition to report if a notification is due.
+    ///
+    /// `last_contact` is the time of the last message from a manager, or zero if there was none.
+    /// `is_online` is called only when an alert is imminent, because it may use the network.
     fn due(
         &mut self,
-        heard: Mono,
+        last_contact: Mono,
         now: Mono,
         is_online: impl FnOnce() -> bool,
     ) -> Option<Condition> {
-        let away = now.since(heard);
-        let is = if away >= AWAY_AFTER { Condition::Away } else { Condition::Fine };
-        let is_due = match self.notified {
-            Some(_) => is == Condition::Fine && heard > Mono(0),
-            None => {
-                let may_be_due = away + ONLINE_FOR >= AWAY_AFTER && is_online();
-                self.online = may_be_due.then(|| self.online.unwrap_or(now));
-                let is_sure = self.online.is_some_and(|since| now.since(since) >= ONLINE_FOR);
-                is == Condition::Away && is_sure
+        let absence = now.since(last_contact);
+        let condition = if absence >= ALERT_AFTER { Condition::Away } else { Condition::Fine };
+        let is_due = if self.notified.is_some() {
+            condition == Condition::Fine && last_contact > Mono(0)
+        } else {
+            if absence + ONLINE_FOR >= ALERT_AFTER && is_online() {
+                self.online.get_or_insert(now);
+            } else {
+                self.online = None;
             }
+            let is_stable = self.online.is_some_and(|since| now.since(since) >= ONLINE_FOR);
+            condition == Condition::Away && is_stable
         };
+
         if !is_due {
             self.failed = None;
+            return None;
         }
-        (is_due && self.failed.is_none_or(|(_, again)| again <= now)).then_some(is)
+        if self.failed.is_some_and(|(_, retry_at)| now < retry_at) {
+            return None;
+        }
+        Some(condition)
     }
 }
 
-/// Watches from now on, and notifies the receiver in `rule`. What it knows is kept in `dir`.
+/// Starts the watchdog thread, which notifies the receiver in `rule` and saves its state in `dir`.
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, rule: AlertRule, dir: &Path) -> Result<()> {
-    let (agent, path) = (Arc::clone(agent), dir.join("away.json"));
+    let agent = Arc::clone(agent);
+    let path = dir.join("away.json");
     let notified = files::load_own(&path, "a time")?;
-    let mut watch = Watch { notified, ..Watch::default() };
-    let watch = move || loop {
-        clock::sleep(LOOK_EVERY);
-        look(&agent, &resolver, &rule, &mut watch, &path);
-    };
-    threads::start("alert", STACK_BYTES, watch).map(drop)
+    let mut watchdog = Watchdog { notified, ..Watchdog::default() };
+    threads::start("alert", STACK_BYTES, move || {
+        loop {
+            clock::sleep(POLL_INTERVAL);
+            poll(&agent, &resolver, &rule, &mut watchdog, &path);
+        }
+    })?;
+    Ok(())
 }
 
-fn look(agent: &Agent, resolver: &Resolver, rule: &AlertRule, watch: &mut Watch, path: &Path) {
-    let Some((manager, heard)) = lock(&agent.managers).last_heard() else {
+/// Delivers a notification if one is due, and saves the new state to `path`.
+fn poll(
+    agent: &Agent,
+    resolver: &Resolver,
+    rule: &AlertRule,
+    watchdog: &mut Watchdog,
+    path: &Path,
+) {
+    let Some((manager, last_contact)) = lock(&agent.managers).last_heard() else {
         return;
     };
-    let (now, wall) = (clock::mono(), clock::wall());
-    let away = now.since(heard);
-    let is_online = || {
+    let now = clock::mono();
+    let wall = clock::wall();
+    let absence = now.since(last_contact);
+    let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
-        // An answer of the first half may be older than the failure.
-        is_online(resolver, &rule.way, &targets, wall.before(away / 2))
-    };
-    let Some(is) = watch.due(heard, now, is_online) else {
+        // Ignore the first half of the absence: those results may predate a network failure.
+        is_online(resolver, &rule.way, &targets, wall.before(absence / 2))
+    });
+    let Some(condition) = due else {
         return;
     };
-    let since = watch.notified.unwrap_or(wall.before(away));
-    let id = watch.failed.map_or_else(clock::random, |(id, _)| id);
-    let message = message(id, &manager, (is, since), &agent.name, wall);
+
+    let since = watchdog.notified.unwrap_or(wall.before(absence));
+    let id = watchdog.failed.map_or_else(clock::random, |(id, _)| id);
+    let message = message(id, &manager, (condition, since), &agent.name, wall);
     if let Err(failed) = deliver(resolver, rule, &message, Path::new("")) {
-        if watch.failed.is_none() {
+        if watchdog.failed.is_none() {
             log::line(format!("alert: {}", failed.error));
         }
-        let again = match failed.next {
-            Retry::Again(pause) => clock::mono().after(pause.max(TRY_EVERY)),
+        let retry_at = match failed.next {
+            Retry::Again(pause) => clock::mono().after(pause.max(RETRY_DELAY_MIN)),
             Retry::Less | Retry::SomethingElse | Retry::Nothing => Mono(u64::MAX),
         };
-        watch.failed = Some((id, again));
+        watchdog.failed = Some((id, retry_at));
         return;
     }
-    *watch = Watch { notified: (is == Condition::Away).then_some(since), ..Watch::default() };
-    let kept =
-        watch.notified.map_or_else(|| files::remove(path), |since| files::keep(path, &since));
-    kept.unwrap_or_else(log::line);
+
+    *watchdog = Watchdog::default();
+    let saved = if condition == Condition::Away {
+        watchdog.notified = Some(since);
+        files::keep(path, &since)
+    } else {
+        files::remove(path)
+    };
+    saved.unwrap_or_else(log::line);
 }
 
-/// Whether this host reaches others: the webhook's or, if that is here or there is none, that of a
-/// target. Answers from before `since` do not count.
+/// Returns whether this host can reach other hosts.
+///
+/// If the receiver is a webhook on another host, this connects to it. Otherwise it checks whether any
+/// remote target has responded at or after `since`.
 fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall) -> bool {
-    let deadline = clock::mono().after(CONNECT_WITHIN);
-    let is_elsewhere = |address: &HostPort| {
-        let addrs = resolver.resolve(address, deadline).unwrap_or_default();
-        !addrs.iter().any(|addr| listen::is_own(addr.ip()))
-    };
-    match way {
-        Way::Webhook { url, .. } if is_elsewhere(&url.address) => {
-            dial_once(resolver, &url.address, deadline).outcome.is_ok()
-        }
-        _ => {
-            let is_heard = |target: &TargetNow| {
-                let why = target.failure.as_ref().map(|(why, _)| why);
-                target.at >= since && why.is_none_or(|why| why.is_heard())
-            };
-            let mut others = targets.iter().filter(|t| is_elsewhere(&t.address)).peekable();
-            // If all are here, nobody can tell.
-            others.peek().is_none() || others.any(is_heard)
+    let deadline = clock::mono().after(CONNECT_TIMEOUT);
+    if let Way::Webhook { url, .. } = way {
+        if is_remote(resolver, &url.address, deadline) {
+            return dial_once(resolver, &url.address, deadline).outcome.is_ok();
         }
     }
+
+    let mut has_remote_targets = false;
+    for target in targets {
+        if !is_remote(resolver, &target.address, deadline) {
+            continue;
+        }
+        has_remote_targets = true;
+        let responded = target.failure.as_ref().is_none_or(|(kind, _)| kind.is_heard());
+        if responded && target.at >= since {
+            return true;
+        }
+    }
+    // With only local targets there is no evidence either way, so assume that the network works.
+    !has_remote_targets
 }
 
-/// `is` is the manager's condition, and since when it is or was away.
+/// Returns whether `address` is on another host. A name that doesn't resolve counts as remote.
+fn is_remote(resolver: &Resolver, address: &HostPort, deadline: Mono) -> bool {
+    let addrs = resolver.resolve(address, deadline).unwrap_or_default();
+    !addrs.iter().any(|addr| listen::is_own(addr.ip()))
+}
+
+/// Builds the notification that `manager` is now in `condition`. `since` is when it disconnected.
 fn message(
     id: u64,
     manager: &Name,
-    (is, since): (Condition, Wall),
+    (condition, since): (Condition, Wall),
     agent: &Name,
     now: Wall,
 ) -> Notification {
-    let (was, is, what) = match is {
-        Condition::Away => (Condition::Fine.since(since), is.since(since), "away for"),
-        _ => (Condition::Away.since(since), is.since(now), "back after"),
-    };
-    let text = format!("manager {manager} is {what} {}, says {agent}", age_text(now.since(since)));
-    let change = Change::new(Subject::Manager(manager.clone()), was, is);
+    let subject = Subject::Manager(manager.clone());
+    let absence = age_text(now.since(since));
+    let change;
+    let text;
+    if condition == Condition::Away {
+        change = Change::new(subject, Condition::Fine.since(since), condition.since(since));
+        text = format!("manager {manager} is away for {absence}, says {agent}");
+    } else {
+        change = Change::new(subject, Condition::Away.since(since), condition.since(now));
+        text = format!("manager {manager} is back after {absence}, says {agent}");
+    }
     Notification {
         id: format!("{id:016x}"),
         at: now,

@@ -1,4 +1,4 @@
-//! What people hear of a manager that was heard last after 100 seconds.
+//! Tests of the alerts for a manager whose last message arrives at 100 seconds.
 
 use super::*;
 use crate::base::json::Field;
@@ -10,8 +10,8 @@ type Span = std::ops::Range<u64>;
 /// The messages that arrive within half an hour: when, and whether they say that it is away. No manager
 /// is there during `away`, this host's network fails during `offline`, and the receiver refuses during
 /// `refuses`. A look comes every 10 s.
-fn heard(away: &Span, offline: &Span, refuses: &Span) -> Vec<(u64, bool)> {
-    let (mut watch, mut heard) = (Watch::default(), Vec::new());
+fn alerts_sent(away: &Span, offline: &Span, refuses: &Span) -> Vec<(u64, bool)> {
+    let (mut watch, mut heard) = (Watchdog::default(), Vec::new());
     for second in (0..1800).step_by(10) {
         let now = Mono(second * 1_000_000);
         let last = if away.contains(&second) { Mono(away.start * 1_000_000) } else { now };
@@ -19,11 +19,11 @@ fn heard(away: &Span, offline: &Span, refuses: &Span) -> Vec<(u64, bool)> {
             continue;
         };
         if refuses.contains(&second) {
-            watch.failed = Some((1, now.after(TRY_EVERY)));
+            watch.failed = Some((1, now.after(RETRY_DELAY_MIN)));
             continue;
         }
         let is_away = is == Condition::Away;
-        watch = Watch { notified: is_away.then_some(Wall(1)), ..Watch::default() };
+        watch = Watchdog { notified: is_away.then_some(Wall(1)), ..Watchdog::default() };
         heard.push((second, is_away));
     }
     heard
@@ -48,13 +48,13 @@ fn a_manager_that_is_away_for_five_minutes_is_reported_unless_the_agent_is_offli
         (100..900, NEVER, 900..910, &[(400, true), (960, false)]),
     ] {
         let case = format!("away {away:?}, offline {offline:?}, refuses {refuses:?}");
-        assert_eq!(heard(&away, &offline, &refuses), expected, "{case}");
+        assert_eq!(alerts_sent(&away, &offline, &refuses), expected, "{case}");
     }
 }
 
 #[test]
 fn after_a_restart_only_a_manager_that_was_heard_is_back() {
-    let mut watch = Watch { notified: Some(Wall(1)), ..Watch::default() };
+    let mut watch = Watchdog { notified: Some(Wall(1)), ..Watchdog::default() };
     assert_eq!(watch.due(Mono(0), Mono(10_000_000), || true), None);
     assert_eq!(watch.due(Mono(0), Mono(900_000_000), || true), None);
     let heard = Mono(900_000_000);

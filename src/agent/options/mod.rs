@@ -24,7 +24,7 @@ const FLUSH_MAX: Duration = Duration::from_secs(10);
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent",
-    about: "Probes TCP targets on schedule and keeps every result until its managers have it.",
+    about: "Probes TCP targets on a schedule and stores every result until its managers have it.",
     usage: &[
         "tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]",
         "tcpmon-agent [--listen ADDR] [--key-file FILE] [--data DIR] [options]",
@@ -34,37 +34,38 @@ pub const PROGRAM: Program = Program {
         "tcpmon-agent check -H HOST -p PORT [options]",
     ],
     opts: &[
-        "--listen ADDR  listen for managers on this IP:PORT; port 0 picks a free one; with \
-         --manager only when given (default: 127.0.0.1:65432)",
-        "--manager HOST:PORT  dial this manager, instead of listening or in addition; may be \
-         repeated; beyond loopback join is simpler (tcpmon-manager invite NAME on its host)",
-        "--key-file FILE  require the manager's key in this file (tcpmon-manager keygen --agent \
-         makes one), and encrypt the link; one file for each manager; may be repeated",
-        "--name NAME  name of this agent; with a key, the name in the key counts (default: the \
-         host's name)",
-        "--data DIR  directory for the configuration and the results (default: the \
-         service's, else ~/.local/state/tcpmon/agent)",
-        "--spool-limit SIZE  disk space for results that managers do not have yet; beyond it \
-         results are summarised, then the oldest dropped and the gap recorded (default: 64MiB)",
-        "--flush D  write and send results together, at most this long after a probe; 0 handles \
-         each at once; at most 10s (default: 50ms)",
-        "--allow CIDR  probe only within this network, such as 10.0.0.0/8 or 2001:db8::/32, \
-         whatever managers say; may be repeated (default: anything)",
-        "--deny CIDR  never probe within this network, even where --allow does; may be repeated",
-        "--alert FILE|URL  run this program, or post to this webhook, when no manager has been \
-         there for 5m, and when one is back; a file with the URL (mode 600) hides it from other users",
+        "--listen ADDR  listen for managers on this IP:PORT; port 0 picks a free port; with \
+         --manager, the agent only listens if this is given (default: 127.0.0.1:65432)",
+        "--manager HOST:PORT  connect to this manager; may be repeated; for a manager on another \
+         host, join is simpler (run tcpmon-manager invite NAME there)",
+        "--key-file FILE  authenticate and encrypt the link with the key in this file (create one \
+         with tcpmon-manager keygen --agent); repeat for each manager",
+        "--name NAME  name of this agent; with a key, managers use the name in the key (default: \
+         the host name)",
+        "--data DIR  directory for the configuration and results (default: the \
+         service's directory, or ~/.local/state/tcpmon/agent)",
+        "--spool-limit SIZE  disk space for results that managers have not fetched; at the limit, \
+         results are summarised, then the oldest are dropped and the gap is recorded (default: 64MiB)",
+        "--flush D  batch results for up to this long before writing and sending them; 0 disables \
+         batching; at most 10s (default: 50ms)",
+        "--allow CIDR  only probe addresses in this network, such as 10.0.0.0/8 or 2001:db8::/32, \
+         whatever a manager configures; may be repeated (default: anything)",
+        "--deny CIDR  never probe addresses in this network; overrides --allow; may be repeated",
+        "--alert FILE|URL  run this program or post to this webhook when no manager has been \
+         connected for 5m, and when one reconnects; to hide the URL from other users, put it in a \
+         file with mode 600",
         access::HTTP,
         access::TOKEN_FILE,
-        "--modules FILE  modules for probes on demand over HTTP: what each sends and expects \
-         (default: tcp_connect alone)",
-        "--insecure  allow links beyond loopback without a key: anyone who connects may read and \
-         configure",
-        "--forget NAME  forget this manager, its results and its configuration, then exit; stop the \
-         agent first",
-        "--status  print the status of the running agent, then exit",
-        "--json  with --status: all figures, as one line of JSON",
+        "--modules FILE  modules that define what on-demand probes over HTTP send and expect \
+         (default: only tcp_connect)",
+        "--insecure  allow non-loopback links without a key; anyone who connects can read results \
+         and configure the agent",
+        "--forget NAME  remove this manager and its configuration, stop keeping results for it, and \
+         exit; stop the agent first",
+        "--status  print the status of the running agent and exit",
+        "--json  with --status: print all statistics as one line of JSON",
     ],
-    more: "Commands (each with --help):\n  join      join a manager; tcpmon-manager invite NAME on its host prints how\n  check     one probe now, with the options and exit codes of check_tcp",
+    more: "Commands (each with --help):\n  join      join a manager; tcpmon-manager invite NAME on its host prints the command\n  check     run one probe, with the options and exit codes of check_tcp",
     free_max: 0,
 };
 
@@ -159,7 +160,7 @@ fn read_web(args: &Args) -> Result<Option<http::WebOptions>, Fail> {
     let file = args.get("--modules");
     let Some(access) = Access::read(args)? else {
         return match file {
-            Some(_) => Err(Fail::Usage("--modules: goes with --http".into())),
+            Some(_) => Err(Fail::Usage("--modules: requires --http".into())),
             None => Ok(None),
         };
     };
@@ -200,7 +201,7 @@ fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
         managers.push(address);
     }
     if managers.len() > MANAGERS_MAX {
-        Err(Fail::Usage(format!("--manager: at most {MANAGERS_MAX} are possible")))
+        Err(Fail::Usage(format!("--manager: at most {MANAGERS_MAX} are allowed")))
     } else {
         Ok(managers)
     }
@@ -244,7 +245,7 @@ fn check_exposure(
         return Ok(());
     }
     Err(Fail::Usage(format!(
-        "{option} {exposed}: beyond loopback a link needs a key, since anyone could read and configure this agent: run tcpmon-manager invite NAME on the manager's host to join it, or give --key-file or --insecure"
+        "{option} {exposed}: a non-loopback link needs a key, or anyone could read and configure this agent; run tcpmon-manager invite NAME on the manager's host to join it, or use --key-file or --insecure"
     )))
 }
 

@@ -13,36 +13,36 @@ use crate::sys::cli::{self, Fail, Opt, Program, wrong};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent check",
-    about: "Probes a TCP port once, now, with the options and the exit codes of monitoring-plugins' check_tcp.",
+    about: "Probes a TCP port once, with the options and exit codes of monitoring-plugins' check_tcp.",
     usage: &["tcpmon-agent check -H HOST -p PORT [OPTION]..."],
     opts: &[
         "-H, --hostname HOST  name, IP address or Unix socket to connect to (default: 127.0.0.1)",
         "-p, --port PORT  port to connect to",
         "-4, --use-ipv4  connect over IPv4 only",
         "-6, --use-ipv6  connect over IPv6 only",
-        "-w, --warning SECONDS  warning when the probe takes longer, such as 0.2",
-        "-c, --critical SECONDS  critical when the probe takes longer",
-        "-t, --timeout SECONDS  timeout, which is critical (default: 10)",
-        r"-s, --send TEXT  send this once connected; \r \n \t \\ and \xHH stand for bytes",
-        "-e, --expect TEXT  expect this text in the answer; may be repeated, then any will do",
-        "-A, --all  expect all these texts",
-        r"-q, --quit TEXT  send this at the end, with \r\n after it",
-        r"-E, --escape  add no \r\n to a -q that follows",
-        "-r, --refuse STATE  when the connection is refused: ok, warn or crit (default: crit)",
-        "-M, --mismatch STATE  when the answer is another text: ok, warn or crit (default: warn)",
-        "-m, --maxbytes BYTES  read no more once so many have come",
+        "-w, --warning SECONDS  warning if the probe takes longer than this, such as 0.2",
+        "-c, --critical SECONDS  critical if the probe takes longer than this",
+        "-t, --timeout SECONDS  give up and report critical after this long (default: 10)",
+        r"-s, --send TEXT  send this after connecting; \r \n \t \\ and \xHH are escape sequences",
+        "-e, --expect TEXT  expect this text in the response; if repeated, any one must match",
+        "-A, --all  require all -e texts to match",
+        r"-q, --quit TEXT  send this before closing, followed by \r\n",
+        r"-E, --escape  do not append \r\n to a later -q",
+        "-r, --refuse STATE  state if the connection is refused: ok, warn or crit (default: crit)",
+        "-M, --mismatch STATE  state if the response does not match: ok, warn or crit (default: warn)",
+        "-m, --maxbytes BYTES  stop reading after this many bytes",
         "-d, --delay SECONDS  wait between sending and reading",
-        "-j, --jail  do not print what the server says",
-        "-S, --ssl  use TLS, whoever signed the certificate",
-        "--sni NAME  send this server name in TLS, not HOST; implies -S",
-        "-D, --certificate DAYS[,DAYS]  warning when the certificate ends within the first number of \
+        "-j, --jail  do not print the server's response",
+        "-S, --ssl  use TLS, without verifying the certificate's issuer",
+        "--sni NAME  send this TLS server name instead of HOST; implies -S",
+        "-D, --certificate DAYS[,DAYS]  warning if the certificate expires within the first number of \
          days, critical within the second; implies -S",
-        "-v, --verbose  also print each step: when, and what was sent and heard",
+        "-v, --verbose  also print each step, with its time and the data sent or received",
         "--extra-opts [SECTION][@FILE]  read more options from an INI file",
     ],
-    more: "exit codes:\n  0  ok\n  1  warning\n  2  critical\n  3  unknown: a wrong command line, unsupported TLS, --help or --version\n\n\
-           Called through a link named check_tcp, it is that plugin. So it is check_ftp, check_pop, check_smtp, check_imap, \
-           check_simap, check_spop, check_ssmtp, check_nntp, check_nntps, check_jabber and check_clamd.",
+    more: "exit codes:\n  0  ok\n  1  warning\n  2  critical\n  3  unknown: invalid arguments, unsupported TLS, --help or --version\n\n\
+           When run through a link named check_tcp, it acts as that plugin. The same goes for check_ftp, check_pop, check_smtp, \
+           check_imap, check_simap, check_spop, check_ssmtp, check_nntp, check_nntps, check_jabber and check_clamd.",
     free_max: 0,
 };
 
@@ -176,7 +176,7 @@ pub enum Invocation {
 pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
     let plugin = format!("check_{name}");
     let name = name.to_ascii_uppercase();
-    let service = find_service(&name).ok_or_else(|| format!("there is no {plugin}"))?;
+    let service = find_service(&name).ok_or_else(|| format!("unknown plugin {plugin}"))?;
     if name == "TCP" && words.iter().all(|word| word.is_empty()) {
         return Err("-p PORT is missing".to_string());
     }
@@ -295,8 +295,8 @@ impl Check {
             self.host = dns_name(host).into_owned().leak();
         }
         if self.tls.is_some() || sni.is_some() || self.days.is_some() {
-            let name = Some(self.host).filter(|host| !host.starts_with('/'));
-            self.tls = sni.or(name).or(Some(""));
+            let default_name = if self.host.starts_with('/') { "" } else { self.host };
+            self.tls = Some(sni.unwrap_or(default_name));
         }
         Ok(())
     }
@@ -320,7 +320,7 @@ fn parse_integer(text: &str) -> Option<u32> {
 }
 
 fn parse_positive(text: &str) -> Result<u32, &'static str> {
-    parse_integer(text).filter(|number| *number > 0).ok_or("expected a whole number from 1 on")
+    parse_integer(text).filter(|number| *number > 0).ok_or("expected a positive integer")
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
@@ -337,38 +337,51 @@ fn parse_leading_seconds(text: &str) -> Duration {
 }
 
 fn parse_state(text: &str) -> Result<PluginState, &'static str> {
-    let states =
-        [("ok", PluginState::Ok), ("warn", PluginState::Warning), ("crit", PluginState::Critical)];
-    let found = states.into_iter().find(|(begin, _)| text.starts_with(begin));
-    found.map(|(_, state)| state).ok_or("expected ok, warn or crit")
+    if text.starts_with("ok") {
+        Ok(PluginState::Ok)
+    } else if text.starts_with("warn") {
+        Ok(PluginState::Warning)
+    } else if text.starts_with("crit") {
+        Ok(PluginState::Critical)
+    } else {
+        Err("expected ok, warn or crit")
+    }
 }
 
 fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     let (warning, critical) = text.split_once(',').unwrap_or((text, "0"));
-    let both = parse_integer(warning).zip(parse_integer(critical));
-    both.map(|(a, b)| (a.into(), b.into())).ok_or("expected DAYS or DAYS,DAYS such as 30,7")
+    match (parse_integer(warning), parse_integer(critical)) {
+        (Some(warning), Some(critical)) => Ok((warning.into(), critical.into())),
+        _ => Err("expected DAYS or DAYS,DAYS such as 30,7"),
+    }
 }
 
 /// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. In any other escape sequence, the backslash is dropped
 /// if `is_escaped` (`-E`) is set, and kept otherwise.
 fn unescape(text: &[u8], is_escaped: bool) -> Vec<u8> {
-    let hex = |at: usize| char::from(*text.get(at)?).to_digit(16).map(|digit| digit as u8);
     let mut bytes = Vec::with_capacity(text.len());
-    let mut at = 0;
-    while let Some(byte) = text.get(at) {
-        let (next, len) = match (byte, text.get(at + 1)) {
-            (b'\\', Some(b'r')) => (b'\r', 2),
-            (b'\\', Some(b'n')) => (b'\n', 2),
-            (b'\\', Some(b't')) => (b'\t', 2),
-            (b'\\', Some(b'\\')) => (b'\\', 2),
-            (b'\\', Some(b'x')) if hex(at + 2).and(hex(at + 3)).is_some() => {
-                (hex(at + 2).unwrap_or(0) << 4 | hex(at + 3).unwrap_or(0), 4)
-            }
-            (b'\\', Some(other)) if is_escaped => (*other, 2),
-            _ => (*byte, 1),
+    let mut rest = text;
+    loop {
+        let (byte, len) = match (rest, parse_hex_escape(rest)) {
+            ([], _) => return bytes,
+            (_, Some(byte)) => (byte, 4),
+            ([b'\\', b'r', ..], _) => (b'\r', 2),
+            ([b'\\', b'n', ..], _) => (b'\n', 2),
+            ([b'\\', b't', ..], _) => (b'\t', 2),
+            ([b'\\', b'\\', ..], _) => (b'\\', 2),
+            ([b'\\', other, ..], _) if is_escaped => (*other, 2),
+            ([byte, ..], _) => (*byte, 1),
         };
-        bytes.push(next);
-        at += len;
+        bytes.push(byte);
+        rest = &rest[len..];
     }
-    bytes
+}
+
+/// Decodes a `\xHH` sequence at the start of `text`.
+fn parse_hex_escape(text: &[u8]) -> Option<u8> {
+    let [b'\\', b'x', high, low, ..] = *text else {
+        return None;
+    };
+    let value = char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?;
+    Some(value as u8)
 }

@@ -59,7 +59,7 @@ fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
         FILES
             .lines()
             .find(|file| Path::new(file).exists())
-            .ok_or("--extra-opts: there is no such file in the usual places")?
+            .ok_or("--extra-opts: no INI file found in the default locations")?
     };
 
     let bytes = files::read_bounded(Path::new(file), FILE_BYTES_MAX);

@@ -25,36 +25,26 @@ pub struct CommandLine {
 ///
 /// Fails if an option is unknown or ambiguous, lacks its value, or has a value but takes none.
 pub fn split(opts: &[Opt], words: Vec<Word>) -> Result<CommandLine, String> {
-    let mut given = CommandLine::default();
+    let mut parsed = CommandLine::default();
     let mut rest = words.into_iter();
     if rest.as_slice().first().is_some_and(|first| !first.starts_with(b"-")) {
-        given.word = next_positional(&mut rest);
+        parsed.word = next_positional(&mut rest);
     }
-    while rest.as_slice().first().is_some_and(|word| word.len() > 1 && word[0] == b'-') {
-        let word = rest.next().unwrap_or_default();
+    while let Some(&word @ [b'-', _, ..]) = rest.as_slice().first() {
+        rest.next();
         if word == b"--" {
             break;
         }
-        let mut at = 1;
-        while at < word.len() {
-            let (opt, value_at) = find(opts, word, at)?;
-            let is_long = word[1] == b'-';
-            let value = match (opt.value.is_empty(), word.get(value_at..)) {
-                (true, Some(_)) if is_long => return Err(format!("{} takes no value", opt.name)),
-                (true, _) => b"",
-                // Accept `-p=25`, for consistency with the other tcpmon commands.
-                (_, Some([b'=', value @ ..])) if !is_long => value,
-                (_, Some(value)) if is_long || !value.is_empty() => value,
-                _ => rest.next().ok_or_else(|| format!("{} needs a value", primary_name(opt)))?,
-            };
-            given.options.push((primary_name(opt), value));
-            at = if is_long || !opt.value.is_empty() { word.len() } else { value_at };
+        if word.starts_with(b"--") {
+            parsed.options.push(parse_long(opts, word, &mut rest)?);
+        } else {
+            parse_short(opts, &word[1..], &mut rest, &mut parsed)?;
         }
     }
     if let Some(word) = next_positional(&mut rest) {
-        given.word = Some(word);
+        parsed.word = Some(word);
     }
-    Ok(given)
+    Ok(parsed)
 }
 
 /// Returns the next argument, unless all remaining ones are empty. Nagios command definitions pass
@@ -65,28 +55,80 @@ fn next_positional(rest: &mut IntoIter<Word>) -> Option<Word> {
     if has_content { word } else { None }
 }
 
-/// Looks up the option at offset `at` in `word`, and returns it with the offset of its attached
-/// value. For a long option without `=`, that offset is past the end of `word`.
-fn find<'o>(opts: &'o [Opt], word: &[u8], at: usize) -> Result<(&'o Opt, usize), String> {
-    if word[1] != b'-' {
-        let name = String::from_utf8_lossy(&word[at..=at]);
-        let found = opts.iter().find(|opt| primary_name(opt)[1..] == *name);
-        return found.map(|opt| (opt, at + 1)).ok_or_else(|| format!("unknown option -{name}"));
+/// Parses `--name`, `--name=value` or `--name value`.
+fn parse_long(
+    opts: &[Opt],
+    word: Word,
+    rest: &mut IntoIter<Word>,
+) -> Result<(&'static str, Word), String> {
+    let (name, attached) = match word.iter().position(|byte| *byte == b'=') {
+        Some(equals) => (&word[..equals], Some(&word[equals + 1..])),
+        None => (word, None),
+    };
+    let opt = find_long(opts, &String::from_utf8_lossy(name))?;
+    let is_flag = opt.value.is_empty();
+    let value = match attached {
+        Some(_) if is_flag => return Err(format!("{} takes no value", opt.name)),
+        Some(value) => value,
+        None if is_flag => b"",
+        None => next_value(opt, rest)?,
+    };
+    Ok((primary_name(opt), value))
+}
+
+/// Parses a cluster of short options such as `4vp25` into `parsed`. An option that takes a value
+/// consumes the rest of the cluster or, if that is empty, the next argument.
+fn parse_short(
+    opts: &[Opt],
+    cluster: Word,
+    rest: &mut IntoIter<Word>,
+    parsed: &mut CommandLine,
+) -> Result<(), String> {
+    for index in 0..cluster.len() {
+        let letter = String::from_utf8_lossy(&cluster[index..=index]);
+        let Some(opt) = opts.iter().find(|opt| primary_name(opt)[1..] == *letter) else {
+            return Err(format!("unknown option -{letter}"));
+        };
+        if opt.value.is_empty() {
+            parsed.options.push((primary_name(opt), b""));
+            continue;
+        }
+        let value = match &cluster[index + 1..] {
+            [] => next_value(opt, rest)?,
+            // Accept `-p=25`, for consistency with the other tcpmon commands.
+            [b'=', value @ ..] => value,
+            value => value,
+        };
+        parsed.options.push((primary_name(opt), value));
+        break;
     }
-    let end = word.iter().position(|byte| *byte == b'=').unwrap_or(word.len());
-    let name = String::from_utf8_lossy(&word[..end]);
+    Ok(())
+}
+
+fn next_value(opt: &Opt, rest: &mut IntoIter<Word>) -> Result<Word, String> {
+    rest.next().ok_or_else(|| format!("{} needs a value", primary_name(opt)))
+}
+
+/// Looks up a long option by its full name or an unambiguous prefix.
+fn find_long<'o>(opts: &'o [Opt], name: &str) -> Result<&'o Opt, String> {
+    if let Some(exact) = opts.iter().find(|opt| long_name(opt) == name) {
+        return Ok(exact);
+    }
     let candidates: Vec<&Opt> =
-        opts.iter().filter(|opt| long_name(opt).starts_with(&*name)).collect();
-    match (candidates.iter().find(|opt| long_name(opt) == name), &candidates[..]) {
-        (Some(opt), _) | (None, [opt]) => Ok((opt, end + 1)),
-        (None, []) => Err(format!("unknown option {name}")),
-        _ => Err(format!("{name} is the beginning of several options")),
+        opts.iter().filter(|opt| long_name(opt).starts_with(name)).collect();
+    match candidates[..] {
+        [opt] => Ok(opt),
+        [] => Err(format!("unknown option {name}")),
+        _ => Err(format!("option {name} is ambiguous")),
     }
 }
 
 /// Returns the long name of an option, such as `--port` for `-p, --port`.
 fn long_name(opt: &Opt) -> &'static str {
-    opt.name.get(4..).filter(|_| !opt.name.starts_with("--")).unwrap_or(opt.name)
+    if opt.name.starts_with("--") {
+        return opt.name;
+    }
+    opt.name.get(4..).unwrap_or(opt.name)
 }
 
 /// Returns the short name of an option if it has one, and its long name otherwise.

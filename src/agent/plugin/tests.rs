@@ -21,7 +21,7 @@ fn check(line: &str) -> Result<Check, String> {
 }
 
 /// Returns the result of a probe that took 250 ms, with a certificate that expires in `days` days.
-fn seen(failure: Option<FailureKind>, days: u32) -> Probed {
+fn probe_result(failure: Option<FailureKind>, days: u32) -> Probed {
     let until = NOW.after(DAY * days);
     let certificate =
         Some(Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None });
@@ -60,7 +60,7 @@ fn each_result_becomes_a_plugin_line_with_its_state() {
         ("", Some(FailureKind::Unsupported), "TCP UNKNOWN - got".to_string()),
     ] {
         let check = check(format!("-H ::1 -p 25 {line}").trim_end()).unwrap();
-        let (output, state) = report(&check, &seen(failure, 10), NOW);
+        let (output, state) = report(&check, &probe_result(failure, 10), NOW);
         assert!(output.starts_with(&expected), "{line}: {output}");
         assert!(output.contains(state.as_str()));
     }
@@ -118,7 +118,7 @@ fn a_link_has_the_port_texts_and_tls_of_its_service() {
         let found = format!("{} {} {:?} {texts:?}", check.service, check.port, check.tls);
         assert_eq!(found, expected, "{plugin} {line}");
     }
-    assert_eq!(read("udp", "-H h").unwrap_err(), "there is no check_udp");
+    assert_eq!(read("udp", "-H h").unwrap_err(), "unknown plugin check_udp");
 }
 
 #[test]
@@ -144,14 +144,14 @@ fn an_answer_is_judged_as_soon_as_it_can_be() {
 fn a_wrong_command_line_is_rejected_with_the_reason() {
     for (line, expected) in [
         ("", "-p PORT is missing"),
-        ("-p 0", "-p: expected a whole number"),
+        ("-p 0", "-p: expected a positive integer"),
         ("-p 1 -t nan", "-t: expected seconds"),
         ("-p 1 -t 10:ok", "-t: expected seconds"),
         ("-p 1 -r x", "-r: expected ok, warn or crit"),
         ("-p 1 -D x", "-D: expected DAYS"),
         ("-p 1 -x", "unknown option -x"),
         ("-p 1 --nothing", "unknown option --nothing"),
-        ("--warn 5", "--warn is the beginning of several options"),
+        ("--warn 5", "option --warn is ambiguous"),
         ("--ssl=1", "-S, --ssl takes no value"),
         ("-p", "-p needs a value"),
         ("-4h", "tcpmon-agent check: "),
@@ -163,9 +163,9 @@ fn a_wrong_command_line_is_rejected_with_the_reason() {
 
 #[test]
 fn an_expired_certificate_is_critical_and_reported_as_expired() {
-    let mut seen = seen(None, 0);
-    let certificate = seen.tls.as_mut().and_then(|tls| tls.certificate.as_mut()).unwrap();
+    let mut probe_result = probe_result(None, 0);
+    let certificate = probe_result.tls.as_mut().and_then(|tls| tls.certificate.as_mut()).unwrap();
     (certificate.until, certificate.flaw) = (NOW.before(DAY), Some(Flaw::Expired));
-    let (state, text) = validity(&check("-p 1 -D 30").unwrap(), seen.tls.as_ref(), NOW);
+    let (state, text) = validity(&check("-p 1 -D 30").unwrap(), probe_result.tls.as_ref(), NOW);
     assert_eq!((state.as_str(), &*text), ("CRITICAL", ", its certificate has expired"));
 }

@@ -1,9 +1,9 @@
-//! The threads that probe the schedule's targets.
+//! The pool of worker threads that run the scheduled probes.
 //!
-//! One idle worker sleeps until the next probe is due, and another until the one after that. So a target
-//! that does not answer blocks one thread, and no other probe is late. Whoever makes a probe wakes a
-//! third worker only if the others come too late, and starts a new one if there is no other. Workers
-//! that were not needed for a while end.
+//! One idle worker sleeps until the next probe is due, and a second until the probe after that. An
+//! unresponsive target therefore blocks one thread without delaying any other probe. A worker that
+//! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if none
+//! is idle. Workers that stay idle for a while exit.
 
 mod unresponsive;
 
@@ -23,122 +23,144 @@ use crate::probe::{self, ProbeRequest};
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::{self, lock};
-use unresponsive::{WaitingCopy, note_port};
+use unresponsive::{PendingFile, record_connect_outcome};
 
-/// Most probes at once; each takes a thread, and some 10 KiB while it waits.
+/// Maximum number of concurrent probes. Each uses a thread, and about 10 KiB while it waits.
 const WORKERS_MAX: usize = 8192;
-/// Workers that were idle for all of this time end.
+/// Workers that were not needed for this long exit.
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
-/// A worker that is awake also makes the probes that are due so soon, as waking up takes CPU time.
+/// A worker that is already awake may start a probe this much early, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
-/// How long the last idle worker waits for another.
-const OTHERS_WITHIN: Duration = Duration::from_millis(2);
-/// Pause after the system refused a thread.
-const GROW_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// Longest sleep while there is nothing to probe.
+/// How long the only free worker waits for another to finish before it spawns a thread.
+const SPAWN_DELAY: Duration = Duration::from_millis(2);
+/// Delay before retrying after a thread could not be spawned.
+const SPAWN_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Maximum sleep time while there is nothing to probe.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
-/// More is not needed for a connect; less does not make a thread cheaper.
+/// A worker's stack size. It is enough for a probe, and a smaller stack would save nothing.
 const STACK_BYTES: usize = 64 * 1024;
 
+/// Runs probes on schedule and passes their results to the [`Recorder`].
 pub struct Prober {
     resolver: Resolver,
     reach: Reach,
     recorder: Arc<Recorder>,
-    pool: Mutex<Probing>,
-    kept: Mutex<WaitingCopy>,
+    pool: Mutex<PoolState>,
+    pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
 }
 
+/// The state that workers share under one lock.
 #[derive(Default)]
-struct Probing {
+struct PoolState {
     schedule: Schedule,
-    /// Results without any answer, by the target's place, until it is known why.
+    /// Results that got no response, by target index, held until it is known whether the network works.
     network: Network<usize, (Job, Sample)>,
-    /// Which of its changes are on disk.
-    kept_changes: u64,
-    /// By distance: the managers that are connected.
+    /// The value of `network.changes` when the pending results were last saved.
+    saved_changes: u64,
+    /// The number of connected managers at each [`Distance`].
     managers: [usize; Distance::ALL.len()],
     workers: usize,
-    /// When each worker without a probe wakes.
+    /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// A worker has finished a probe, or is new, since one waited for others.
+    /// Whether a worker has become free since one last waited for [`SPAWN_DELAY`].
     has_finished: bool,
-    /// The fewest that were idle at once, since when that is counted, and how many may end.
-    idle_least: usize,
+    /// The lowest number of idle workers since `counted_at`.
+    idle_min: usize,
     counted_at: Mono,
+    /// The number of workers that were never needed during the last [`SHRINK_AFTER`] period.
     surplus: usize,
+    /// The earliest time at which to try spawning a thread again.
     grow_at: Mono,
     late: Histogram,
     skipped: u64,
-    /// Probes that this host could not make, and threads that it could not start.
-    missed: LogLimit,
+    /// Rate limit for log messages about probes and threads that could not be started.
+    error_log: LogLimit,
 }
 
-/// Figures since the agent started.
+/// The prober's current load, and statistics since the agent started.
 pub struct Load {
-    /// Targets that are probed.
+    /// The number of targets.
     pub rows: usize,
-    /// All threads, and those with a probe.
+    /// The number of worker threads.
     pub workers: usize,
+    /// The number of workers that are running a probe.
     pub busy: usize,
     /// How late each probe started, in microseconds.
     pub late: Histogram,
-    /// Ticks that passed without a probe.
+    /// The number of scheduled probes that were skipped.
     pub skipped: u64,
 }
 
-impl Probing {
-    /// Whether a worker that has no probe can end. If so, it counts as ended.
+impl PoolState {
+    /// Removes the calling worker from the pool if it is surplus, and returns whether it must exit.
     fn take_surplus(&mut self, now: Mono) -> bool {
         if now.since(self.counted_at) >= SHRINK_AFTER {
-            self.surplus = std::mem::replace(&mut self.idle_least, self.idle.len());
+            self.surplus = std::mem::replace(&mut self.idle_min, self.idle.len());
             self.counted_at = now;
         }
-        // Somebody has to stay.
-        let ends = self.surplus > 1 && !self.idle.is_empty();
-        self.surplus -= usize::from(ends);
-        self.workers -= usize::from(ends);
-        ends
+        // At least one idle worker must remain.
+        if self.surplus <= 1 || self.idle.is_empty() {
+            return false;
+        }
+        self.surplus -= 1;
+        self.workers -= 1;
+        true
     }
 
-    /// The only free worker waits a moment before it takes a probe that is due, so that another one may be free by
-    /// then. Else it would start a thread. It waits once for each finished probe. Returns whether it has to now.
-    fn let_others_finish(&mut self, now: Mono) -> bool {
+    /// Returns whether the calling worker should wait briefly before it takes a due probe.
+    ///
+    /// If the only free worker takes a probe, it has to spawn a replacement. Waiting gives a busy
+    /// worker the chance to finish first. At most one wait is granted per finished probe.
+    fn take_spawn_delay(&mut self, now: Mono) -> bool {
         let is_due = self.schedule.next_at().is_some_and(|due| due <= now.after(EARLY_MAX));
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// The first of the next `count` ticks for which no idle worker wakes.
-    fn unattended(&mut self, count: usize) -> Option<Mono> {
-        let awake = |at| self.idle.iter().filter(|wakes| **wakes <= at).count();
-        let mut ticks = self.schedule.next_two().take(count).zip(0..);
-        ticks.find(|(at, others)| awake(*at) <= *others).map(|(at, _)| at)
+    /// Returns the first of the next `count` ticks (at most two) for which no idle worker will wake in
+    /// time.
+    fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
+        for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
+            // Each earlier tick occupies one of the workers that are awake by then.
+            let awake = self.idle.iter().filter(|wakes_at| **wakes_at <= tick).count();
+            if awake <= earlier_ticks {
+                return Some(tick);
+            }
+        }
+        None
     }
 
-    fn complain(&mut self, line: String, now: Mono) {
-        self.missed.allow(line, 1, now).into_iter().for_each(log::line);
+    fn log_error(&mut self, line: String, now: Mono) {
+        self.error_log.allow(line, 1, now).into_iter().for_each(log::line);
     }
 }
 
 impl Prober {
-    /// A prober without targets. Targets outside `reach` fail without a connection.
+    /// Starts a prober with no targets. Targets outside `reach` will fail without being contacted.
     pub fn start(resolver: Resolver, reach: Reach, recorder: Arc<Recorder>) -> Result<Arc<Prober>> {
-        let (pool, wake) = (Mutex::default(), Condvar::new());
-        let kept = Mutex::new(WaitingCopy::restore(&recorder));
-        let prober = Arc::new(Prober { resolver, reach, recorder, pool, kept, wake });
+        let pending_file = Mutex::new(PendingFile::restore(&recorder));
+        let prober = Arc::new(Prober {
+            resolver,
+            reach,
+            recorder,
+            pool: Mutex::default(),
+            pending_file,
+            wake: Condvar::new(),
+        });
         prober.start_worker(&mut lock(&prober.pool))?;
         Ok(prober)
     }
 
-    /// Replaces the list of targets. Records which began and ended. After a restart, the list is
-    /// `resumed`.
+    /// Replaces the list of targets, and records which were added and removed. `resumed` is set if the
+    /// list was loaded from disk at startup.
     pub fn replace(&self, targets: Vec<Target>, resumed: bool) {
         let mut pool = lock(&self.pool);
-        let Probing { schedule, network, .. } = &mut *pool;
+        let PoolState { schedule, network, .. } = &mut *pool;
         schedule.replace(targets, resumed, clock::mono());
-        // Of a target that has ended, nobody can say any more why it was silent.
-        for (job, sample) in network.forget(|place| schedule.is_new(*place)) {
+        // Pending results of removed or changed targets can no longer be classified, so record them
+        // as they are.
+        for (job, sample) in network.forget(|index| schedule.is_new(*index)) {
             self.recorder.result(&job.target, sample, job.started);
         }
         self.record(&mut pool);
@@ -156,7 +178,7 @@ impl Prober {
         }
     }
 
-    fn start_worker(self: &Arc<Prober>, pool: &mut Probing) -> Result<()> {
+    fn start_worker(self: &Arc<Prober>, pool: &mut PoolState) -> Result<()> {
         let prober = Arc::clone(self);
         threads::start("probe", STACK_BYTES, move || prober.work())?;
         pool.workers += 1;
@@ -175,107 +197,114 @@ impl Prober {
             };
             match probe::run(request) {
                 Ok(sample) => self.done(&job, sample),
-                Err(text) => self.missed(&job, &text),
+                Err(text) => self.skip(&job, &text),
             }
         }
     }
 
-    /// Waits until a probe is due. `None` if the worker is not needed.
+    /// Blocks until a probe is due and returns it, or returns `None` if this worker should exit.
     fn next_job(self: &Arc<Prober>) -> Option<Job> {
-        let (mut pool, now) = (lock(&self.pool), clock::mono());
+        let mut pool = lock(&self.pool);
+        let now = clock::mono();
         pool.has_finished = true;
         if pool.take_surplus(now) {
             self.hand_over(pool, now);
             return None;
         }
-        // Why a probe comes too late, if it does: all workers had one, or this one overslept.
-        let mut why = SkipReason::Workers;
+
+        // A probe that is already overdue was missed because all workers were busy. One that is
+        // overdue after sleeping was missed because this thread stalled.
+        let mut skip_reason = SkipReason::Workers;
         loop {
             let now = clock::mono();
-            if pool.let_others_finish(now) {
-                pool = self.sleep(pool, now, now.after(OTHERS_WITHIN));
+            if pool.take_spawn_delay(now) {
+                pool = self.sleep(pool, now, now.after(SPAWN_DELAY));
                 continue;
             }
-            let job = pool.schedule.take(now.after(EARLY_MAX), why);
+            let job = pool.schedule.take(now.after(EARLY_MAX), skip_reason);
             self.record(&mut pool);
             if let Some(mut job) = job {
                 job.started = now;
                 self.hand_over(pool, now);
                 return Some(job);
             }
-            why = SkipReason::Stall;
-            // Two workers wake in time: while one takes the next tick, the other is there for the one after it.
-            let wakes = pool.unattended(2).unwrap_or(now.after(SLEEP_MAX));
-            pool = self.sleep(pool, now, wakes);
+            skip_reason = SkipReason::Stall;
+            // Cover the next two ticks, so that one worker is still available while another takes the
+            // first.
+            let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
+            pool = self.sleep(pool, now, wakes_at);
         }
     }
 
-    /// Lets the worker wait until `wakes`, or until another one wakes it.
+    /// Marks the worker idle and sleeps until `wakes_at`, or until another worker wakes it.
     fn sleep<'p>(
         &self,
-        mut pool: MutexGuard<'p, Probing>,
+        mut pool: MutexGuard<'p, PoolState>,
         now: Mono,
-        wakes: Mono,
-    ) -> MutexGuard<'p, Probing> {
-        pool.idle.push(wakes);
-        pool = self.wake.wait_timeout(pool, wakes.since(now)).expect("worker pool").0;
-        let own = pool.idle.iter().position(|other| *other == wakes);
-        pool.idle.swap_remove(own.expect("an idle worker"));
+        wakes_at: Mono,
+    ) -> MutexGuard<'p, PoolState> {
+        pool.idle.push(wakes_at);
+        pool =
+            self.wake.wait_timeout(pool, wakes_at.since(now)).expect("worker pool lock poisoned").0;
+        let index = pool.idle.iter().position(|other| *other == wakes_at);
+        pool.idle.swap_remove(index.expect("a sleeping worker is in the idle list"));
         pool
     }
 
-    /// This worker is busy from now on, or ends: has an idle one wait for the next probe, or a new one.
-    fn hand_over(self: &Arc<Prober>, mut pool: MutexGuard<'_, Probing>, now: Mono) {
-        pool.idle_least = pool.idle_least.min(pool.idle.len());
+    /// Ensures that another worker covers the next probe, before this one becomes busy or exits.
+    fn hand_over(self: &Arc<Prober>, mut pool: MutexGuard<'_, PoolState>, now: Mono) {
+        pool.idle_min = pool.idle_min.min(pool.idle.len());
         if pool.idle.is_empty() {
             self.grow(&mut pool, now);
-        } else if pool.unattended(1).is_some() {
-            // Unlock first, or the other wakes up only to wait for the lock.
+        } else if pool.first_uncovered_tick(1).is_some() {
+            // Unlock first, so that the woken worker doesn't immediately block on the lock.
             drop(pool);
             self.wake.notify_one();
         }
     }
 
-    /// Starts another worker, as all have a probe. If that can't be, the next probe waits for one of
-    /// them.
-    fn grow(self: &Arc<Prober>, pool: &mut Probing, now: Mono) {
+    /// Spawns another worker if possible. Otherwise the next probe waits for a worker to finish.
+    fn grow(self: &Arc<Prober>, pool: &mut PoolState, now: Mono) {
         if pool.workers >= WORKERS_MAX || now < pool.grow_at {
             return;
         }
         if let Err(error) = self.start_worker(pool) {
-            pool.grow_at = now.after(GROW_AGAIN_AFTER);
-            pool.complain(error.to_string(), now);
+            pool.grow_at = now.after(SPAWN_RETRY_DELAY);
+            pool.log_error(error.to_string(), now);
         }
     }
 
-    /// This host could not make the probe. That is no failure of the target.
-    fn missed(&self, job: &Job, text: &str) {
-        let (mut pool, now) = (lock(&self.pool), clock::mono());
+    /// Records a probe that this host lacked the resources to run. It doesn't count against the target.
+    fn skip(&self, job: &Job, text: &str) {
+        let mut pool = lock(&self.pool);
+        let now = clock::mono();
         if pool.schedule.wanted(job) {
             pool.schedule.missed(job, now);
         }
         self.record(&mut pool);
-        pool.complain(format!("{text}: not probed"), now);
+        pool.log_error(format!("{text}: not probed"), now);
     }
 
-    /// Takes the result of a probe. If its target has ended or changed meanwhile, it is dropped: managers
-    /// would count it for the new settings, as the record that these began comes first.
+    /// Handles the result of a probe.
+    ///
+    /// The result is discarded if the target was removed or changed during the probe. That change is
+    /// already recorded, so managers would attribute the result to the new settings.
     pub fn done(&self, job: &Job, mut sample: Sample) {
         let mut pool = lock(&self.pool);
         pool.late.add(sample.late_us);
         if pool.schedule.wanted(job) {
             let now = clock::mono();
-            note_port(&mut pool, job, &mut sample, now);
+            record_connect_outcome(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
-            self.put(&mut pool, job, sample, now);
+            self.record_or_defer(&mut pool, job, sample, now);
             self.update_staleness(&pool, &job.target);
         }
         self.record(&mut pool);
-        self.keep_waiting(pool);
+        self.save_pending(pool);
     }
 
     /// Records whether `target` is being probed at addresses that lookups no longer confirm.
-    fn update_staleness(&self, pool: &Probing, target: &Target) {
+    fn update_staleness(&self, pool: &PoolState, target: &Target) {
         if target.address.literal().is_some() {
             return;
         }
@@ -287,8 +316,8 @@ impl Prober {
         self.recorder.set_stale(&target.name, self.resolver.is_stale(&target.address));
     }
 
-    /// Records which targets began and ended, and how they were probed otherwise than planned.
-    fn record(&self, pool: &mut Probing) {
+    /// Records the schedule's pending events, such as added or removed targets and skipped probes.
+    fn record(&self, pool: &mut PoolState) {
         for event in pool.schedule.events() {
             if let Body::Skip { count, .. } = event {
                 pool.skipped += count;

@@ -1,10 +1,12 @@
-//! Results without any answer wait here until the agent knows whether its own network works: see
-//! [`crate::probe::network_state`]. Meanwhile, other targets are probed, and managers are asked for a sign of life.
+//! Defers results that got no response until the agent knows whether its own network works.
+//!
+//! [`crate::probe::network_state`] makes that decision. To gather evidence quickly, probes of other
+//! hosts are brought forward and managers are sent a request that they must reply to.
 
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
-use super::{Prober, Probing, Recorder, lock};
+use super::{PoolState, Prober, Recorder, lock};
 use crate::agent::recorder::up;
 use crate::base::text::cut;
 use crate::base::units::Distance;
@@ -17,38 +19,46 @@ use crate::probe::schedule::{ConnectOutcome, Job};
 use crate::sys::clock;
 use crate::sys::files;
 
-/// Largest file of results that wait, in bytes.
-const KEPT_BYTES_MAX: usize = 4 << 20;
+/// Maximum size of the file of pending results.
+const FILE_BYTES_MAX: usize = 4 << 20;
 
-/// A copy of what waits, beside the spool, in case the agent is killed meanwhile.
-pub(super) struct WaitingCopy {
+/// An on-disk copy of the pending results, so that they survive if the agent is killed.
+pub(super) struct PendingFile {
     path: PathBuf,
     is_empty: bool,
 }
 
-impl WaitingCopy {
-    /// Records what waited when the agent was killed. Nobody can say any more why nothing answered. If the host
-    /// has lost power since, the file may be an old one, and times are those of another clock.
-    pub fn restore(recorder: &Recorder) -> WaitingCopy {
+impl PendingFile {
+    /// Moves results that were pending when the agent was killed into the spool, unclassified.
+    ///
+    /// The file is discarded if the host has rebooted since, because it is not fsynced and may be
+    /// outdated, and because its timestamps come from a different clock.
+    pub fn restore(recorder: &Recorder) -> PendingFile {
         let path = recorder.spool.data.join("waiting");
-        let lines = files::read_bounded(&path, KEPT_BYTES_MAX).unwrap_or_default();
+        let lines = files::read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
         let mut records = lines.split_inclusive(|byte| *byte == b'\n').flat_map(Record::parse);
-        let now = up(clock::mono()).boot;
-        if matches!(records.next(), Some(Record { body: Body::Clock { boot, .. }, .. }) if boot == now)
-        {
-            records.for_each(|record| _ = recorder.spool.push(record.at, &record.body));
+        let this_boot = up(clock::mono()).boot;
+        let is_from_this_boot = matches!(
+            records.next(),
+            Some(Record { body: Body::Clock { boot, .. }, .. }) if boot == this_boot
+        );
+        if is_from_this_boot {
+            for record in records {
+                recorder.spool.push(record.at, &record.body);
+            }
         }
         let is_empty = files::remove(&path).is_ok();
-        WaitingCopy { path, is_empty }
+        PendingFile { path, is_empty }
     }
 }
 
 impl Prober {
-    /// Copies what waits to disk, if that has changed. A worker that finds another one at it leaves it the work.
-    pub(super) fn keep_waiting<'p>(&'p self, mut pool: MutexGuard<'p, Probing>) {
-        while pool.network.changes != pool.kept_changes {
-            let Ok(mut kept) = self.kept.try_lock() else { return };
-            pool.kept_changes = pool.network.changes;
+    /// Saves the pending results if they have changed. If another worker is already saving, this
+    /// returns immediately and that worker picks up the change.
+    pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
+        while pool.network.changes != pool.saved_changes {
+            let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
+            pool.saved_changes = pool.network.changes;
             let mut lines = String::new();
             for (seq, (_, sample)) in (2..).zip(pool.network.waiting()) {
                 if lines.is_empty() {
@@ -56,38 +66,51 @@ impl Prober {
                     let body = Body::Clock { boot, up_ms };
                     Record { seq: 1, at: clock::wall(), body }.write(&mut lines);
                 }
-                let (at, body) = (sample.at, Body::Result(sample.clone()));
-                Record { seq, at, body }.write(&mut lines);
+                Record { seq, at: sample.at, body: Body::Result(sample.clone()) }.write(&mut lines);
             }
-            // Not under the lock: a disk may hang.
+
+            // Release the lock before writing, because the disk may hang.
             drop(pool);
-            if !(lines.is_empty() && kept.is_empty) {
-                kept.is_empty = lines.is_empty();
-                // Without a disk, what waits is in memory.
-                let _ = files::jot(&kept.path, lines.as_bytes());
+            if !(lines.is_empty() && pending_file.is_empty) {
+                pending_file.is_empty = lines.is_empty();
+                // If the write fails, the results are still in memory.
+                let _ = files::jot(&pending_file.path, lines.as_bytes());
             }
-            drop(kept);
+            drop(pending_file);
             pool = lock(&self.pool);
         }
     }
 
-    /// Records a result, or has it wait if nothing answered, until it is known whether the network works.
-    pub(super) fn put(&self, pool: &mut Probing, job: &Job, sample: Sample, now: Mono) {
-        let (target, is_silent, is_heard) = (job.place, sample.is_silent(), sample.is_heard());
-        let distance = || distance_of(&job.target, &sample);
-        let says_something = is_silent || is_heard;
-        let distance =
-            says_something.then(|| pool.schedule.note(job, is_heard, distance)).flatten();
-        if let Some(distance) = distance.filter(|_| is_heard) {
+    /// Records a result, or defers it if there was no response and the network may be at fault.
+    pub(super) fn record_or_defer(
+        &self,
+        pool: &mut PoolState,
+        job: &Job,
+        sample: Sample,
+        now: Mono,
+    ) {
+        let target = job.place;
+        let is_unresponsive = sample.is_silent();
+        let has_response = sample.is_heard();
+        let distance = if is_unresponsive || has_response {
+            pool.schedule.note(job, has_response, || distance_of(&job.target, &sample))
+        } else {
+            None
+        };
+        if let (true, Some(distance)) = (has_response, distance) {
             pool.network.answered(distance, job.started, now);
             pool.network.answers(&target);
         }
-        // The results of a target stay in order.
-        let waits = distance.is_some() && is_silent || pool.network.has_waiting(&target);
-        if !waits {
-            self.settle(pool, now);
-            return self.recorder.result(&job.target, sample, job.started);
+
+        // A result also waits behind earlier ones of its target, to keep them in order.
+        let must_wait =
+            (is_unresponsive && distance.is_some()) || pool.network.has_waiting(&target);
+        if !must_wait {
+            self.record_decided(pool, now);
+            self.recorder.result(&job.target, sample, job.started);
+            return;
         }
+
         let silence = Silence {
             target,
             host: host_no(&job.target.address.host),
@@ -95,68 +118,87 @@ impl Prober {
             began: job.started,
         };
         pool.network.silent(silence, (job.clone(), sample));
-        self.settle(pool, now);
+        self.record_decided(pool, now);
         if pool.network.is_open() {
             pool.schedule.ask_others(job, now);
         }
     }
 
-    /// Records what has waited, as far as it is known by now whether the network worked.
-    fn settle(&self, pool: &mut Probing, now: Mono) {
+    /// Records the pending results for which it is now known whether the network worked.
+    fn record_decided(&self, pool: &mut PoolState, now: Mono) {
         let before = pool.network.state();
-        let Probing { schedule, network, managers, .. } = pool;
-        let is_connected = |distance| managers[distance as usize..].iter().any(|count| *count > 0);
-        network.settle(|at| schedule.may_answer(at) || is_connected(at), now);
-        for ((job, mut sample), worked) in network.decided() {
-            let is_silent = sample.is_silent();
-            sample.network = is_silent.then_some(worked);
-            if let Some(failure) = sample.failure.as_mut().filter(|_| is_silent && !worked) {
-                // Earlier managers take this as no failure of the target, too.
-                failure.why = FailureKind::Local;
-                let text = format!("no network: {}", failure.text);
-                failure.text = cut(&text, TEXT_LEN_MAX).to_string();
+        let PoolState { schedule, network, managers, .. } = pool;
+        network.settle(
+            |distance| {
+                let has_manager = managers[distance as usize..].iter().any(|count| *count > 0);
+                schedule.may_answer(distance) || has_manager
+            },
+            now,
+        );
+
+        for ((job, mut sample), network_worked) in network.decided() {
+            let is_unresponsive = sample.is_silent();
+            sample.network = is_unresponsive.then_some(network_worked);
+            if is_unresponsive && !network_worked {
+                if let Some(failure) = &mut sample.failure {
+                    // Older managers ignore `network`, but don't blame the target for a local failure.
+                    failure.why = FailureKind::Local;
+                    let text = format!("no network: {}", failure.text);
+                    failure.text = cut(&text, TEXT_LEN_MAX).to_string();
+                }
             }
             self.recorder.result(&job.target, sample, job.started);
         }
-        for place in network.to_probe_again() {
-            schedule.again(place, now);
+        for index in network.to_probe_again() {
+            schedule.again(index, now);
         }
         if before != network.state() {
-            // Senders wake up when it is not known whether the network works, and when it is.
+            // Wake the senders, so that they query their managers or report the new state.
             self.recorder.spool.bell.ring();
         }
     }
 
-    /// A manager at this distance has connected, or has left.
-    pub fn note_manager(&self, distance: Distance, is_there: bool) {
+    /// Records that a manager at `distance` has connected or disconnected.
+    pub fn note_manager(&self, distance: Distance, is_connected: bool) {
         let mut pool = lock(&self.pool);
         let count = &mut pool.managers[distance as usize];
-        *count = if is_there { *count + 1 } else { *count - 1 };
-        self.settle(&mut pool, clock::mono());
+        *count = if is_connected { *count + 1 } else { *count - 1 };
+        self.record_decided(&mut pool, clock::mono());
     }
 
-    /// A manager has sent something: so the network works up to there.
+    /// Records a message from a manager, which proves that the network works up to `distance`.
     pub fn hear_manager(&self, distance: Distance) {
-        let (mut pool, now) = (lock(&self.pool), clock::mono());
+        let mut pool = lock(&self.pool);
+        let now = clock::mono();
         pool.network.answered(distance, now, now);
-        self.settle(&mut pool, now);
+        self.record_decided(&mut pool, now);
     }
 
-    /// Since when it has no network, for managers; 0 if that works, `None` if it does not know.
+    /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it works,
+    /// and `None` if that is unknown.
     pub fn offline(&self) -> Option<Wall> {
         let network = self.network();
-        let since = |fails| clock::wall().before(clock::mono().since(fails));
-        network.fails.map(since).or(network.has_worked.then_some(Wall(0)))
+        match network.fails {
+            Some(failed_at) => Some(clock::wall().before(clock::mono().since(failed_at))),
+            None if network.has_worked => Some(Wall(0)),
+            None => None,
+        }
     }
 
-    /// What its probes tell of the network now.
+    /// Returns the current state of this host's network.
     pub fn network(&self) -> NetworkState {
         lock(&self.pool).network.state()
     }
 }
 
-/// Tells the schedule how the port responded. If that reveals a rate limit, the failure says so.
-pub(super) fn note_port(pool: &mut Probing, job: &Job, sample: &mut Sample, now: Mono) {
+/// Reports the outcome of the connect to the schedule. If that reveals a connection rate limit, a hint
+/// is added to the failure.
+pub(super) fn record_connect_outcome(
+    pool: &mut PoolState,
+    job: &Job,
+    sample: &mut Sample,
+    now: Mono,
+) {
     let outcome = match &sample.failure {
         Some(failure) if sample.phases.connect.is_none() => match failure.why {
             FailureKind::Refused => ConnectOutcome::Refused,
@@ -170,7 +212,7 @@ pub(super) fn note_port(pool: &mut Probing, job: &Job, sample: &mut Sample, now:
     }
 }
 
-/// How far away whatever answered is, or should have.
+/// Returns the network distance to the address that was probed.
 fn distance_of(target: &Target, sample: &Sample) -> Distance {
     let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
     addr.map_or(Distance::Public, |addr| Distance::of(addr.ip(), listen::is_own))

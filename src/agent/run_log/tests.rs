@@ -1,4 +1,4 @@
-//! Which runs are remembered, and what happens to a damaged list.
+//! Tests of which runs are remembered, and of recovery from a corrupt file.
 
 use super::*;
 

@@ -1,5 +1,7 @@
-//! Scripts: what to send and expect once connected, for any line or binary protocol. Here are the
-//! steps and their text form; `talk` plays them.
+//! Scripts, which define what a probe sends and expects after connecting.
+//!
+//! Scripts work for both line-based and binary protocols. This module defines their steps and the
+//! escape syntax of their text. The probe's script runner executes them.
 
 pub mod preset;
 
@@ -7,19 +9,20 @@ use std::time::Duration;
 
 use crate::base::keyword::words;
 
-/// The timeout of a probe with a script where none is given. A lost packet costs up to two seconds, and each
-/// round trip may lose one. Postfix greets after six seconds (`postscreen_greet_wait`), as senders of spam do
-/// not wait for that.
+/// Default timeout for a probe that has a script.
+///
+/// Each round trip can lose a packet, which costs up to two seconds. Postfix also delays its greeting
+/// by six seconds to detect spammers (`postscreen_greet_wait`).
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(9);
 pub const STEPS_MAX: usize = 32;
-/// Most texts that one step expects, and most that it rejects.
+/// Maximum number of expected patterns in a step, and likewise of rejected patterns.
 pub const PATTERNS_MAX: usize = 16;
-/// Longest text that is expected or sent, in bytes.
+/// Maximum length of a pattern or of the data in a `send` step.
 pub const TEXT_BYTES_MAX: usize = 4096;
-/// Most bytes kept of what has arrived while a script is played.
+/// Maximum number of received bytes to buffer while waiting for a match.
 pub const KEPT_BYTES_MAX: usize = 64 * 1024;
 
-/// The steps, in order. Without steps, a connection is enough.
+/// A sequence of steps. With an empty script, a probe succeeds as soon as it connects.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Script {
     pub steps: Vec<Step>,
@@ -38,17 +41,17 @@ pub enum Step {
     Tls(StartTls),
 }
 
-/// Begin TLS. Whatever follows is said inside.
+/// A step that performs a TLS handshake. All later steps are encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StartTls {
-    /// Which host is meant; empty: any. With [`CertRule::Trusted`], it is the target's address, if that is
-    /// known.
+    /// The server name to request and verify, or empty to accept any name. With
+    /// [`CertRule::Trusted`], it defaults to the target's host if that is known.
     pub host: String,
     pub cert: CertRule,
 }
 
 words! {
-    /// What happens if a certificate is bad: expired, not valid yet or for another name.
+    /// How to treat a certificate that is expired, not yet valid, or issued for another name.
     #[derive(Default)]
     pub enum CertRule {
         /// The target is up, with a warning.
@@ -56,24 +59,30 @@ words! {
         Warn = "warn",
         /// The probe fails.
         Required = "required",
-        /// It also fails if no authority that the agent's host trusts has signed the certificate.
+        /// Like `Required`, but the certificate must also chain to a CA that the agent's host trusts.
         Trusted = "trusted",
     }
 }
 
-/// What has to arrive: one of these texts. Each has a byte at least.
+/// A step that waits until any one of its patterns is received. Patterns are never empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Expect {
+    /// Patterns that can match anywhere in the response.
     pub anywhere: Vec<Vec<u8>>,
-    /// The answer has to begin with it.
+    /// Patterns that must match at the start of the response.
     pub start: Vec<Vec<u8>>,
-    /// Texts that make the probe fail at once, at the beginning of the answer or of a line.
+    /// Patterns that fail the probe immediately if the response or any line starts with them.
     pub reject: Vec<Vec<u8>>,
 }
 
-/// Decodes a text with the escapes `\r`, `\n`, `\t`, `\\` and `\xHH`. Errors: what was expected.
+/// Decodes the escape sequences `\r`, `\n`, `\t`, `\\` and `\xHH`.
+///
+/// # Errors
+///
+/// Fails on any other escape sequence, with a message that lists the valid ones.
 pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
-    let expected = || "expected \\r, \\n, \\t, \\\\ or \\xHH after a backslash".to_string();
+    const INVALID_ESCAPE: &str = "expected \\r, \\n, \\t, \\\\ or \\xHH after a backslash";
+
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
     while let Some(byte) = rest.next() {
@@ -87,17 +96,22 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
             Some(b't') => b'\t',
             Some(b'\\') => b'\\',
             Some(b'x') => {
-                let mut digit = || char::from(rest.next()?).to_digit(16);
-                let (high, low) = digit().zip(digit()).ok_or_else(expected)?;
-                (high * 16 + low) as u8
+                let high = rest.next().and_then(hex_digit).ok_or(INVALID_ESCAPE)?;
+                let low = rest.next().and_then(hex_digit).ok_or(INVALID_ESCAPE)?;
+                high * 16 + low
             }
-            _ => return Err(expected()),
+            _ => return Err(INVALID_ESCAPE.to_string()),
         });
     }
     Ok(bytes)
 }
 
-/// The opposite of [`unescape`]. Only printable characters remain.
+fn hex_digit(byte: u8) -> Option<u8> {
+    char::from(byte).to_digit(16).map(|digit| digit as u8)
+}
+
+/// Escapes backslashes, invalid UTF-8, and control characters other than CR, LF and tab. This is the
+/// inverse of [`unescape`].
 pub fn escape(bytes: &[u8]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
@@ -122,7 +136,6 @@ fn push_hex(text: &mut String, bytes: &[u8]) {
 
 #[cfg(test)]
 pub fn unhex(text: &str) -> Result<Vec<u8>, String> {
-    let hex_digit = |byte| char::from(byte).to_digit(16).map(|digit| digit as u8);
     let digits: Option<Vec<u8>> = text.bytes().filter(|b| *b != b' ').map(hex_digit).collect();
     let digits = digits.ok_or("expected hex digits")?;
     Ok(digits.chunks_exact(2).map(|p| p[0] << 4 | p[1]).collect())

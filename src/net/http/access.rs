@@ -18,10 +18,10 @@ use crate::net::listen;
 use crate::sys::cli::{Args, Fail};
 use crate::sys::files::read_token;
 
-pub const HTTP: &str = "--http ADDR  answer HTTP on this IP:PORT; port 0 picks a free one; beyond loopback it needs \
+pub const HTTP: &str = "--http ADDR  serve HTTP on this IP:PORT; port 0 picks a free port; a non-loopback address needs \
      --http-token-file or, on a manager, --http-public";
-pub const TOKEN_FILE: &str = "--http-token-file FILE  require the token in this file, as a bearer token or as the password of \
-     any user";
+pub const TOKEN_FILE: &str = "--http-token-file FILE  require the token in this file, either as a bearer token or as the password \
+     with any user name";
 
 /// The listen address and access policy of an HTTP server.
 #[derive(Debug)]
@@ -48,13 +48,13 @@ impl Access {
         let Some(listen) = args.parsed("--http", listen::address)? else {
             let stray = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
             return match stray {
-                Some(option) => Err(Fail::Usage(format!("{option}: goes with --http"))),
+                Some(option) => Err(Fail::Usage(format!("{option}: requires --http"))),
                 None => Ok(None),
             };
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(Fail::Usage(format!(
-                "--http {listen}: beyond loopback everyone could read it: give --http-token-file, or --http-public for a status page"
+                "--http {listen}: anyone could read a non-loopback address: use --http-token-file, or --http-public for a status page"
             )));
         }
         // Read the token now, so that an invalid file fails at startup rather than on each request.
@@ -69,7 +69,7 @@ impl Access {
             if self.is_public {
                 return Ok(Grant::Public);
             }
-            return Err(Reply::text(403, "pages of other sites can link to this, not embed it"));
+            return Err(Reply::text(403, "other sites may link to this page, but not embed it"));
         }
         let presented = request.header("authorization");
         match &self.token_file {
@@ -84,12 +84,12 @@ impl Access {
             }
             _ if self.is_public => Ok(Grant::Public),
             _ if request.header("x-forwarded-for").is_some() => {
-                Err(Reply::text(403, "behind a proxy, give --http-public or --http-token-file"))
+                Err(Reply::text(403, "behind a proxy, use --http-public or --http-token-file"))
             }
             _ if is_loopback_host(request.header("host").unwrap_or_default()) => {
                 Ok(Grant::Everything)
             }
-            _ => Err(Reply::text(403, "without a token, only requests to localhost are answered")),
+            _ => Err(Reply::text(403, "without a token, only requests to localhost are allowed")),
         }
     }
 
@@ -145,8 +145,11 @@ fn verify_token(file: &Path, presented: Option<String>, challenge: &str) -> Resu
 }
 
 fn unauthorized(challenge: &str) -> Reply {
-    Reply::text(401, "send the token as Authorization: Bearer TOKEN, or as a password to read only")
-        .with("WWW-Authenticate", challenge)
+    Reply::text(
+        401,
+        "send the token as Authorization: Bearer TOKEN, or as a password for read-only access",
+    )
+    .with("WWW-Authenticate", challenge)
 }
 
 /// Extracts the bearer token from an `Authorization` header (RFC 6750, section 2.1).

@@ -40,7 +40,7 @@ impl Reply {
 
     /// Creates a response for an internal error. The body omits the cause, which may name files.
     pub fn failure(status: u16, cause: &Error) -> Reply {
-        let text = "this can't be answered now; the log of the program says why";
+        let text = "this request failed; see the program's log for the cause";
         Reply { cause: Some(cause.to_string()), ..Reply::text(status, text) }
     }
 

@@ -64,7 +64,7 @@ fn a_manager_on_copied_data_is_refused_and_disturbs_nobody() {
     copied.args(["serve", "--name", "main", "--config"]);
     copied.arg(site.path("fleet.json")).arg("--data").arg(site.path("copy"));
     let mut copied = Running::start(&mut copied);
-    copied.stderr.line("is connected already, from another process with its id");
+    copied.stderr.line("is already connected from another process with the same id");
     site.grows("alpha", 20);
     assert!(!manager.stderr.seen().contains("away"));
     // An empty fleet file changes nothing. The next valid one is loaded.

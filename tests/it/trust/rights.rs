@@ -133,7 +133,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
     // Such managers get at most half of the places.
     let others: Vec<Channel> = (2..=4).map(|number| greet(number).unwrap()).collect();
     let fifth = greet(5).err().unwrap().to_string();
-    let why = "4 managers that may only read are known already";
+    let why = "the limit of 4 read-only managers is reached";
     assert!(fifth.contains(why), "{fifth}");
     drop(others);
 }

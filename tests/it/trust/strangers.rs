@@ -29,7 +29,7 @@ fn links_beyond_loopback_need_a_key_or_insecure() {
     site.agent_with("attic", &far)
         .finish()
         .code(2)
-        .stderr_has("--manager 192.0.2.7:1: beyond loopback a link needs a key");
+        .stderr_has("--manager 192.0.2.7:1: a non-loopback link needs a key");
 
     site.fleet_of(&[dials_in("attic", None)], INTERVAL, 1);
     let mut warned = site.serve(&["--listen", "0.0.0.0:0", "--insecure"]);

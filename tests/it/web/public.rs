@@ -37,7 +37,7 @@ fn pages_of_other_sites_learn_nothing_of_a_private_manager() {
         for dest in ["image", "script", "style", "iframe", "object", "empty"] {
             let headers = [("Sec-Fetch-Site", "cross-site"), ("Sec-Fetch-Dest", dest)];
             let answer = get_with(http, path, &headers);
-            answer.status(403).has("pages of other sites can link to this, not embed it");
+            answer.status(403).has("other sites may link to this page, but not embed it");
         }
     }
     let link = [("Sec-Fetch-Site", "cross-site"), ("Sec-Fetch-Dest", "document")];
@@ -161,7 +161,7 @@ fn strangers_do_not_see_why_an_answer_failed() {
     // A file where a directory should be.
     fs::rename(site.path("manager/history"), site.path("moved")).unwrap();
     fs::write(site.path("manager/history"), "").unwrap();
-    let plain = "this can't be answered now; the log of the program says why\n";
+    let plain = "this request failed; see the program's log for the cause\n";
     get_with(http, "/api/v1/report", &[BEARER]).status(500).has("manager/history: not a directory");
     fs::remove_file(site.path("token")).unwrap();
     for path in ["/", "/login", "/api/v1/status"] {

@@ -1,6 +1,8 @@
-//! Decides what to send to a manager next: answers and beats first, then changed states (`now`),
-//! then records and the other states in turn. It never sends more ahead than the link carries
-//! quickly ([`crate::net::link::protocol::flow_control`]). So a long backlog does not delay current states.
+//! Decides what to send to a manager next.
+//!
+//! Replies and keepalives go first, then changed target states (`now` messages), and then records
+//! alternating with the remaining states. [Flow control](protocol::flow_control) keeps the amount of
+//! data in flight small, so that a long backlog of records doesn't delay current states.
 
 mod states;
 
@@ -19,34 +21,40 @@ use crate::probe::network_state::NetworkState;
 use crate::sys::clock;
 use crate::sys::journal::Follower;
 use crate::sys::log;
-use states::States;
+use states::StateQueue;
 
-/// Bytes of records that are sent before checking for something more urgent.
+/// Number of bytes of records to send before checking for more urgent messages.
 const BATCH_BYTES: usize = 64 * 1024;
-/// Most changed states that are sent at a time while the link takes nothing else.
-const NOW_SQUEEZED_MAX: usize = 8;
-/// Usually, a manager says within this time which records it has. If its disk is slow, it gets states first.
-const RESUMED_WITHIN: Duration = Duration::from_secs(2);
+/// Maximum number of changed states to send at a time while the send window is full.
+const CONGESTED_STATES_MAX: usize = 8;
+/// How long to wait for the manager's `resume` before sending states anyway. It only takes longer
+/// than this if the manager's disk is slow.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The sending half of a session.
 pub struct Sender {
     session: Arc<Session>,
-    began: Mono,
+    started: Mono,
+    /// Whether the manager has reported which records it has.
     has_resumed: bool,
-    beat_at: Mono,
-    /// When it last looked for something to send.
-    looked_at: Mono,
-    /// Whether the last beat reported a problem with the disk.
-    told_trouble: bool,
-    /// What it said of the network.
-    told_network: NetworkState,
+    /// When the next keepalive is due.
+    next_keepalive: Mono,
+    /// When [`Sender::fill`] was last called.
+    last_polled: Mono,
+    /// Whether the last keepalive reported a disk problem.
+    reported_trouble: bool,
+    /// The network state at the time of the last keepalive.
+    reported_network: NetworkState,
     /// Whether the last status listed stale targets.
     reported_stale: bool,
-    states: States,
+    states: StateQueue,
+    /// The read position in the spool, kept between batches.
     follower: Option<Follower>,
     /// The epoch of the last records that were sent.
     sent_epoch: Option<Epoch>,
-    /// The epochs that beats have listed.
-    listed: HashSet<Epoch>,
+    /// The epochs that keepalives have announced to the manager.
+    announced: HashSet<Epoch>,
+    /// Whether there is a backlog of unsent records.
     catching_up: bool,
 }
 
@@ -54,54 +62,57 @@ impl Sender {
     pub fn new(session: Arc<Session>) -> Sender {
         Sender {
             session,
-            began: clock::mono(),
+            started: clock::mono(),
             has_resumed: false,
-            beat_at: Mono(0),
-            looked_at: Mono(0),
-            told_trouble: false,
-            told_network: NetworkState::default(),
+            next_keepalive: Mono(0),
+            last_polled: Mono(0),
+            reported_trouble: false,
+            reported_network: NetworkState::default(),
             reported_stale: false,
-            states: States::default(),
+            states: StateQueue::default(),
             follower: None,
             sent_epoch: None,
-            listed: HashSet::new(),
+            announced: HashSet::new(),
             catching_up: false,
         }
     }
 
-    /// Appends what to send next. Appends nothing if there is nothing to send.
+    /// Appends the next messages to `out`, if there are any.
     pub fn fill(&mut self, out: &mut Vec<u8>) {
         let agent = Arc::clone(&self.session.agent);
         let now = clock::mono();
-        self.looked_at = now;
+        self.last_polled = now;
         for message in std::mem::take(&mut lock(&self.session.shared).outbox) {
             push(out, &message);
         }
-        // A problem that begins or ends is reported at once.
         let in_trouble = agent.recorder.spool.trouble().is_some();
         let network = agent.prober.network();
-        let asked = lock(&self.session.shared).asks.pop_front();
-        let compare = asked.or_else(|| self.question(network.is_open));
+        let queued = lock(&self.session.shared).asks.pop_front();
+        let compare = queued.or_else(|| self.network_probe(network.is_open));
         let compare = compare.or_else(|| self.window_probe(now));
         let has_stale = agent.recorder.has_stale_targets();
-        let has_news = (in_trouble, network) != (self.told_trouble, self.told_network)
+        // Report a change of status immediately, instead of waiting for the next keepalive.
+        let status_changed = in_trouble != self.reported_trouble
+            || network != self.reported_network
             || has_stale != self.reported_stale;
-        if now >= self.beat_at || has_news || compare.is_some() {
-            (self.told_trouble, self.told_network) = (in_trouble, network);
+        if now >= self.next_keepalive || status_changed || compare.is_some() {
+            self.reported_trouble = in_trouble;
+            self.reported_network = network;
             self.reported_stale = has_stale;
-            self.beat_at = now.after(Duration::from_secs(protocol::BEAT_EVERY_S));
+            self.next_keepalive = now.after(Duration::from_secs(protocol::BEAT_EVERY_S));
             let status = Status { compare, ..agent.status(self.session.serial) };
-            self.listed.extend(status.epochs.iter().map(|r| r.epoch));
-            let (at, status) = (clock::wall(), Some(status));
-            push(out, &Message::Beat { at, status });
+            self.announced.extend(status.epochs.iter().map(|r| r.epoch));
+            push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
         }
+
         if lock(&self.session.shared).resumed && !self.has_resumed {
-            // The manager may have given the run another name.
-            (self.has_resumed, self.states) = (true, States::default());
+            self.has_resumed = true;
+            // Resend all states, because resuming may have forked the run into a new epoch.
+            self.states = StateQueue::default();
         }
-        let is_late = now >= self.began.after(RESUMED_WITHIN);
-        let may_tell = self.has_resumed || is_late;
-        let records = may_tell.then(|| self.fill_results(now, out)).flatten();
+        let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
+        let records = if may_send_results { self.fill_results(now, out) } else { None };
+
         let mut shared = lock(&self.session.shared);
         shared.flow.sent(out.len());
         if let Some((epoch, seq)) = records {
@@ -109,11 +120,15 @@ impl Sender {
         }
     }
 
-    /// While it is open whether the network works, the manager is asked something: any answer tells.
-    fn question(&self, is_open: bool) -> Option<Cursor> {
+    /// Returns a `compare` request if the state of the network has just become uncertain. Any reply
+    /// from the manager proves that the network works.
+    fn network_probe(&self, is_uncertain: bool) -> Option<Cursor> {
+        if !is_uncertain || self.reported_network.is_open {
+            return None;
+        }
         let epoch = self.session.epoch();
         let sent = lock(&self.session.shared).sent.get(&epoch).copied().filter(|sent| *sent > 0)?;
-        (is_open && !self.told_network.is_open).then(|| (epoch, sent).into())
+        Some((epoch, sent).into())
     }
 
     /// Returns a `compare` request if the send window has been full for too long. Managers answer
@@ -126,82 +141,87 @@ impl Sender {
         Some((self.session.epoch(), 0).into())
     }
 
-    /// When to look again although the bell has not rung.
+    /// Returns when to call [`Sender::fill`] again if no notification arrives first.
     pub fn wake_at(&self) -> Mono {
-        if self.told_trouble {
-            // Nobody writes, so nobody rings.
-            return self.beat_at.min(self.looked_at.after(FLUSH_DEFAULT));
+        if self.reported_trouble {
+            // While the disk is failing there are no writes to trigger a notification, so poll.
+            return self.next_keepalive.min(self.last_polled.after(FLUSH_DEFAULT));
         }
         if !self.has_resumed {
-            let look_at = self.states.look_at().unwrap_or(self.began.after(RESUMED_WITHIN));
-            return look_at.min(self.beat_at);
+            let next_refresh =
+                self.states.next_refresh().unwrap_or(self.started.after(RESUME_TIMEOUT));
+            return next_refresh.min(self.next_keepalive);
         }
-        let look_at = self.states.look_at().filter(|_| self.behind());
-        look_at.map_or(self.beat_at, |at| at.min(self.beat_at))
+        match self.states.next_refresh() {
+            Some(refresh_at) if self.is_behind() => refresh_at.min(self.next_keepalive),
+            _ => self.next_keepalive,
+        }
     }
 
-    /// Whether records lag behind the present.
-    fn behind(&self) -> bool {
-        self.catching_up || self.told_trouble
+    /// Returns whether records are delayed, so that the manager needs states to stay current.
+    fn is_behind(&self) -> bool {
+        self.catching_up || self.reported_trouble
     }
 
-    /// Appends states or records. Returns the last record.
+    /// Appends either states or records. Returns the position of the last record, if any was added.
     fn fill_results(&mut self, now: Mono, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
-        let first = self.states.look_at().is_none();
-        let is_behind = self.behind() || !self.has_resumed;
-        let looked = self.states.look(&self.session.agent.recorder, is_behind, now);
-        let (room, unmarked) = {
-            let flow = &lock(&self.session.shared).flow;
-            (if self.has_resumed { flow.room() } else { 0 }, flow.unmarked())
-        };
-        if first {
-            self.push_now(0, protocol::NOW_TARGETS_MAX, out);
+        let is_first = self.states.next_refresh().is_none();
+        let is_behind = self.is_behind() || !self.has_resumed;
+        let refreshed = self.states.refresh(&self.session.agent.recorder, is_behind, now);
+        let shared = lock(&self.session.shared);
+        let window = if self.has_resumed { shared.flow.room() } else { 0 };
+        let unmarked = shared.flow.unmarked();
+        drop(shared);
+
+        if is_first {
+            self.push_states(0, protocol::NOW_TARGETS_MAX, out);
             return None;
         }
-        if room == 0 {
-            self.catching_up = self.lacks_records();
-            if looked && self.states.has_urgent() {
-                self.push_now(NOW_SQUEEZED_MAX, 0, out);
+        if window == 0 {
+            self.catching_up = self.has_unsent_records();
+            if refreshed && self.states.has_urgent() {
+                self.push_states(CONGESTED_STATES_MAX, 0, out);
             }
             return None;
         }
-        let to_tell = self.states.are_waiting();
-        // Only records are acknowledged, which shows how quick the link is. So there are always
-        // some between states.
-        if !to_tell || unmarked > room / 2 {
-            let records = self.push_records(room, out);
+
+        let has_pending_states = self.states.has_pending();
+        // Flow control measures the link by acknowledgements, and only records are acknowledged, so
+        // states must be interleaved with records.
+        if !has_pending_states || unmarked > window / 2 {
+            let records = self.push_records(window, out);
             if records.is_some() {
                 return records;
             }
         }
-        if to_tell {
-            self.push_now(protocol::NOW_TARGETS_MAX, protocol::NOW_TARGETS_MAX, out);
+        if has_pending_states {
+            self.push_states(protocol::NOW_TARGETS_MAX, protocol::NOW_TARGETS_MAX, out);
         }
         None
     }
 
-    /// Appends at most this many states: urgent ones first, then the others in turn.
-    fn push_now(&mut self, urgent: usize, all: usize, out: &mut Vec<u8>) {
+    /// Appends a `now` message. See [`StateQueue::take`] for the limits.
+    fn push_states(&mut self, urgent_max: usize, total_max: usize, out: &mut Vec<u8>) {
         let epoch = self.session.epoch();
-        let (seq, targets) = self.states.take(&self.session.agent.recorder, urgent, all);
+        let (seq, targets) = self.states.take(&self.session.agent.recorder, urgent_max, total_max);
         push(out, &Message::Now { epoch, seq, targets });
     }
 
-    /// Whether there are records that were not sent.
-    fn lacks_records(&self) -> bool {
+    /// Returns whether the spool has records that this session has not sent.
+    fn has_unsent_records(&self) -> bool {
         let shared = lock(&self.session.shared);
         let (ranges, _) = self.session.agent.lacking(self.session.serial);
-        let sent = |epoch| shared.sent.get(&epoch).copied().unwrap_or(0);
-        ranges.iter().any(|range| sent(range.epoch) < range.last)
+        ranges.iter().any(|range| shared.sent.get(&range.epoch).copied().unwrap_or(0) < range.last)
     }
 
-    /// Appends about this many bytes of records, from the oldest run of which the manager lacks some. Returns the
-    /// last record.
-    fn push_records(&mut self, room: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
-        let bytes = usize::try_from(room).unwrap_or(usize::MAX).min(BATCH_BYTES);
+    /// Appends up to roughly `window` bytes of records from the oldest run that the manager is missing.
+    /// Returns the position of the last record, if any was added.
+    fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
+        let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
-        // The last one is always the current run. Managers store runs in the order in which they come, so it waits if a
-        // beat cannot list all earlier ones, or if the manager has not said yet how much it has of one.
+        // Managers store runs in the order of arrival. The current run, which is listed last, must
+        // therefore wait until all earlier runs have been announced and the manager has reported its
+        // position in each.
         let (lacking, mut current_waits) = self.session.agent.lacking(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
@@ -211,9 +231,9 @@ impl Sender {
                 return None;
             }
             let Some(sent) = lock(&self.session.shared).sent.get(&range.epoch).copied() else {
-                // The manager has not said how much it has. If no beat has asked it, the next one does, at once.
-                if !self.listed.contains(&range.epoch) {
-                    self.beat_at = clock::mono();
+                // The manager's position is unknown. If it hasn't been asked yet, ask immediately.
+                if !self.announced.contains(&range.epoch) {
+                    self.next_keepalive = clock::mono();
                 }
                 current_waits = true;
                 continue;
@@ -222,7 +242,7 @@ impl Sender {
             if batch.is_empty() {
                 continue;
             }
-            self.note_sent(range.epoch, through);
+            self.record_sent(range.epoch, through);
             if self.sent_epoch.replace(range.epoch) != Some(range.epoch) {
                 push(out, &Message::Epoch(range.epoch));
             }
@@ -233,17 +253,20 @@ impl Sender {
         None
     }
 
-    /// Reads about so many bytes of a run's records after number `sent`. Returns the last number, and the records.
+    /// Reads roughly `bytes` bytes of the records after `sent`. Returns the last sequence number that
+    /// was read, and the serialized records.
     fn read(&mut self, range: &EpochRange, sent: u64, bytes: usize) -> (u64, Vec<u8>) {
         let mut batch = Vec::new();
         if sent >= range.last {
             return (sent, batch);
         }
         let (run, after) = lock(&self.session.agent.managers).place_of(range.epoch);
-        let goes_on = |known: &Follower| known.epoch == run && known.next == sent + 1;
-        let known = self.follower.take().filter(goes_on);
-        let follower = self.follower.insert(known.unwrap_or_else(|| Follower::new(run, sent + 1)));
-        // An older manager does not know that the epoch begins later.
+        let follower = match self.follower.take() {
+            Some(follower) if follower.epoch == run && follower.next == sent + 1 => follower,
+            _ => Follower::new(run, sent + 1),
+        };
+        let follower = self.follower.insert(follower);
+        // Older managers expect every epoch to start at 1, so send a gap up to the fork point.
         follower.give_up(after, GapReason::Deleted, clock::wall(), &mut batch);
         let spool = &self.session.agent.recorder.spool;
         if let Err(error) = spool.read(follower, range.last, bytes, &mut batch) {
@@ -252,10 +275,12 @@ impl Sender {
         (follower.next - 1, batch)
     }
 
-    fn note_sent(&self, epoch: Epoch, through: u64) {
+    fn record_sent(&self, epoch: Epoch, through: u64) {
         lock(&self.session.shared).sent.insert(epoch, through);
         let serial = self.session.serial;
-        self.session.agent.progress(epoch, |m: &mut Managers| m.sent(serial, epoch, through));
+        self.session
+            .agent
+            .progress(epoch, |managers: &mut Managers| managers.sent(serial, epoch, through));
     }
 }
 

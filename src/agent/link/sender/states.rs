@@ -1,5 +1,7 @@
-//! Which targets' latest states to send next: at first all; during a backlog those that have changed, and
-//! all from time to time.
+//! Schedules the sending of each target's latest state.
+//!
+//! All states are sent at the start of a session. After that, records normally keep the manager up to
+//! date. While there is a backlog, states are also sent when they change, and periodically in full.
 
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
@@ -10,93 +12,101 @@ use crate::net::link::protocol::TargetNow;
 use crate::sys::clock;
 
 /// While there is a backlog, changed states are sent at most this often.
-const CHANGED_EVERY: Duration = Duration::from_millis(500);
-/// While there is a backlog, every state is sent again after this time. On a slow link it takes
-/// longer, so that states use at most a fifth of it.
-const ALL_EVERY: Duration = Duration::from_secs(2);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
+/// Minimum pause between full rounds of states during a backlog. On a slow link the pause is longer,
+/// so that states use at most a fifth of the bandwidth.
+const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 
+/// The targets whose states are waiting to be sent.
 #[derive(Default)]
-pub(super) struct States {
-    /// Targets whose states are still to be sent: the urgent ones, and all in turn.
+pub(super) struct StateQueue {
+    /// Targets with an urgent change, which are sent first.
     urgent: VecDeque<Name>,
+    /// The targets that remain in the current round.
     round: VecDeque<Name>,
-    /// Changes up to this record were sent, or are in one of these lists; `None` before the first round.
-    mark: Option<u64>,
-    looked_at: Mono,
-    /// When the round began, and when the next one is due.
-    round_at: Mono,
-    all_at: Mono,
+    /// The sequence number up to which all changes are sent or queued. `None` before the first round.
+    queued_through: Option<u64>,
+    refreshed_at: Mono,
+    /// When the current round started.
+    round_started: Mono,
+    /// When the next round is due.
+    next_round: Mono,
 }
 
-impl States {
-    /// When to look for changes again during a backlog; `None` before the first look.
-    pub fn look_at(&self) -> Option<Mono> {
-        self.mark.map(|_| self.looked_at.after(CHANGED_EVERY))
+impl StateQueue {
+    /// Returns when to check for changes again during a backlog, or `None` before the first round.
+    pub fn next_refresh(&self) -> Option<Mono> {
+        self.queued_through.map(|_| self.refreshed_at.after(REFRESH_INTERVAL))
     }
 
     pub fn has_urgent(&self) -> bool {
         !self.urgent.is_empty()
     }
 
-    /// Whether any are to be sent.
-    pub fn are_waiting(&self) -> bool {
+    pub fn has_pending(&self) -> bool {
         self.has_urgent() || !self.round.is_empty()
     }
 
-    /// Looks for states to send, if it is time. Returns whether it was.
-    pub fn look(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
-        let look_at = self.look_at();
-        if look_at.is_some_and(|at| !is_behind || now < at) {
+    /// Queues changed states, and starts a new round if one is due. Returns `false` without doing
+    /// anything if it is too early or there is no backlog.
+    pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
+        let next_refresh = self.next_refresh();
+        if next_refresh.is_some_and(|at| !is_behind || now < at) {
             return false;
         }
-        self.looked_at = now;
-        if look_at.is_none() || now >= self.all_at && self.round.is_empty() {
+        self.refreshed_at = now;
+        if next_refresh.is_none() || (now >= self.next_round && self.round.is_empty()) {
             self.round = recorder.targets().into();
-            self.round_at = now;
+            self.round_started = now;
         }
-        if let Some(mark) = self.mark {
-            let (seq, _, changed) = recorder.states(&[], mark);
-            self.note_changed(seq, changed);
+        if let Some(queued_through) = self.queued_through {
+            let (seq, _, changed) = recorder.states(&[], queued_through);
+            self.enqueue_changed(seq, changed);
         }
         true
     }
 
-    /// Takes at most this many, and up to which record they hold: urgent ones first, then the others in
-    /// turn.
+    /// Dequeues up to `urgent_max` urgent states, and tops them up to `total_max` from the round.
+    ///
+    /// Returns the sequence number as of which the states are valid, and the states.
     pub fn take(
         &mut self,
         recorder: &Recorder,
-        urgent: usize,
-        all: usize,
+        urgent_max: usize,
+        total_max: usize,
     ) -> (u64, Vec<TargetNow>) {
-        let urgent = self.urgent.len().min(urgent);
-        let in_turn = self.round.len().min(all.saturating_sub(urgent));
-        let names = self.urgent.drain(..urgent);
-        let names: Vec<Name> = names.chain(self.round.drain(..in_turn)).collect();
-        // The message replaces all records up to its number, so everything that has changed until
-        // then has to be in it.
-        let (seq, targets, more) = recorder.states(&names, self.mark.unwrap_or(u64::MAX));
-        self.note_changed(seq, more);
-        if in_turn > 0 && self.round.is_empty() {
+        let from_urgent = self.urgent.len().min(urgent_max);
+        let from_round = self.round.len().min(total_max.saturating_sub(from_urgent));
+        let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
+        names.extend(self.round.drain(..from_round));
+
+        // The message supersedes all records up to its sequence number, so it must account for every
+        // change until then.
+        let (seq, targets, changed) =
+            recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
+        self.enqueue_changed(seq, changed);
+
+        if from_round > 0 && self.round.is_empty() {
             let now = clock::mono();
-            let took = now.since(self.round_at);
-            self.all_at = now.after(ALL_EVERY.max(took * 3 / 2));
+            let round_duration = now.since(self.round_started);
+            self.next_round = now.after(ROUND_PAUSE_MIN.max(round_duration * 3 / 2));
         }
         (seq, targets)
     }
 
-    /// These have changed up to this number. States that are decided can wait for their turn.
-    fn note_changed(&mut self, seq: u64, names: Vec<(Name, bool)>) {
-        self.mark = Some(seq);
-        if names.is_empty() {
+    /// Queues the targets that have changed up to `seq`, each with whether its change is urgent.
+    /// Changes that aren't urgent join the current round.
+    fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
+        self.queued_through = Some(seq);
+        if changed.is_empty() {
             return;
         }
-        let (urgent, decided): (Vec<_>, Vec<_>) =
-            names.into_iter().partition(|(_, urgent)| *urgent);
-        for (queue, names) in [(&mut self.urgent, urgent), (&mut self.round, decided)] {
-            let waiting: HashSet<Name> = queue.iter().cloned().collect();
-            let names = names.into_iter().map(|(name, _)| name);
-            queue.extend(names.filter(|name| !waiting.contains(name)));
+        let (urgent, routine): (Vec<_>, Vec<_>) =
+            changed.into_iter().partition(|(_, is_urgent)| *is_urgent);
+        for (queue, changes) in [(&mut self.urgent, urgent), (&mut self.round, routine)] {
+            let queued: HashSet<Name> = queue.iter().cloned().collect();
+            let names = changes.into_iter().map(|(name, _)| name);
+            queue.extend(names.filter(|name| !queued.contains(name)));
         }
     }
 }

@@ -1,4 +1,5 @@
-//! One session with a manager: acts on its messages. [`super::sender`] decides what to send.
+//! A session with one manager. This module handles incoming messages, and [`super::sender`] decides
+//! what to send.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -24,37 +25,38 @@ use crate::net::listen;
 use crate::sys::clock;
 use crate::sys::log;
 
-/// Most rejected configurations that are logged in a minute.
+/// Maximum number of rejected configurations to log per minute.
 const REJECTED_LINES_MAX: usize = 10;
-/// Most answers that wait to be sent. A peer that asks faster than it reads is disconnected.
+/// Maximum number of queued replies. A peer that sends requests faster than it reads is disconnected.
 const OUTBOX_MAX: usize = 64;
 
-/// What the two threads of a session share.
+/// State shared by a session's reader and writer threads.
 #[derive(Default)]
 pub(crate) struct SessionState {
-    /// Answers, which are sent first.
+    /// Replies, which are sent before anything else.
     pub outbox: VecDeque<Message>,
-    /// The manager has said which records it has.
+    /// Whether the manager has reported which records it has.
     pub resumed: bool,
-    /// The last number sent of each epoch for which the manager has said what it has.
+    /// The last sequence number sent, for each epoch in which the manager's position is known.
     pub sent: HashMap<Epoch, u64>,
-    /// Epochs of which the manager may have other records.
+    /// Ongoing searches for the point at which the manager's records diverge from ours.
     searches: HashMap<Epoch, ForkSearch>,
-    /// Records to ask about, one in each beat.
+    /// Records whose checksums to request from the manager, one per keepalive.
     pub asks: VecDeque<Cursor>,
     pub flow: Flow,
-    /// The parts that have come of an offered configuration.
+    /// The fragments of an offered configuration that have arrived so far.
     offered: String,
     pub ended: bool,
 }
 
-/// A session's place among the agent's managers. Dropping it ends the session.
+/// An admitted session with a manager. Dropping it marks the manager as disconnected.
 pub struct Session {
     pub(crate) agent: Arc<Agent>,
     pub(crate) serial: u64,
     pub(crate) manager: Hello,
     rights: Rights,
-    /// How far away the manager is, unless it is on this host: its messages prove that the network works.
+    /// The network distance to the manager, or `None` if it is on this host. Messages from a remote
+    /// manager prove that the network works.
     distance: Option<Distance>,
     pub(crate) shared: Mutex<SessionState>,
 }
@@ -62,11 +64,14 @@ pub struct Session {
 impl Drop for Session {
     fn drop(&mut self) {
         lock(&self.agent.managers).left(self.serial);
-        self.distance.iter().for_each(|distance| self.agent.prober.note_manager(*distance, false));
+        if let Some(distance) = self.distance {
+            self.agent.prober.note_manager(distance, false);
+        }
     }
 }
 
-/// Begins a session with a manager that is authenticated, or refuses it. `peer` is its address, if it has one.
+/// Starts a session with an authenticated manager, or refuses it. `peer` is `None` for an in-process
+/// connection.
 pub fn admit(
     agent: &Arc<Agent>,
     manager: &Hello,
@@ -75,11 +80,13 @@ pub fn admit(
 ) -> Result<Arc<Session>, Refusal> {
     let admitted = lock(&agent.managers).admit(manager, key, clock::mono());
     let serial = admitted.map_err(Refusal::explained)?;
-    // Its older session is over.
+    // Wake the sender of any session that this one replaces, so that it exits.
     agent.bell.ring();
     let distance = peer.map(|ip| Distance::of(ip, listen::is_own));
     let distance = distance.filter(|distance| *distance != Distance::Own);
-    distance.iter().for_each(|at| agent.prober.note_manager(*at, true));
+    if let Some(distance) = distance {
+        agent.prober.note_manager(distance, true);
+    }
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,
@@ -91,42 +98,48 @@ pub fn admit(
 }
 
 impl Session {
-    /// Reads until the session ends; the text says why.
+    /// Reads and handles messages until the session ends, and returns the reason that it ended.
     pub(crate) fn read(&self, reader: &mut ChannelReader) -> String {
         loop {
-            let ended = match reader.wait(Mono(u64::MAX), "manager") {
-                Ok(true) => self.line(reader.line()).err(),
-                Ok(false) => None,
-                Err(error) => Some(self.ending(&error.to_string())),
-            };
-            if let Some(text) = ended {
-                return text;
+            match reader.wait(Mono(u64::MAX), "manager") {
+                Ok(true) => {
+                    if let Err(reason) = self.line(reader.line()) {
+                        return reason;
+                    }
+                }
+                Ok(false) => {}
+                Err(error) => return self.end_reason(&error.to_string()),
             }
         }
     }
 
-    /// Acts on a line from the manager. Errors: why the session is over.
+    /// Handles one line from the manager. An error is the reason for ending the session.
     pub(crate) fn line(&self, line: &[u8]) -> Result<(), String> {
-        // Ignore what comes after the session was ended.
+        // Ignore messages that arrive after the session was replaced.
         if !lock(&self.agent.managers).heard(self.serial, clock::mono()) {
-            return Err(self.ending("ended"));
+            return Err(self.end_reason("ended"));
         }
-        self.distance.iter().for_each(|distance| self.agent.prober.hear_manager(*distance));
-        self.take(Message::parse(line)?)
+        if let Some(distance) = self.distance {
+            self.agent.prober.hear_manager(distance);
+        }
+        self.handle_message(Message::parse(line)?)
     }
 
-    /// Why the connection is over, unless we ended it ourselves.
-    fn ending(&self, text: &str) -> String {
-        let is_current = lock(&self.agent.managers).is_current(self.serial);
-        if is_current { text } else { "replaced by a newer connection" }.to_string()
+    /// Returns `reason`, unless the real cause is that a newer connection replaced this one.
+    fn end_reason(&self, reason: &str) -> String {
+        if lock(&self.agent.managers).is_current(self.serial) {
+            reason.to_string()
+        } else {
+            "replaced by a newer connection".to_string()
+        }
     }
 
-    fn take(&self, message: Message) -> Result<(), String> {
+    fn handle_message(&self, message: Message) -> Result<(), String> {
         match message {
             Message::Beat { .. } => Ok(()),
-            Message::Resume(cursors) => self.resume(cursors),
-            Message::Ack { epoch, seq } => self.acknowledged(epoch, seq),
-            Message::Config(offer) => self.offered(offer),
+            Message::Resume(cursors) => self.handle_resume(cursors),
+            Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
+            Message::Config(offer) => self.handle_offer(offer),
             Message::Bye { text } => {
                 lock(&self.agent.managers).said_goodbye(self.serial);
                 Err(format!("said goodbye: {}", cut(&text, TEXT_LEN_MAX)))
@@ -135,12 +148,14 @@ impl Session {
         }
     }
 
-    /// Notes which records the manager has. For each epoch, its first message in a session counts.
-    /// Unknown epochs and numbers are ignored.
-    fn resume(&self, cursors: Vec<Cursor>) -> Result<(), String> {
+    /// Handles the manager's report of which records it has.
+    ///
+    /// Once the position in an epoch is settled, later cursors for it are ignored, as are cursors for
+    /// unknown epochs.
+    fn handle_resume(&self, cursors: Vec<Cursor>) -> Result<(), String> {
         for cursor in cursors {
             if !lock(&self.shared).sent.contains_key(&cursor.epoch) {
-                self.settle(cursor)?;
+                self.resume_epoch(cursor)?;
             }
         }
         let mut shared = lock(&self.shared);
@@ -151,33 +166,42 @@ impl Session {
         Ok(())
     }
 
-    /// Finds out from where on the manager lacks records of an epoch. If it has others there, they
-    /// are from a time that this process does not know any more: the rest gets a new epoch.
-    fn settle(&self, cursor: Cursor) -> Result<(), String> {
-        let (epoch, spool) = (cursor.epoch, &self.agent.recorder.spool);
+    /// Determines where to resume sending an epoch.
+    ///
+    /// If the manager's records differ from ours, this host was restored from a snapshot. The point of
+    /// divergence is then searched for over several round trips, each of which calls this function
+    /// again, and the records after it are sent under a new epoch.
+    fn resume_epoch(&self, cursor: Cursor) -> Result<(), String> {
+        let epoch = cursor.epoch;
         let parts = self.agent.parts(self.serial);
         let Some(part) = parts.iter().find(|part| part.range.epoch == epoch) else {
             return Ok(());
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager has heard of records that this process has not made. What it has stored of
-            // the run is compared next.
+            // The manager knows of records that this process never wrote. Fork here, and then compare
+            // the records that the manager has stored.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).asks.push_back((epoch, cursor.seq).into());
             return Ok(());
         }
+
         let managers = lock(&self.agent.managers);
         let acknowledged = managers.acknowledged(self.serial, epoch);
         let (run, _) = managers.place_of(epoch);
         drop(managers);
-        // If its disk fails meanwhile, the manager stores nothing, and compares in its next session.
-        let search = lock(&self.shared).searches.remove(&epoch).filter(|_| cursor.seq > 0);
-        let begin = || ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current);
-        let mut search = search.unwrap_or_else(begin);
-        if let Some(record) = cursor.record.filter(|_| search.next().is_some()) {
-            search.compare(record, rollbacks::checksum(spool, run, record), cursor.c);
-            // Managers that send no checksums can't be asked.
+
+        // A cursor of 0 during a search means that the manager's disk has failed. It then stores
+        // nothing, and compares again in its next session.
+        let ongoing = lock(&self.shared).searches.remove(&epoch);
+        let mut search = match ongoing {
+            Some(search) if cursor.seq > 0 => search,
+            _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
+        };
+        // Older managers send no checksums, in which case there is nothing to compare.
+        if let (Some(record), Some(_)) = (cursor.record, search.next()) {
+            let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
+            search.compare(record, checksum, cursor.c);
             if let Some(seq) = search.next() {
                 let mut shared = lock(&self.shared);
                 shared.searches.insert(epoch, search);
@@ -185,6 +209,7 @@ impl Session {
                 return Ok(());
             }
         }
+
         let seq = if search.is_forked { search.same } else { cursor.seq.min(part.range.last) };
         if search.is_forked {
             self.fork(epoch, seq, is_current)?;
@@ -194,48 +219,49 @@ impl Session {
         Ok(())
     }
 
-    /// Gives the records of an epoch after this number a new one.
-    fn fork(&self, of: Epoch, after: u64, is_current: bool) -> Result<(), String> {
-        // A machine that is put back twice repeats its random numbers, but not the manager's time.
+    /// Moves the records of `parent` that follow `after` to a new epoch, for this manager.
+    fn fork(&self, parent: Epoch, after: u64, is_current: bool) -> Result<(), String> {
+        // A VM that is restored twice from one snapshot repeats its random numbers, so mix in the
+        // manager's time.
         let epoch = Epoch(clock::random() ^ self.manager.at.0);
-        lock(&self.agent.managers).fork(self.serial, Fork { epoch, of, after })?;
+        lock(&self.agent.managers).fork(self.serial, Fork { epoch, of: parent, after })?;
         if is_current {
             self.agent.recorder.clock(clock::wall(), clock::mono());
         }
         let name = &self.manager.name;
         log::line(format_args!(
-            "manager {name} has other records of run {of} after number {after}: this host was put back to an earlier state; the rest is sent as run {epoch}"
+            "manager {name} has different records for run {parent} after number {after}, so this host was restored to an earlier state; sending the rest as run {epoch}"
         ));
         Ok(())
     }
 
-    /// The current epoch, as the manager calls it.
+    /// Returns the epoch under which this manager receives new records.
     pub(crate) fn epoch(&self) -> Epoch {
         let current = self.agent.parts(self.serial).pop();
         current.map_or(self.agent.recorder.spool.epoch, |part| part.range.epoch)
     }
 
-    fn acknowledged(&self, epoch: Epoch, seq: u64) -> Result<(), String> {
+    fn handle_ack(&self, epoch: Epoch, seq: u64) -> Result<(), String> {
         if lock(&self.shared).searches.contains_key(&epoch) {
             return Ok(());
         }
         let sent = lock(&self.shared).sent.get(&epoch).copied();
-        // After a power cut, the manager may have more of an earlier run than is left here.
+        // After a power failure, the manager may have more of an earlier run than survived here.
         let is_earlier = epoch != self.epoch();
         let Some(sent) = sent.filter(|sent| seq <= *sent || is_earlier) else {
             let sent = sent.unwrap_or(0);
             return Err(format!("acknowledged {seq} of epoch {epoch}, but only {sent} was sent"));
         };
         let seq = seq.min(sent);
-        let reached = |m: &mut Managers| m.reached(self.serial, epoch, seq);
-        self.agent.progress(epoch, reached);
+        self.agent.progress(epoch, |managers| managers.reached(self.serial, epoch, seq));
         if lock(&self.shared).flow.acknowledged(epoch, seq, clock::mono()) {
             self.agent.bell.ring();
         }
         Ok(())
     }
 
-    fn offered(&self, offer: Offer) -> Result<(), String> {
+    /// Collects the fragments of a configuration, and applies it once the last one has arrived.
+    fn handle_offer(&self, offer: Offer) -> Result<(), String> {
         let Offer { revision, take_over, more, leaves, text } = offer;
         if revision.owner != self.manager.id {
             return Err("offered a configuration in another manager's name".to_string());
@@ -250,17 +276,12 @@ impl Session {
         }
         let text = std::mem::take(&mut shared.offered);
         drop(shared);
-        let problem = match text.len() {
-            _ if !may_configure => "this manager's key may read results, not configure",
-            ..=AGENT_CONFIG_BYTES_MAX => "",
-            _ => "it is longer than 16 MiB",
-        };
-        if !problem.is_empty() {
-            return self.post(Message::Rejected {
-                hash: revision.hash,
-                problems: vec![problem.to_string()],
-                current: lock(&self.agent.settings).revision.clone(),
-            });
+
+        if !may_configure {
+            return self.reject(&revision, "this manager's key may read results, not configure");
+        }
+        if text.len() > AGENT_CONFIG_BYTES_MAX {
+            return self.reject(&revision, "the configuration is larger than 16 MiB");
         }
         if protocol::content_hash(&text) != revision.hash {
             return Err("offered a configuration that does not match its hash".to_string());
@@ -268,13 +289,20 @@ impl Session {
         if leaves {
             lock(&self.agent.managers).note_left(self.serial);
         }
-        self.post(self.agent.configure(&revision, take_over, text))
+        self.queue_reply(self.agent.configure(&revision, take_over, text))
     }
 
-    fn post(&self, message: Message) -> Result<(), String> {
+    fn reject(&self, revision: &Revision, problem: &str) -> Result<(), String> {
+        let current = lock(&self.agent.settings).revision.clone();
+        let problems = vec![problem.to_string()];
+        self.queue_reply(Message::Rejected { hash: revision.hash, problems, current })
+    }
+
+    /// Queues a reply. Fails if too many are already waiting.
+    fn queue_reply(&self, message: Message) -> Result<(), String> {
         let mut shared = lock(&self.shared);
         if shared.outbox.len() >= OUTBOX_MAX {
-            return Err("did not read the answers to its messages".to_string());
+            return Err("is not reading replies".to_string());
         }
         shared.outbox.push_back(message);
         drop(shared);
@@ -282,13 +310,14 @@ impl Session {
         Ok(())
     }
 
+    /// Returns whether the session has ended or been replaced.
     pub(crate) fn over(&self) -> bool {
         lock(&self.shared).ended || !lock(&self.agent.managers).is_current(self.serial)
     }
 }
 
 impl Agent {
-    /// Who this agent is, for its managers.
+    /// Returns the identity that this agent presents in a handshake.
     pub(crate) fn me(&self) -> Me<'_> {
         Me {
             identity: &self.identity,
@@ -298,25 +327,26 @@ impl Agent {
         }
     }
 
-    /// All runs, as a session's manager calls them. The current one comes last.
+    /// Returns all runs, split at the forks of the session's manager. The current run is last.
     fn parts(&self, serial: u64) -> Vec<RunPart> {
         let runs = self.recorder.spool.runs();
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// The runs of which a session's manager may lack records, oldest first: as many as fit in a
-    /// beat, and whether there are more.
+    /// Returns the runs that the session's manager may be missing records of, oldest first and always
+    /// ending with the current run. The flag is set if some were omitted to fit in a keepalive.
     pub(crate) fn lacking(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);
         let managers = lock(&self.managers);
-        let mut lacking = runs.iter().filter(|run| managers.may_lack(serial, run));
-        let listed = lacking.by_ref().map(|run| run.range);
-        let listed = listed.take(protocol::EPOCHS_MAX - 1).collect::<Vec<_>>();
-        let more = lacking.next().is_some();
-        (listed.into_iter().chain(current).collect(), more)
+        let mut missing = runs.iter().filter(|run| managers.may_lack(serial, run));
+        let mut ranges: Vec<EpochRange> =
+            missing.by_ref().take(protocol::EPOCHS_MAX - 1).map(|run| run.range).collect();
+        ranges.extend(current);
+        (ranges, missing.next().is_some())
     }
 
+    /// Builds the status that is sent with each keepalive.
     pub(crate) fn status(&self, serial: u64) -> Status {
         let spool = &self.recorder.spool;
         let (epochs, more) = self.lacking(serial);
@@ -338,10 +368,11 @@ impl Agent {
         }
     }
 
-    /// Takes a whole configuration. Returns the answer.
+    /// Applies a complete configuration, and returns the reply for the manager.
     fn configure(&self, revision: &Revision, take_over: bool, text: String) -> Message {
         let mut settings = lock(&self.settings);
-        let (counter, owner) = (revision.counter, &revision.owner_name);
+        let counter = revision.counter;
+        let owner = &revision.owner_name;
         match settings.offer(revision, take_over, text) {
             Ok(targets) => {
                 if let Some(targets) = targets {
@@ -354,26 +385,29 @@ impl Agent {
                 Message::Applied(settings.revision.clone().unwrap_or_else(|| revision.clone()))
             }
             Err(problems) => {
-                let why = problems.join("; ");
-                let line = format!("configuration {counter} of manager {owner} rejected: {why}");
+                let reasons = problems.join("; ");
+                let line =
+                    format!("configuration {counter} of manager {owner} rejected: {reasons}");
                 let line = settings.rejected.allow(line, REJECTED_LINES_MAX, clock::mono());
                 line.into_iter().for_each(log::line);
-                let told = problems.iter().take(protocol::PROBLEMS_MAX);
+                let reported = problems.iter().take(protocol::PROBLEMS_MAX);
                 Message::Rejected {
                     hash: revision.hash,
-                    problems: told.map(|text| cut(text, TEXT_LEN_MAX).to_string()).collect(),
+                    problems: reported.map(|text| cut(text, TEXT_LEN_MAX).to_string()).collect(),
                     current: settings.revision.clone(),
                 }
             }
         }
     }
 
-    /// Notes how many records of an epoch a manager has, and deletes those that all managers have.
-    pub(crate) fn progress(&self, epoch: Epoch, note: impl FnOnce(&mut Managers)) {
+    /// Applies `update` to the managers' progress in `epoch`, then deletes the records that all
+    /// managers have acknowledged.
+    pub(crate) fn progress(&self, epoch: Epoch, update: impl FnOnce(&mut Managers)) {
         let mut managers = lock(&self.managers);
-        note(&mut managers);
+        update(&mut managers);
         let (run, _) = managers.place_of(epoch);
-        let (floor, under_way) = (managers.floor(run), managers.under_way(run));
+        let floor = managers.floor(run);
+        let under_way = managers.under_way(run);
         drop(managers);
         self.recorder.spool.note_under_way(run, under_way);
         if floor > 0 {

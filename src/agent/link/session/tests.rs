@@ -1,5 +1,5 @@
-//! A session over a link whose acknowledgements come late. A simple manager that follows the
-//! protocol checks what the agent sends.
+//! Tests a session against a simple manager that follows the protocol, over a link with delayed
+//! acknowledgements.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -63,7 +63,7 @@ fn hello() -> Hello {
 }
 
 /// An agent that has just started, and its session with a manager.
-fn greeted() -> (SimAgent, SimSession) {
+fn connected_agent() -> (SimAgent, SimSession) {
     let agent = SimAgent::start(Path::new("/a"), &"a".parse().unwrap(), 64 << 20).unwrap();
     let (_, session) = agent.greet(&hello()).unwrap();
     (agent, session)
@@ -95,7 +95,7 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
     let _time = time::start(seed);
     let _disk = disk::start();
     let mut dice = Dice::new(seed);
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     configure(&mut session, targets);
     let mut down: BTreeMap<Name, bool> = BTreeMap::new();
     let mut known = Known::default();
@@ -153,7 +153,7 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
 #[test]
 fn the_agent_ignores_unknown_runs_in_a_resume_and_gives_a_new_epoch_for_unknown_numbers() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     let epoch = agent.ranges()[0].epoch;
     let cursors = vec![(epoch, SEQ_MAX).into(), (Epoch(epoch.0 ^ 1), 5).into()];
     let resume = Message::Resume(cursors).line();
@@ -198,7 +198,7 @@ fn resume(session: &mut SimSession, cursor: Cursor) -> Status {
 #[test]
 fn a_run_is_divided_if_its_manager_has_heard_of_records_that_are_unknown_here() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (agent, mut session) = greeted();
+    let (agent, mut session) = connected_agent();
     let EpochRange { epoch, last, .. } = agent.ranges()[0];
     let status = resume(&mut session, Cursor { record: Some(last + 3), ..(epoch, 0).into() });
     let [fork] = status.forks[..] else { panic!("{status:?}") };
@@ -210,7 +210,7 @@ fn a_run_is_divided_if_its_manager_has_heard_of_records_that_are_unknown_here() 
 #[test]
 fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     configure(&mut session, 3);
     for ms in (0..30_000).step_by(10) {
         time::set_mono(Mono(ms * MS));
@@ -237,7 +237,7 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
 #[test]
 fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let id = greeted().0.hello().id;
+    let id = connected_agent().0.hello().id;
     for run in 2..302 {
         let epoch = Epoch(run);
         let base = Base::new(id, epoch, run);
@@ -249,7 +249,7 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
         spool.write().unwrap();
         spool.sync().unwrap();
     }
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     let (mut resumed, mut sent) = (Vec::new(), Vec::new());
     for second in 0..20 {
         time::set_mono(Mono(second * 1_000 * MS));
@@ -281,7 +281,7 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
 #[test]
 fn a_repeated_resume_is_ignored_and_an_ack_of_an_unknown_run_fails() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     let hear = |session: &mut SimSession, message: Message| {
         session.hear(message.line().as_bytes().trim_ascii_end())
     };
@@ -315,12 +315,12 @@ fn a_manager_that_got_all_records_knows_every_current_state() {
 #[test]
 fn a_manager_may_have_more_of_an_earlier_run_than_its_agent() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (mut agent, _) = greeted();
+    let (mut agent, _) = connected_agent();
     time::set_mono(Mono(1_000 * MS));
     agent.turn(|_| unreachable!("there are no targets"));
     let (earlier, last) = (agent.epoch(), agent.last());
     drop(agent);
-    let (agent, mut session) = greeted();
+    let (agent, mut session) = connected_agent();
     let mut hear = |message: Message| session.hear(message.line().as_bytes().trim_ascii_end());
     hear(Message::Resume(vec![(earlier, last + 2).into(), (agent.epoch(), 0).into()])).unwrap();
     assert_eq!(hear(Message::Ack { epoch: earlier, seq: last + 2 }), Ok(()));
@@ -332,7 +332,7 @@ fn a_manager_may_have_more_of_an_earlier_run_than_its_agent() {
 #[test]
 fn a_configuration_that_is_too_long_is_rejected() {
     let (_time, _disk) = (time::start(1), disk::start());
-    let (_agent, mut session) = greeted();
+    let (_agent, mut session) = connected_agent();
     let revision = Revision {
         owner: Id(1),
         owner_name: "main".parse().unwrap(),
@@ -346,7 +346,7 @@ fn a_configuration_that_is_too_long_is_rejected() {
     part.more = false;
     session.hear(Message::Config(part).line().trim_end().as_bytes()).unwrap();
     let said = String::from_utf8(session.say()).unwrap();
-    assert!(said.contains("it is longer than 16 MiB"), "{said}");
+    assert!(said.contains("is larger than 16 MiB"), "{said}");
 }
 
 /// A manager whose disk has failed answers `compare`, but acknowledges nothing.
@@ -354,7 +354,7 @@ fn a_configuration_that_is_too_long_is_rejected() {
 fn results_keep_arriving_at_a_manager_that_cannot_store_them() {
     let _time = time::start(1);
     let _disk = disk::start();
-    let (mut agent, mut session) = greeted();
+    let (mut agent, mut session) = connected_agent();
     configure(&mut session, 50);
     let resume = Message::Resume(vec![(agent.epoch(), 0).into()]).line();
     session.hear(resume.as_bytes().trim_ascii_end()).unwrap();

@@ -131,7 +131,7 @@ fn exchange(
     match (received, sent) {
         (Ok(()), _) if !response.is_empty() => {}
         (_, Err(error)) | (Err(error), _) => return Err(describe_io_error(&error, timeout)),
-        _ => return Err("closed without an answer".to_string()),
+        _ => return Err("closed without a response".to_string()),
     }
 
     if status(&response).is_some_and(|status| status / 100 != 2) {
@@ -177,8 +177,8 @@ fn describe_redirect(response: &[u8], from: &HttpUrl) -> String {
         return String::new();
     };
     match location.parse::<HttpUrl>() {
-        Ok(url) if url.origin() != from.origin() => format!(": it is at {} now", url.origin()),
-        _ => ": it has another path now".to_string(),
+        Ok(url) if url.origin() != from.origin() => format!(": redirected to {}", url.origin()),
+        _ => ": redirected to another path".to_string(),
     }
 }
 

@@ -97,11 +97,11 @@ fn an_answer_other_than_2xx_is_an_error() {
         ),
         (
             "HTTP/1.1 308 x\r\nlocation: https://a.example/hook?a=b\r\n\r\n",
-            Err("answered 308 Permanent Redirect: it is at https://a.example now"),
+            Err("answered 308 Permanent Redirect: redirected to https://a.example"),
         ),
         (
             "HTTP/1.1 301 x\r\nLocation: /hook/\r\n\r\n",
-            Err("answered 301 Moved Permanently: it has another path now"),
+            Err("answered 301 Moved Permanently: redirected to another path"),
         ),
     ] {
         let bytes = answer.to_string();
@@ -136,7 +136,7 @@ fn a_server_can_ask_for_a_pause() {
 #[test]
 fn a_connection_closed_without_an_answer_is_an_error() {
     let (url, server) = serve(|_| {});
-    assert_eq!(posted(&url, b"{}", LONG), Err("closed without an answer".to_string()));
+    assert_eq!(posted(&url, b"{}", LONG), Err("closed without a response".to_string()));
     server.join().unwrap();
 }
 
@@ -212,7 +212,8 @@ fn what_follows_depends_on_the_status_and_the_service() {
         (429, again, again),
         (502, again, again),
     ] {
-        let next = [service, Refusals::default()].map(|refusals| refusals.retry_policy(status, pause));
+        let next =
+            [service, Refusals::default()].map(|refusals| refusals.retry_policy(status, pause));
         assert_eq!(next, [of_service, of_others], "{status}");
     }
 }

@@ -91,7 +91,10 @@ impl Request {
         let body = match find_value(&headers, "content-length").unwrap_or("0").parse::<usize>() {
             Ok(length) if length <= BODY_BYTES_MAX => vec![0; length],
             _ => {
-                return Err(Reply::text(413, &format!("a body has at most {BODY_BYTES_MAX} bytes")));
+                return Err(Reply::text(
+                    413,
+                    &format!("the request body is larger than {BODY_BYTES_MAX} bytes"),
+                ));
             }
         };
         Ok(Request { method, path, query, headers, body, from: None })
@@ -149,7 +152,7 @@ fn find_value<'p>(pairs: &'p [(String, String)], name: &str) -> Option<&'p str> 
 }
 
 pub fn method_not_allowed() -> Reply {
-    Reply::text(405, "only GET and HEAD are answered here").with("Allow", "GET, HEAD")
+    Reply::text(405, "only GET and HEAD are allowed here").with("Allow", "GET, HEAD")
 }
 
 /// Decodes a query string into names and values. Returns `None` if its encoding is invalid.
