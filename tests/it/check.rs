@@ -33,11 +33,11 @@ fn check_returns_ok_warning_or_critical() {
     for (args, code, expected) in [
         (&["-e", "220 hi", "-q", "QUIT"][..], 0, "TCP OK - "),
         (&["-e", "220", "-w", "0"], 1, "TCP WARNING - "),
-        (&["-e", "250", "-t", "1"], 1, "TCP WARNING - talk to 127.0.0.1:"),
-        (&["-e", "250", "-M", "ok", "-j"], 0, "TCP OK - talk to 127.0.0.1:"),
+        (&["-e", "250", "-t", "1"], 1, "TCP WARNING - 127.0.0.1:"),
+        (&["-e", "250", "-M", "ok", "-j"], 0, "TCP OK - 127.0.0.1:"),
         (&["-e", "250", "-m", "3"], 0, "TCP OK - "),
-        (&["-d", "2", "-t", "1"], 2, "TCP CRITICAL - talk to 127.0.0.1:"),
-        (&["-S"], 2, "TCP CRITICAL - talk to 127.0.0.1:"),
+        (&["-d", "2", "-t", "1"], 2, "TCP CRITICAL - 127.0.0.1:"),
+        (&["-S"], 2, "TCP CRITICAL - 127.0.0.1:"),
         // As Icinga 2 and Debian's definitions for Nagios write it.
         (
             &["-E", "-s", r"a\r\n", "-E", "-q", r"QUIT\r\n", "-M", "warn", "-r", "crit"],
@@ -72,8 +72,8 @@ fn check_prints_each_step_on_request() {
         &*to,
         "connected to 127.0.0.1",
         r#"sent "a\x7cb""#,
-        r#"heard "220 hi\r\n""#,
-        "that is enough",
+        r#"received "220 hi\r\n""#,
+        "response accepted",
         r#"sent "QUIT\r\n""#,
         "closed",
     ];

@@ -12,7 +12,7 @@ use crate::base::units::{HostPort, duration_text};
 use crate::model::script::KEPT_BYTES_MAX;
 use crate::model::{Certificate, Failure, FailureKind, Flaw, Mono, Tls, Wall};
 use crate::net::tls::Offer;
-use crate::probe::tcp::script_runner::quoted;
+use crate::probe::tcp::script_runner::{quoted, with_address};
 use crate::probe::tcp::{Call, broken};
 use crate::sys::clock;
 
@@ -33,7 +33,8 @@ pub struct Probed {
     pub tls: Option<Tls>,
     /// An address that was tried first but did not respond quickly.
     pub slow: Option<SocketAddr>,
-    /// `None` on success. `--refuse` applies to [`FailureKind::Refused`], and `--mismatch` to [`FailureKind::Mismatch`].
+    /// `None` on success. `--refuse` applies to [`FailureKind::Refused`], and `--mismatch` to
+    /// [`FailureKind::Mismatch`].
     pub failure: Option<Failure>,
     /// The `--verbose` trace, one step per line. Empty without that option.
     pub steps: String,
@@ -59,48 +60,48 @@ impl Trace {
 pub fn ask(check: &Check) -> Probed {
     let start = clock::mono();
     let until = start.after(check.timeout);
-    let mut steps = Trace { start, text: check.is_verbose.then(String::new) };
+    let mut trace = Trace { start, text: check.is_verbose.then(String::new) };
     let mut result = Probed::default();
-    let to = endpoint_text(check);
-    steps.add(format_args!("connect to {to}"));
+    let endpoint = endpoint_text(check);
+    trace.add(format_args!("connect to {endpoint}"));
     match connect(check, until) {
         Err(failure) => result.failure = Some(failure),
         Ok(mut call) => {
             let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
-            steps.add(format_args!("connected{ip}"));
-            let mut outcome = exchange(check, &mut call, until, &mut result, &mut steps);
+            trace.add(format_args!("connected{ip}"));
+            let mut outcome = exchange(check, &mut call, until, &mut result, &mut trace);
             if call.line.is_offer_refused {
-                steps.add(format_args!("TLS was refused; connect again and offer all ciphers"));
+                trace.add(format_args!("TLS handshake refused; reconnecting with all ciphers"));
                 if let Ok(second) = connect(check, until) {
                     call = second;
                     call.line.offer = Offer::Full;
-                    outcome = exchange(check, &mut call, until, &mut result, &mut steps);
+                    outcome = exchange(check, &mut call, until, &mut result, &mut trace);
                 }
             }
-            result.failure = outcome.err().map(|Failure { why, text }| Failure {
-                why,
-                text: format!("talk to {to}: {text}"),
-            });
+            result.failure = outcome.err().map(|failure| with_address(&endpoint, failure));
+
             let now = clock::mono();
             result.took = now.since(start).saturating_sub(call.paused);
             result.slow = call.slow;
             call.leave_within(until.since(now).min(CLOSE_TIMEOUT));
-            steps.add(format_args!("closed"));
+            trace.add(format_args!("closed"));
         }
     }
     if let Some(failure) = &result.failure {
-        steps.add(format_args!("{}", failure.text));
+        trace.add(format_args!("{}", failure.text));
     }
-    result.steps = steps.text.unwrap_or_default();
+    result.steps = trace.text.unwrap_or_default();
     result
 }
 
 /// Formats the server's address for messages.
 fn endpoint_text(check: &Check) -> String {
-    match (check.host.starts_with('/'), check.host.contains(':')) {
-        (true, _) => check.host.to_string(),
-        (_, true) => format!("[{}]:{}", check.host, check.port),
-        _ => format!("{}:{}", check.host, check.port),
+    if check.host.starts_with('/') {
+        check.host.to_string()
+    } else if check.host.contains(':') {
+        format!("[{}]:{}", check.host, check.port)
+    } else {
+        format!("{}:{}", check.host, check.port)
     }
 }
 
@@ -108,13 +109,11 @@ fn connect(check: &Check, until: Mono) -> Result<Call, Failure> {
     if check.host.starts_with('/') {
         return Call::connect_local(check.host, until);
     }
-    let port = u16::try_from(check.port).ok().filter(|port| *port > 0).ok_or_else(|| {
-        let cause = if check.port == 0 { "-p PORT is missing" } else { "there is no such port" };
-        Failure {
-            why: FailureKind::Refused,
-            text: format!("connect to {}: {cause}", endpoint_text(check)),
-        }
-    })?;
+    let Ok(port @ 1..) = u16::try_from(check.port) else {
+        let cause = if check.port == 0 { "-p PORT is missing" } else { "port out of range" };
+        let text = format!("connect to {}: {cause}", endpoint_text(check));
+        return Err(Failure { why: FailureKind::Refused, text });
+    };
     Call::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
 
@@ -124,16 +123,16 @@ fn exchange(
     call: &mut Call,
     until: Mono,
     result: &mut Probed,
-    steps: &mut Trace,
+    trace: &mut Trace,
 ) -> Result<(), Failure> {
     call.line.stream.deadline = until;
     if let Some(name) = &check.tls {
         let (tls, handshake) = call.line.begin(name, false);
         if let Some(tls) = &tls {
-            steps.add(format_args!("{} with {}", tls.version, tls.cipher));
+            trace.add(format_args!("{} with {}", tls.version, tls.cipher));
             if let Some(trust) = tls.certificate.as_ref().and_then(|certificate| certificate.trust)
             {
-                steps.add(format_args!("its certificate {}", trust.about()));
+                trace.add(format_args!("its certificate {}", trust.about()));
             }
         }
         result.tls = tls;
@@ -142,25 +141,25 @@ fn exchange(
         }
     }
     if let Some(text) = &check.send {
-        send(call, text, steps);
+        send(call, text, trace);
     }
     if !check.delay.is_zero() {
         clock::sleep(check.delay.min(until.since(clock::mono())));
         call.paused += check.delay;
-        steps.add(format_args!("waited"));
+        trace.add(format_args!("waited"));
         if clock::mono() >= until {
             return Err(Failure { why: FailureKind::Timeout, text: timeout_message(check) });
         }
     }
 
     let outcome =
-        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, steps) };
+        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, call, until, trace) };
     let may_quit =
         outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
         // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
         if may_quit && !call.line.leave.knows_better() {
-            send(call, text, steps);
+            send(call, text, trace);
             call.line.leave.fall_silent();
         }
     }
@@ -174,31 +173,36 @@ fn should_exchange(
     result: &Probed,
     handshake: io::Result<()>,
 ) -> Result<bool, Failure> {
-    let failure = handshake.map_err(|error| broken("TLS", &error)).err();
     let has_certificate = result.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
-    let is_bad =
+    let certificate_fails =
         has_certificate && validity(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
-    let is_enough =
-        is_bad || has_certificate && check.send.is_none() && check.wanted.texts.is_empty();
-    match failure {
+    let Err(error) = handshake else {
+        return Ok(!certificate_fails);
+    };
+
+    let failure = broken("TLS", &error);
+    if failure.why != FailureKind::Unsupported {
         // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
-        Some(failure) if failure.why != FailureKind::Unsupported => {
-            Err(Failure { why: FailureKind::Closed, ..failure })
-        }
-        Some(failure) if !is_enough => Err(failure),
-        failure => Ok(failure.is_none() && !is_bad),
+        return Err(Failure { why: FailureKind::Closed, ..failure });
     }
+    let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
+    if certificate_fails || (has_certificate && !needs_exchange) {
+        return Ok(false);
+    }
+    Err(failure)
 }
 
 /// Sends `text`. A write error is only traced, because it will show up as a missing response.
-fn send(call: &mut Call, text: &[u8], steps: &mut Trace) {
-    let outcome = call.line.send(text).err().map(|error| format!(": {error}"));
-    let outcome = outcome.unwrap_or_default();
-    steps.add(format_args!("sent {}{outcome}", quoted(text, KEPT_BYTES_MAX)));
+fn send(call: &mut Call, text: &[u8], trace: &mut Trace) {
+    let quoted_text = quoted(text, KEPT_BYTES_MAX);
+    match call.line.send(text) {
+        Ok(()) => trace.add(format_args!("sent {quoted_text}")),
+        Err(error) => trace.add(format_args!("sent {quoted_text}: {error}")),
+    }
 }
 
 /// Reads until the response matches or can no longer match.
-fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Result<(), Failure> {
+fn receive(check: &Check, call: &mut Call, until: Mono, trace: &mut Trace) -> Result<(), Failure> {
     let mut response = Vec::new();
     loop {
         let idle_deadline =
@@ -208,22 +212,26 @@ fn receive(check: &Check, call: &mut Call, until: Mono, steps: &mut Trace) -> Re
             Ok(received) if !received.is_empty() => received,
             end => {
                 let failure = end_of_response(check, &response, end.err());
-                steps.add(format_args!("nothing more came"));
+                trace.add(format_args!("end of response"));
                 return Err(failure);
             }
         };
-        steps.add(format_args!("heard {}", quoted(&received, KEPT_BYTES_MAX)));
+        trace.add(format_args!("received {}", quoted(&received, KEPT_BYTES_MAX)));
         for part in received.chunks(CHUNK_BYTES) {
             let is_first = response.is_empty();
             response.extend_from_slice(part);
-            let verdict = match response.len() {
+            let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
                 // At `--maxbytes` the content is not examined, and only a first chunk passes.
-                len if check.bytes_max > 0 && len >= check.bytes_max => Some(is_first),
-                len => check.wanted.judge(&response).or((len >= KEPT_BYTES_MAX).then_some(false)),
+                Some(is_first)
+            } else {
+                match check.wanted.judge(&response) {
+                    None if response.len() >= KEPT_BYTES_MAX => Some(false),
+                    verdict => verdict,
+                }
             };
             match verdict {
                 Some(true) => {
-                    steps.add(format_args!("that is enough"));
+                    trace.add(format_args!("response accepted"));
                     return Ok(());
                 }
                 Some(false) => return Err(unexpected(check, &response, FailureKind::Mismatch, "")),
@@ -254,10 +262,12 @@ fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> 
     let texts = check.wanted.texts.iter().map(|text| quoted(text, SHOWN_BYTES_MAX));
     let texts: Vec<String> = texts.collect();
     let wanted = texts.join(if check.wanted.all { " and " } else { " or " });
-    let (why, found) = match (response, check.is_jailed) {
-        ([], _) => (why, cause.to_string()),
-        (_, true) => (FailureKind::Mismatch, "got another answer".to_string()),
-        _ => (FailureKind::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX))),
+    let (why, found) = if response.is_empty() {
+        (why, cause.to_string())
+    } else if check.is_jailed {
+        (FailureKind::Mismatch, "got a different response".to_string())
+    } else {
+        (FailureKind::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX)))
     };
     Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }
@@ -270,14 +280,18 @@ pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, St
     let Some(Certificate { until, flaw, .. }) = tls.and_then(|tls| tls.certificate.as_ref()) else {
         return (PluginState::Unknown, ", its certificate can't be read".to_string());
     };
-    let left = until.since(now).as_secs() / 86_400;
-    let state = match left {
-        0 => PluginState::Critical,
-        _ if left > warning => PluginState::Ok,
-        _ if left > critical => PluginState::Warning,
-        _ => PluginState::Critical,
+    let days_left = until.since(now).as_secs() / 86_400;
+    let state = if days_left > warning {
+        PluginState::Ok
+    } else if days_left > critical {
+        PluginState::Warning
+    } else {
+        PluginState::Critical
     };
-    let expired = flaw.filter(|flaw| *flaw == Flaw::Expired);
-    let ends = expired.map_or(format!("ends in {left} days"), |flaw| flaw.about().to_string());
-    (state, format!(", its certificate {ends}"))
+    let expiry = if *flaw == Some(Flaw::Expired) {
+        Flaw::Expired.about().to_string()
+    } else {
+        format!("ends in {days_left} days")
+    };
+    (state, format!(", its certificate {expiry}"))
 }

@@ -24,7 +24,7 @@ use crate::net::dial::{dial, why_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::net::tls::Offer;
-use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner};
+use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
 /// The part of the default script timeout that connecting may take, so that a host that is switched
@@ -209,9 +209,7 @@ fn check(
         Want::Open if target.script.steps.is_empty() => None,
         Want::Open => match run_script(&mut connection, target, deadline, sample) {
             Ok(()) => None,
-            Err(Failure { why, text }) => {
-                Some(Failure { why, text: format!("talk to {address}: {text}") })
-            }
+            Err(failure) => Some(with_address(address, failure)),
         },
         want => {
             let text = format!("connect to {address}: open, expected {want}");

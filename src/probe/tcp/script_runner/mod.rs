@@ -1,58 +1,70 @@
-//! Plays a script: decides what to do next from what has arrived and from the time.
+//! Executes a script as a state machine.
 //!
-//! Pure. The caller reads and writes the connection as [`ScriptRunner::next`] says.
+//! This module does no I/O. The caller performs the action that [`ScriptRunner::next`] returns, and
+//! reports the outcome back to the runner.
 
 pub(crate) mod http_framing;
+
+use std::fmt::Display;
 
 use crate::base::text::cut;
 use crate::base::units::duration_text;
 use crate::model::script::{Expect, KEPT_BYTES_MAX, Script, StartTls, Step, escape};
 use crate::model::{Failure, FailureKind, Mono};
-use http_framing::Answers;
+use http_framing::ResponseDecoder;
 
-/// Most bytes of an unexpected answer that an error shows.
+/// Maximum number of bytes of an unexpected response to quote in an error message.
 const SHOWN_BYTES_MAX: usize = 80;
+/// The first word of a failure text whose subject is the server. See [`with_address`].
+const RETURNED: &str = "returned";
 
-/// What the caller has to do.
+/// The action that the caller must perform next.
 #[derive(Debug, PartialEq, Eq)]
 pub enum RunnerStep<'s> {
-    /// Write all of this, then call [`ScriptRunner::step_done`].
+    /// Write all of these bytes, then call [`ScriptRunner::step_done`].
     Send(&'s [u8]),
-    /// Begin TLS, then call [`ScriptRunner::step_done`].
+    /// Perform the TLS handshake, then call [`ScriptRunner::step_done`].
     Tls(&'s StartTls),
-    /// Read, until then at the latest, and pass on what came.
+    /// Read with this deadline, and pass any data to [`ScriptRunner::heard`].
     Read {
         until: Mono,
     },
     Done,
 }
 
+/// The state of a running script.
 #[derive(Debug, Default)]
 pub struct ScriptRunner<'s> {
+    /// The remaining steps, starting with the current one.
     steps: &'s [Step],
-    /// When the whole script has to be finished.
+    /// The deadline for the whole script.
     deadline: Mono,
-    /// When the current step began.
-    began: Mono,
-    /// What has arrived, before `http` has read it.
-    arrived: Vec<u8>,
-    http: Answers,
-    /// What `http` has passed on and was not matched by an earlier step.
-    heard: Vec<u8>,
-    /// The last match ended within a line, so `heard` does not start at the beginning of one.
+    step_started: Mono,
+    /// Received bytes that `http` has not decoded yet.
+    undecoded: Vec<u8>,
+    http: ResponseDecoder,
+    /// Decoded bytes that no earlier step has consumed.
+    response: Vec<u8>,
+    /// Whether the last match ended mid-line, so that `response` doesn't start a new line.
     mid_line: bool,
-    /// How far it was searched for the current step, so that nothing is searched twice.
+    /// How many bytes of `response` the current step has already searched.
     searched: usize,
+    /// Whether the server has closed the connection.
     closed: bool,
 }
 
 impl<'s> ScriptRunner<'s> {
-    /// Begins a script at `now`. It has to be finished before `deadline`.
+    /// Starts a script that must finish before `deadline`.
     pub fn new(script: &'s Script, now: Mono, deadline: Mono) -> ScriptRunner<'s> {
-        ScriptRunner { steps: &script.steps, deadline, began: now, ..ScriptRunner::default() }
+        ScriptRunner {
+            steps: &script.steps,
+            deadline,
+            step_started: now,
+            ..ScriptRunner::default()
+        }
     }
 
-    /// What to do now, or why the probe has failed.
+    /// Returns the next action, or the failure if the response doesn't satisfy the script.
     pub fn next(&mut self, now: Mono) -> Result<RunnerStep<'s>, Failure> {
         loop {
             let Some((step, rest)) = self.steps.split_first() else {
@@ -61,201 +73,251 @@ impl<'s> ScriptRunner<'s> {
             let waiting = match step {
                 Step::Send(bytes) => return Ok(RunnerStep::Send(bytes)),
                 Step::Tls(tls) => return Ok(RunnerStep::Tls(tls)),
-                Step::Expect(expect) => self.judge(expect, now)?,
+                Step::Expect(expect) => self.poll_expect(expect, now)?,
             };
             if let Some(until) = waiting {
                 return Ok(RunnerStep::Read { until });
             }
             self.steps = rest;
-            self.begin(now);
+            self.start_step(now);
         }
     }
 
-    /// The caller has done the step. What arrived before is no answer to it.
+    /// Completes a `send` or TLS step. Data received earlier is discarded, since it can't be a
+    /// response to this step.
     pub fn step_done(&mut self, now: Mono) {
-        while self.listen() {}
+        while self.decode_pending() {}
         match self.steps.first() {
             Some(Step::Send(bytes)) => self.http.sent(bytes),
-            _ => self.http = Answers::default(),
+            _ => self.http = ResponseDecoder::default(),
         }
         self.steps = self.steps.get(1..).unwrap_or_default();
-        self.heard.clear();
+        self.response.clear();
         self.mid_line = false;
-        self.begin(now);
+        self.start_step(now);
     }
 
-    fn begin(&mut self, now: Mono) {
-        self.began = now;
+    fn start_step(&mut self, now: Mono) {
+        self.step_started = now;
         self.searched = 0;
     }
 
-    /// Whether nothing more is expected: what is left are last words.
+    /// Returns whether only `send` steps remain, which serve to end the session.
     pub fn is_leaving(&self) -> bool {
         self.steps.iter().all(|step| matches!(step, Step::Send(_)))
     }
 
+    /// Records bytes received from the server.
     pub fn heard(&mut self, bytes: &[u8]) {
-        self.arrived.extend_from_slice(bytes);
+        self.undecoded.extend_from_slice(bytes);
     }
 
+    /// Records that the server has closed the connection.
     pub fn closed(&mut self) {
         self.closed = true;
     }
 
-    /// Until when to wait for more; `None` when the step is finished.
-    fn judge(&mut self, expect: &Expect, now: Mono) -> Result<Option<Mono>, Failure> {
-        let is_over = self.closed || now >= self.deadline;
+    /// Evaluates an `expect` step. Returns `None` if it has matched, or else the deadline for
+    /// reading more data.
+    fn poll_expect(&mut self, expect: &Expect, now: Mono) -> Result<Option<Mono>, Failure> {
+        let input_ended = self.closed || now >= self.deadline;
         while !self.search(expect)? {
-            let has_more = self.listen() || is_over && self.http.end(&mut self.heard);
+            let has_more =
+                self.decode_pending() || (input_ended && self.http.flush(&mut self.response));
             if !has_more {
-                return self.wait(expect, now).map(Some);
+                return self.wait_or_fail(expect, now).map(Some);
             }
         }
         Ok(None)
     }
 
-    /// Reads what has arrived, up to where the script has to search. Whether there was anything.
-    fn listen(&mut self) -> bool {
-        if self.arrived.is_empty() {
+    /// Decodes pending input, stopping after an interim HTTP response so that it can be searched.
+    /// Returns `false` if there was no pending input.
+    fn decode_pending(&mut self) -> bool {
+        if self.undecoded.is_empty() {
             return false;
         }
-        self.http.skip_interim(&mut self.heard);
-        self.searched = self.searched.min(self.heard.len());
-        let count = self.http.read(&self.arrived, &mut self.heard);
-        self.arrived.drain(..count);
+        self.http.skip_interim(&mut self.response);
+        self.searched = self.searched.min(self.response.len());
+        let count = self.http.decode(&self.undecoded, &mut self.response);
+        self.undecoded.drain(..count);
         true
     }
 
-    /// Whether an expected pattern was found. It is removed, with all before it.
+    /// Searches for an expected pattern, and consumes the response up to the end of the match.
+    ///
+    /// Returns whether there was a match. Fails if a rejected pattern comes first.
     fn search(&mut self, expect: &Expect) -> Result<bool, Failure> {
-        let looked = std::mem::replace(&mut self.searched, self.heard.len());
-        let found = end_of(&self.heard, expect, looked);
-        let rejected = reject_at(&self.heard, looked, self.mid_line, &expect.reject);
+        let searched = std::mem::replace(&mut self.searched, self.response.len());
+        let found = find_match_end(&self.response, expect, searched);
+        let rejected = find_rejected(&self.response, searched, self.mid_line, &expect.reject);
         if let Some(at) = rejected.filter(|at| found.is_none_or(|end| *at < end)) {
-            let text = format!("got {}, which is rejected", shown(&self.heard[at..]));
+            let text = format!("got {}, which is rejected", excerpt(&self.response[at..]));
             return Err(Failure { why: FailureKind::Mismatch, text });
         }
         if let Some(end @ 1..) = found {
-            self.mid_line = self.heard[end - 1] != b'\n';
-            self.heard.drain(..end);
+            self.mid_line = self.response[end - 1] != b'\n';
+            self.response.drain(..end);
         }
         Ok(found.is_some())
     }
 
-    /// Until when to wait for more, as nothing was found yet.
-    fn wait(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
-        let fail = |why, what: &str| {
-            let text = match describe_error_reply(expect, &self.heard) {
-                Some(text) if why == FailureKind::Mismatch => text,
-                _ => format!("expected {}, {what}", wanted(expect)),
-            };
-            Err(Failure { why, text })
-        };
-        let got = || format!("got {}", shown(&self.heard));
-        // More may follow that makes this an expected beginning, or has an expected text.
-        let may_begin = expect.start.iter().any(|text| text.starts_with(&self.heard));
-        let is_other = !self.heard.is_empty() && !may_begin && expect.anywhere.is_empty();
-        if self.heard.len() >= KEPT_BYTES_MAX {
-            return fail(FailureKind::Mismatch, &format!("got {KEPT_BYTES_MAX} bytes without it"));
+    /// Handles a step that has not matched yet. Returns the deadline for reading more data, or the
+    /// failure if a match is no longer possible.
+    fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
+        let response = &self.response;
+        if response.len() >= KEPT_BYTES_MAX {
+            return Err(self.mismatch(expect, &format!("got {KEPT_BYTES_MAX} bytes without it")));
         }
-        if is_other && !self.http.may_be_interim() {
-            return fail(FailureKind::Mismatch, &got());
+
+        let may_still_match = response.is_empty()
+            || !expect.anywhere.is_empty()
+            || expect.start.iter().any(|pattern| pattern.starts_with(response))
+            || self.http.may_be_interim();
+        if !may_still_match {
+            return Err(self.mismatch(expect, &format!("got {}", excerpt(response))));
         }
-        let within = || duration_text(self.deadline.since(self.began));
-        match (self.closed, self.heard.is_empty()) {
-            (true, true) => fail(FailureKind::Closed, "the connection closed"),
-            (true, false) => {
-                fail(FailureKind::Mismatch, &format!("{}, then the connection closed", got()))
+
+        if self.closed {
+            if response.is_empty() {
+                return Err(unmet(expect, FailureKind::Closed, "the connection closed"));
             }
-            _ if now < self.deadline => Ok(self.deadline),
-            (false, true) => {
-                fail(FailureKind::Timeout, &format!("got nothing within {}", within()))
-            }
-            (false, false) => {
-                fail(FailureKind::Mismatch, &format!("{} within {}", got(), within()))
-            }
+            let outcome = format!("got {}, then the connection closed", excerpt(response));
+            return Err(self.mismatch(expect, &outcome));
+        }
+        if now < self.deadline {
+            return Ok(self.deadline);
+        }
+
+        let waited = duration_text(self.deadline.since(self.step_started));
+        if response.is_empty() {
+            return Err(unmet(
+                expect,
+                FailureKind::Timeout,
+                &format!("got nothing within {waited}"),
+            ));
+        }
+        Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(response))))
+    }
+
+    /// Builds the failure for a wrong response. An HTTP or PostgreSQL error is described in the terms
+    /// of its protocol, and anything else by `outcome`.
+    fn mismatch(&self, expect: &Expect, outcome: &str) -> Failure {
+        match http_error(expect, &self.response).or_else(|| postgres_error(&self.response)) {
+            Some(text) => Failure { why: FailureKind::Mismatch, text },
+            None => unmet(expect, FailureKind::Mismatch, outcome),
         }
     }
 }
 
-/// Describes an unexpected reply in the terms of its protocol, if that is HTTP or PostgreSQL.
-fn describe_error_reply(expect: &Expect, reply: &[u8]) -> Option<String> {
-    if let (Some(wanted), Some(status)) = (statuses(expect), http_status(reply)) {
-        return Some(format!("answered {}, not {wanted}", escape(status)));
+/// Prefixes a failure's text with the server's address, as in `photos:443 returned 502 Bad Gateway`
+/// or `mail:25: expected "220 ", got nothing within 9s`.
+pub(crate) fn with_address(address: &dyn Display, failure: Failure) -> Failure {
+    let separator = if failure.text.starts_with(RETURNED) { " " } else { ": " };
+    Failure { why: failure.why, text: format!("{address}{separator}{}", failure.text) }
+}
+
+/// Builds a failure that lists the expected patterns, followed by what happened instead.
+fn unmet(expect: &Expect, why: FailureKind, outcome: &str) -> Failure {
+    Failure { why, text: format!("expected {}, {outcome}", describe_patterns(expect)) }
+}
+
+/// Describes an unexpected HTTP status. The expected statuses are omitted if they are the default.
+fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
+    let expected = expected_statuses(expect)?;
+    let status = escape(http_status(response)?);
+    if expected == "2xx or 3xx" {
+        return Some(format!("{RETURNED} {status}"));
     }
-    postgres_error(reply)
+    Some(format!("{RETURNED} {status}, expected {expected}"))
 }
 
 /// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow AuthenticationOk.
 fn postgres_error(reply: &[u8]) -> Option<String> {
     let reply =
         reply.strip_prefix(crate::net::graceful_close::POSTGRES_AUTHENTICATED).unwrap_or(reply);
-    // After the length come fields, each a letter and a string that ends with a zero byte.
+    // The length is followed by fields, each a type letter and a NUL-terminated string.
     let fields = reply.strip_prefix(b"E\0\0")?.get(2..)?.split(|byte| *byte == 0);
     let code = fields.clone().find_map(|field| field.strip_prefix(b"C"))?;
     let message = fields.clone().find_map(|field| field.strip_prefix(b"M"))?;
-    Some(format!("answered {} (SQLSTATE {})", quoted(message, 2 * SHOWN_BYTES_MAX), escape(code)))
+    let message = quoted(message, 2 * SHOWN_BYTES_MAX);
+    Some(format!("{RETURNED} {message} (SQLSTATE {})", escape(code)))
 }
 
-/// The status in an HTTP answer, once its line is there: `502 Bad Gateway`.
-fn http_status(heard: &[u8]) -> Option<&[u8]> {
-    let line = &heard[..heard.iter().position(|byte| *byte == b'\n')?];
+/// Returns the code and reason phrase, such as `502 Bad Gateway`, once the status line is complete.
+fn http_status(response: &[u8]) -> Option<&[u8]> {
+    let line = &response[..response.iter().position(|byte| *byte == b'\n')?];
     let status = line.strip_prefix(b"HTTP/1.")?.get(2..)?.trim_ascii();
     Some(&status[..status.len().min(SHOWN_BYTES_MAX)])
 }
 
-/// Which statuses are expected, if that is all: `2xx or 3xx`.
-fn statuses(expect: &Expect) -> Option<String> {
-    let digits = expect.start.iter().filter_map(|text| text.strip_prefix(b"HTTP/1.1 "));
-    let status = |digits: &[u8]| format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii()));
-    let all: Vec<String> = digits.map(status).collect();
-    let is_all = expect.anywhere.is_empty() && expect.start.len() == 2 * all.len();
-    (is_all && !all.is_empty()).then(|| all.join(" or "))
+/// Formats the expected HTTP statuses, such as `2xx or 3xx`. Returns `None` if the step expects
+/// anything other than status lines.
+fn expected_statuses(expect: &Expect) -> Option<String> {
+    let mut codes = Vec::new();
+    for pattern in &expect.start {
+        if let Some(digits) = pattern.strip_prefix(b"HTTP/1.1 ") {
+            codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
+        }
+    }
+    // The HTTP preset lists each status twice, for HTTP/1.1 and HTTP/1.0.
+    if codes.is_empty() || !expect.anywhere.is_empty() || expect.start.len() != 2 * codes.len() {
+        return None;
+    }
+    Some(codes.join(" or "))
 }
 
-fn shown(bytes: &[u8]) -> String {
+fn excerpt(bytes: &[u8]) -> String {
     quoted(bytes, SHOWN_BYTES_MAX)
 }
 
-/// Bytes in quotes, escaped and cut.
-pub fn quoted(bytes: &[u8], most: usize) -> String {
-    let cut = &bytes[..bytes.len().min(most)];
-    let more = if cut.len() < bytes.len() { "…" } else { "" };
-    let text = escape(cut);
-    let text = text.replace('\r', "\\r").replace('\n', "\\n").replace('\t', "\\t");
-    format!("\"{text}{more}\"")
+/// Quotes and escapes `bytes` for a message, truncating them to `max_len`.
+pub fn quoted(bytes: &[u8], max_len: usize) -> String {
+    let prefix = &bytes[..bytes.len().min(max_len)];
+    let ellipsis = if prefix.len() < bytes.len() { "…" } else { "" };
+    let text = escape(prefix).replace('\r', "\\r").replace('\n', "\\n").replace('\t', "\\t");
+    format!("\"{text}{ellipsis}\"")
 }
 
-fn wanted(expect: &Expect) -> String {
+/// Formats a step's expected patterns for an error message.
+fn describe_patterns(expect: &Expect) -> String {
     let mut texts = Vec::new();
     for text in expect.anywhere.iter().chain(&expect.start) {
-        // A text that may start any line is expected twice, but listed once.
+        // A pattern that may start any line appears in both lists, but should be shown only once.
         let is_repeated = expect.start.iter().any(|start| text.strip_prefix(b"\n") == Some(start));
         if !is_repeated {
-            texts.push(shown(text));
+            texts.push(excerpt(text));
         }
     }
     cut(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 
-/// Where the first expected text ends. The first `looked` bytes were searched before.
-fn end_of(heard: &[u8], expect: &Expect, looked: usize) -> Option<usize> {
-    let start = expect.start.iter().filter(|text| heard.starts_with(text)).map(Vec::len);
-    let anywhere = expect.anywhere.iter().filter_map(|text| {
-        let from = looked.saturating_sub(text.len() - 1);
-        let at = heard[from..].windows(text.len()).position(|part| part == text)?;
-        Some(from + at + text.len())
+/// Returns the end offset of the earliest match. The first `searched` bytes are known not to contain
+/// one.
+fn find_match_end(response: &[u8], expect: &Expect, searched: usize) -> Option<usize> {
+    let start = expect.start.iter().filter(|pattern| response.starts_with(pattern)).map(Vec::len);
+    let anywhere = expect.anywhere.iter().filter_map(|pattern| {
+        let from = searched.saturating_sub(pattern.len() - 1);
+        let offset =
+            response[from..].windows(pattern.len()).position(|window| window == pattern)?;
+        Some(from + offset + pattern.len())
     });
     start.chain(anywhere).min()
 }
 
-/// Where the first line is that begins with a rejected pattern. The first `looked` bytes were
-/// searched before.
-fn reject_at(heard: &[u8], looked: usize, mid_line: bool, reject: &[Vec<u8>]) -> Option<usize> {
+/// Returns the offset of the first line that starts with a rejected pattern. The first `searched`
+/// bytes are known not to contain one.
+fn find_rejected(
+    response: &[u8],
+    searched: usize,
+    mid_line: bool,
+    reject: &[Vec<u8>],
+) -> Option<usize> {
     let longest = reject.iter().map(Vec::len).max()?;
-    let begins_line = |at: usize| if at == 0 { !mid_line } else { heard[at - 1] == b'\n' };
-    let mut starts = looked.saturating_sub(longest)..heard.len();
-    starts.find(|at| begins_line(*at) && reject.iter().any(|r| heard[*at..].starts_with(r)))
+    (searched.saturating_sub(longest)..response.len()).find(|&offset| {
+        let starts_line = if offset == 0 { !mid_line } else { response[offset - 1] == b'\n' };
+        starts_line && reject.iter().any(|pattern| response[offset..].starts_with(pattern))
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Scripts played against given answers: what is sent, and how the script ends.
+//! Runs scripts against canned responses, and checks what is sent and how each script ends.
 
 use super::*;
 use crate::model::script::preset::{Preset, mysql_packet};
@@ -25,26 +25,26 @@ pub(crate) fn send(text: &str) -> Step {
 /// `<end>` closes the connection. Returns everything that was sent, and the verdict.
 fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String, String) {
     let script = Script { steps };
-    let mut talk = ScriptRunner::new(&script, at(0), at(deadline_ms));
+    let mut runner = ScriptRunner::new(&script, at(0), at(deadline_ms));
     let (mut now, mut sent) = (at(0), String::new());
     let mut arrives = arrives.iter();
     loop {
-        match talk.next(now) {
+        match runner.next(now) {
             Ok(RunnerStep::Send(bytes)) => {
                 sent.push_str(std::str::from_utf8(bytes).unwrap());
-                talk.step_done(now);
+                runner.step_done(now);
             }
             Ok(RunnerStep::Tls(tls)) => {
                 sent.push_str(&format!("<TLS {}>", tls.host));
-                talk.step_done(now);
+                runner.step_done(now);
             }
             Ok(RunnerStep::Read { until }) => match arrives.as_slice().first() {
                 Some((text, ms)) if at(*ms) <= until => {
                     arrives.next();
                     now = now.max(at(*ms));
                     match *text {
-                        "<end>" => talk.closed(),
-                        text => talk.heard(text.as_bytes()),
+                        "<end>" => runner.closed(),
+                        text => runner.heard(text.as_bytes()),
                     }
                 }
                 _ => now = until,
@@ -181,25 +181,25 @@ fn received_bytes_are_limited_and_escaped_in_errors() {
 /// script waits, and closes after the last. Returns "up", or the text of the failure.
 fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
     let script = Script { steps: preset.steps(&"host:1".parse().unwrap()) };
-    let mut talk = ScriptRunner::new(&script, at(0), at(1000));
+    let mut runner = ScriptRunner::new(&script, at(0), at(1000));
     let mut replies = replies.iter();
     let mut unread: &[u8] = replies.next().unwrap();
     loop {
-        match talk.next(at(0)) {
+        match runner.next(at(0)) {
             Ok(RunnerStep::Done) => return "up".to_string(),
             Err(failure) => return failure.text,
-            Ok(RunnerStep::Read { .. }) if unread.is_empty() => talk.closed(),
+            Ok(RunnerStep::Read { .. }) if unread.is_empty() => runner.closed(),
             Ok(RunnerStep::Read { .. }) => {
                 let (piece, rest) = unread.split_at(piece_len.min(unread.len()));
-                talk.heard(piece);
+                runner.heard(piece);
                 unread = rest;
             }
             Ok(_) => {
-                if !talk.is_leaving() {
+                if !runner.is_leaving() {
                     assert_eq!(escape(unread), "", "sent before the end of a reply");
                 }
                 unread = replies.next().copied().unwrap_or_default();
-                talk.step_done(at(0));
+                runner.step_done(at(0));
             }
         }
     }
@@ -251,7 +251,10 @@ fn presets_accept_the_greetings_that_their_protocols_allow() {
 fn an_http_status_needs_no_reason_phrase() {
     let preset = Preset { status: Some(200), ..Preset::new("http") };
     assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 200\r\n\r\n"], 99), "up");
-    assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 204\r\n\r\n"], 99), "answered 204, not 200");
+    assert_eq!(
+        run_preset(&preset, &[b"", b"HTTP/1.1 204\r\n\r\n"], 99),
+        "returned 204, expected 200"
+    );
 }
 
 fn postgres_error_response(code: &str) -> Vec<u8> {
@@ -268,7 +271,7 @@ fn the_postgres_preset_is_up_only_if_the_server_takes_clients() {
     for (user, reply, expected) in [
         (None, b"N".to_vec(), "up"),
         (None, error("0A000"), "up"),
-        (None, error("53300"), "answered \"no luck\" (SQLSTATE 53300)"),
+        (None, error("53300"), "returned \"no luck\" (SQLSTATE 53300)"),
         (None, cannot_fork.clone(), "could not fork"),
         (None, b"Ekonnte neuen Prozess nicht starten\n\0".to_vec(), "konnte neuen Prozess"),
         (user, cannot_fork, "could not fork"),

@@ -1,208 +1,224 @@
-//! Follows the answers of an HTTP/1 server, so that a script sees their text and not how it is
-//! packed (RFC 9112): interim answers are skipped, and chunks are joined. Whatever is no valid HTTP
-//! passes as it came, and so does an interim answer in which the script has found something.
+//! Removes HTTP/1 framing (RFC 9112) from a server's responses before a script searches them.
 //!
-//! Always: each byte is read once, and what is held back has a limit.
+//! Interim (1xx) responses are skipped and chunked bodies are joined, so that a pattern matches no
+//! matter how the server frames the content. Data that isn't valid HTTP passes through unchanged, as
+//! does an interim response that the script has matched.
+//!
+//! Each byte is processed once, and the amount of buffered data is bounded.
 
 use std::collections::VecDeque;
 
-/// Longest header, or line with a chunk's size, that is kept. Servers send less than 100 bytes.
+/// Maximum length of a buffered header or chunk-size line. The ones that matter here are typically
+/// shorter than 100 bytes.
 const LINE_BYTES_MAX: usize = 4096;
 
-/// What comes next.
+/// The part of a response that the next byte belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum HttpPart {
-    /// Another protocol, or a body whose end is unknown.
+    /// Data of another protocol, or a body of unknown length.
     #[default]
     Other,
     Head,
-    /// The next answer, as this one was interim. It is skipped when that begins.
+    /// An interim response has ended. It is discarded when the next response starts.
     AfterInterim,
-    /// This many bytes of a body.
+    /// A body, with the number of bytes remaining.
     Body(u64),
+    /// A chunk-size line.
     Size,
-    /// This many bytes of a chunk.
+    /// A chunk's data, with the number of bytes remaining.
     Chunk(u64),
+    /// The line break after a chunk's data.
     ChunkEnd,
-    /// The lines after the last chunk.
+    /// The trailer fields after the last chunk.
     Trailer,
 }
 
-/// The answers on one connection, of which one is current.
+/// An incremental decoder for the HTTP responses on one connection.
 #[derive(Debug, Default)]
-pub struct Answers {
-    /// Whether the answer has no body, for each request that was not answered yet.
-    asked: VecDeque<bool>,
+pub(super) struct ResponseDecoder {
+    /// For each unanswered request, whether its response has no body.
+    pending_requests: VecDeque<bool>,
     part: HttpPart,
-    /// The current header. Or what is held back: a chunk's size, and the line end before it.
+    /// The current header line or, between chunks, the withheld line break and chunk size.
     line: Vec<u8>,
-    /// How much of its head has come.
+    /// The number of bytes received of the current response's head.
     head_len: usize,
     status: Option<u16>,
     length: Option<u64>,
     is_chunked: bool,
-    /// It began before the last request was sent, so it is no answer to that.
-    is_old: bool,
+    /// Whether the current response started before the last request was sent, and so can't be the
+    /// response to it.
+    is_stale: bool,
 }
 
-impl Answers {
+impl ResponseDecoder {
+    /// Records bytes sent to the server, which may start a new request.
     pub fn sent(&mut self, bytes: &[u8]) {
         let Some(method) = method(bytes) else {
-            // It may be the body that `100 Continue` has asked for.
-            self.is_old |= self.is_interim();
+            // This may be the request body that a `100 Continue` asked for.
+            self.is_stale |= self.is_interim();
             return;
         };
         if self.part == HttpPart::Other {
-            self.begin();
+            self.start_response();
         }
-        self.is_old |= self.head_len > 0;
-        self.asked.push_back(matches!(method, b"HEAD" | b"CONNECT"));
+        self.is_stale |= self.head_len > 0;
+        self.pending_requests.push_back(matches!(method, b"HEAD" | b"CONNECT"));
     }
 
-    /// Passes on what has arrived to `heard`, up to the end of an interim answer. Returns how many
-    /// bytes it has read.
-    pub fn read(&mut self, bytes: &[u8], heard: &mut Vec<u8>) -> usize {
+    /// Decodes `bytes` into `output`, stopping at the end of an interim response. Returns the number
+    /// of bytes consumed.
+    pub fn decode(&mut self, bytes: &[u8], output: &mut Vec<u8>) -> usize {
         for (at, byte) in bytes.iter().enumerate() {
             if self.part == HttpPart::AfterInterim {
                 return at;
             }
-            self.take(*byte, heard);
+            self.decode_byte(*byte, output);
         }
         bytes.len()
     }
 
-    /// Removes an interim answer from the end of `heard`, unless the script has taken some of it.
-    /// To be called when more has arrived: until then, it is all that a failure can show.
-    pub fn skip_interim(&mut self, heard: &mut Vec<u8>) {
+    /// Removes an interim response from the end of `output`, unless the script has consumed part of it.
+    ///
+    /// Call this only once more data has arrived. Until then, an error message has nothing else to
+    /// show.
+    pub fn skip_interim(&mut self, output: &mut Vec<u8>) {
         if self.part == HttpPart::AfterInterim {
-            heard.truncate(heard.len().checked_sub(self.head_len).unwrap_or(heard.len()));
-            self.begin();
+            output.truncate(output.len().checked_sub(self.head_len).unwrap_or(output.len()));
+            self.start_response();
         }
     }
 
-    /// Whether the current answer is interim, as far as is known.
+    /// Returns whether the current response is interim, or could still turn out to be.
     pub fn may_be_interim(&self) -> bool {
         self.head_len > 0 && (self.status.is_none() || self.is_interim())
     }
 
-    /// Nothing more will come: passes on what was held back, if anything.
-    pub fn end(&mut self, heard: &mut Vec<u8>) -> bool {
-        let has_held = self.is_between_chunks() && !self.line.is_empty();
-        if has_held {
-            self.give_up(heard);
+    /// Writes any withheld bytes to `output` at the end of input. Returns whether there were any.
+    pub fn flush(&mut self, output: &mut Vec<u8>) -> bool {
+        let has_withheld = self.is_between_chunks() && !self.line.is_empty();
+        if has_withheld {
+            self.pass_through(output);
         }
-        has_held
+        has_withheld
     }
 
     fn is_between_chunks(&self) -> bool {
         matches!(self.part, HttpPart::Size | HttpPart::ChunkEnd)
     }
 
-    /// 1xx, but not 101: that is final (RFC 9110, 15.2).
+    /// Returns whether the status is 1xx, except for 101, which is final (RFC 9110, section 15.2).
     fn is_interim(&self) -> bool {
         self.status.is_some_and(|status| status / 100 == 1 && status != 101)
     }
 
-    /// The next answer is the current one.
-    fn begin(&mut self) {
-        let asked = std::mem::take(&mut self.asked);
-        *self = Answers { asked, part: HttpPart::Head, ..Answers::default() };
+    /// Resets the state for the next response.
+    fn start_response(&mut self) {
+        let pending_requests = std::mem::take(&mut self.pending_requests);
+        *self = ResponseDecoder {
+            pending_requests,
+            part: HttpPart::Head,
+            ..ResponseDecoder::default()
+        };
     }
 
-    /// Everything passes as it comes, until another request is sent.
-    fn give_up(&mut self, heard: &mut Vec<u8>) {
+    /// Stops decoding, and passes all data through until the next request is sent.
+    fn pass_through(&mut self, output: &mut Vec<u8>) {
         if self.is_between_chunks() {
-            self.pass_line(heard);
+            self.emit_line(output);
         }
-        *self = Answers::default();
+        *self = ResponseDecoder::default();
     }
 
-    fn take(&mut self, byte: u8, heard: &mut Vec<u8>) {
+    fn decode_byte(&mut self, byte: u8, output: &mut Vec<u8>) {
         if self.is_between_chunks() {
-            return self.hold(byte, heard);
+            return self.buffer_chunk_size(byte, output);
         }
-        self.pass(&[byte], heard);
+        self.emit(&[byte], output);
         match self.part {
-            HttpPart::Head | HttpPart::Trailer => self.read_header(byte, heard),
-            HttpPart::Body(1) => self.begin(),
-            HttpPart::Body(left) => self.part = HttpPart::Body(left - 1),
+            HttpPart::Head | HttpPart::Trailer => self.read_header_byte(byte, output),
+            HttpPart::Body(1) => self.start_response(),
+            HttpPart::Body(remaining) => self.part = HttpPart::Body(remaining - 1),
             HttpPart::Chunk(1) => self.part = HttpPart::ChunkEnd,
-            HttpPart::Chunk(left) => self.part = HttpPart::Chunk(left - 1),
+            HttpPart::Chunk(remaining) => self.part = HttpPart::Chunk(remaining - 1),
             _ => {}
         }
     }
 
-    fn pass(&mut self, bytes: &[u8], heard: &mut Vec<u8>) {
-        if !self.is_old {
-            heard.extend_from_slice(bytes);
+    fn emit(&mut self, bytes: &[u8], output: &mut Vec<u8>) {
+        if !self.is_stale {
+            output.extend_from_slice(bytes);
         }
     }
 
-    fn pass_line(&mut self, heard: &mut Vec<u8>) {
+    fn emit_line(&mut self, output: &mut Vec<u8>) {
         let line = std::mem::take(&mut self.line);
-        self.pass(&line, heard);
+        self.emit(&line, output);
     }
 
-    /// Holds back a chunk's size, until it is known whether it is one.
-    fn hold(&mut self, byte: u8, heard: &mut Vec<u8>) {
+    /// Buffers a byte between chunks, until it is clear whether the line is a valid chunk size.
+    fn buffer_chunk_size(&mut self, byte: u8, output: &mut Vec<u8>) {
         let is_first = self.line.trim_ascii_start().is_empty();
         self.line.push(byte);
         match (self.part, byte) {
-            _ if self.line.len() > LINE_BYTES_MAX => self.give_up(heard),
+            _ if self.line.len() > LINE_BYTES_MAX => self.pass_through(output),
             (HttpPart::ChunkEnd, b'\r') if self.line.len() == 1 => {}
             (HttpPart::ChunkEnd, b'\n') => self.part = HttpPart::Size,
-            (HttpPart::Size, b'\n') if !is_first => self.begin_chunk(heard),
+            (HttpPart::Size, b'\n') if !is_first => self.begin_chunk(output),
             (HttpPart::Size, _) if !is_first || byte.is_ascii_hexdigit() => {}
-            _ => self.give_up(heard),
+            _ => self.pass_through(output),
         }
     }
 
-    /// Drops the line with its size. That of the last chunk stays, as a script may wait for it.
-    fn begin_chunk(&mut self, heard: &mut Vec<u8>) {
+    /// Parses and discards a chunk-size line. The final `0` line is kept, because a script may be
+    /// waiting for it.
+    fn begin_chunk(&mut self, output: &mut Vec<u8>) {
         let digits = self.line.split(|byte| *byte == b';').next().unwrap_or_default();
         let digits = std::str::from_utf8(digits).unwrap_or_default().trim();
         match u64::from_str_radix(digits, 16) {
             Ok(0) => {
-                self.pass_line(heard);
+                self.emit_line(output);
                 self.part = HttpPart::Trailer;
             }
             Ok(size) => {
                 self.line.clear();
                 self.part = HttpPart::Chunk(size);
             }
-            Err(_) => self.give_up(heard),
+            Err(_) => self.pass_through(output),
         }
     }
 
-    /// Reads on in the lines before or after a body.
-    fn read_header(&mut self, byte: u8, heard: &mut Vec<u8>) {
+    /// Processes one byte of the status line, the headers or the trailer.
+    fn read_header_byte(&mut self, byte: u8, output: &mut Vec<u8>) {
         self.head_len += 1;
-        // A line that begins with a space continues the one before it.
+        // A line that starts with whitespace continues the previous header.
         if self.line.ends_with(b"\n") && !matches!(byte, b' ' | b'\t') {
-            self.header();
+            self.parse_header();
             self.line.clear();
         }
-        // The end of a line is noticed in any case.
+        // Truncate before pushing, so that the end of an overlong line is still detected.
         self.line.truncate(LINE_BYTES_MAX);
         self.line.push(byte);
         if self.status.is_none() {
             match self.line.len() {
-                len @ ..8 if !b"HTTP/1.".starts_with(&self.line[..len]) => self.give_up(heard),
-                12 => self.status = Some(number(&self.line[9..]).unwrap_or_default()),
+                len @ ..8 if !b"HTTP/1.".starts_with(&self.line[..len]) => {
+                    self.pass_through(output)
+                }
+                12 => self.status = Some(parse_number(&self.line[9..]).unwrap_or_default()),
                 _ => {}
             }
         } else if matches!(&self.line[..], b"\n" | b"\r\n") {
-            self.end_head(heard);
+            self.end_head(output);
         }
     }
 
-    /// Reads what a header says about the body.
-    fn header(&mut self) {
+    /// Parses the buffered header if it determines the length of the body.
+    fn parse_header(&mut self) {
         let mut parts = self.line.splitn(2, |byte| *byte == b':');
         let name = parts.next().unwrap_or_default().trim_ascii().to_ascii_lowercase();
         let value = parts.next().unwrap_or_default();
         match &name[..] {
-            b"content-length" => self.length = number(value),
+            b"content-length" => self.length = parse_number(value),
             b"transfer-encoding" => {
                 let mut codings = value.split(|byte| *byte == b',').map(<[u8]>::trim_ascii);
                 if let Some(last) = codings.rfind(|coding| !coding.is_empty()) {
@@ -213,28 +229,28 @@ impl Answers {
         }
     }
 
-    fn end_head(&mut self, heard: &mut Vec<u8>) {
+    fn end_head(&mut self, output: &mut Vec<u8>) {
         self.line.clear();
         if self.part == HttpPart::Trailer {
-            return self.begin();
+            return self.start_response();
         }
         if self.is_interim() {
             self.part = HttpPart::AfterInterim;
             return;
         }
-        let has_no_body = self.asked.pop_front().unwrap_or_default();
+        let has_no_body = self.pending_requests.pop_front().unwrap_or_default();
         match (self.status, self.is_chunked, self.length) {
-            (Some(101), ..) => self.give_up(heard),
-            (Some(204 | 304), ..) | (_, false, Some(0)) => self.begin(),
-            _ if has_no_body => self.begin(),
+            (Some(101), ..) => self.pass_through(output),
+            (Some(204 | 304), ..) | (_, false, Some(0)) => self.start_response(),
+            _ if has_no_body => self.start_response(),
             (_, true, _) => self.part = HttpPart::Size,
             (_, false, Some(length)) => self.part = HttpPart::Body(length),
-            _ => self.give_up(heard),
+            _ => self.pass_through(output),
         }
     }
 }
 
-/// The method, if a request begins here.
+/// Returns the method if `sent` starts with an HTTP/1 request line.
 fn method(sent: &[u8]) -> Option<&[u8]> {
     let line = sent.trim_ascii_start().split(|byte| *byte == b'\n').next()?.trim_ascii_end();
     let (request, version) = line.split_last_chunk::<9>()?;
@@ -242,7 +258,7 @@ fn method(sent: &[u8]) -> Option<&[u8]> {
     version.starts_with(b" HTTP/1.").then_some(method)
 }
 
-fn number<N: std::str::FromStr>(digits: &[u8]) -> Option<N> {
+fn parse_number<N: std::str::FromStr>(digits: &[u8]) -> Option<N> {
     std::str::from_utf8(digits).ok()?.trim().parse().ok()
 }
 

@@ -1,4 +1,4 @@
-//! What a script sees of HTTP answers, and how it ends, however they are split.
+//! Tests that decoding and script outcomes don't depend on how HTTP responses are split.
 
 use super::*;
 use crate::model::script::preset::Preset;
@@ -15,26 +15,26 @@ const EMPTY: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 const CASES: usize = 2000;
 
 /// What is passed on of an answer that arrives in these pieces.
-fn passed<'p>(sent: &[&str], pieces: impl Iterator<Item = &'p [u8]>) -> String {
-    let (mut answers, mut heard) = (Answers::default(), Vec::new());
+fn decoded<'p>(sent: &[&str], pieces: impl Iterator<Item = &'p [u8]>) -> String {
+    let (mut answers, mut heard) = (ResponseDecoder::default(), Vec::new());
     sent.iter().for_each(|request| answers.sent(request.as_bytes()));
     for mut piece in pieces {
         while !piece.is_empty() {
             answers.skip_interim(&mut heard);
-            piece = &piece[answers.read(piece, &mut heard)..];
+            piece = &piece[answers.decode(piece, &mut heard)..];
         }
     }
-    answers.end(&mut heard);
+    answers.flush(&mut heard);
     String::from_utf8(heard).unwrap()
 }
 
 #[track_caller]
-fn assert_passes(sent: &[&str], came: &str, expected: &str) {
+fn assert_decodes(sent: &[&str], came: &str, expected: &str) {
     let bytes = came.as_bytes();
-    assert_eq!(passed(sent, bytes.chunks(1)), expected, "byte by byte: {came:?}");
+    assert_eq!(decoded(sent, bytes.chunks(1)), expected, "byte by byte: {came:?}");
     for at in 0..bytes.len() {
         let (first, rest) = bytes.split_at(at);
-        assert_eq!(passed(sent, [first, rest].into_iter()), expected, "split at {at}: {came:?}");
+        assert_eq!(decoded(sent, [first, rest].into_iter()), expected, "split at {at}: {came:?}");
     }
 }
 
@@ -46,14 +46,14 @@ fn interim_answers_are_skipped() {
         "HTTP/1.1 100\r\n\r\n",
         "HTTP/1.0 102 Processing\nA: b\n c\n\n",
     ] {
-        assert_passes(&[GET], &format!("{interim}{EMPTY}"), EMPTY);
+        assert_decodes(&[GET], &format!("{interim}{EMPTY}"), EMPTY);
         // As long as nothing follows, it is all that there is to show.
         let last = interim.rfind("HTTP").unwrap();
-        assert_passes(&[GET], interim, &interim[last..]);
-        assert_passes(&["PING\r\n"], interim, interim);
+        assert_decodes(&[GET], interim, &interim[last..]);
+        assert_decodes(&["PING\r\n"], interim, interim);
     }
     let upgrade = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\n\r\nHTTP/1.1 100 no\r\n\r\nx";
-    assert_passes(&[GET], upgrade, upgrade);
+    assert_decodes(&[GET], upgrade, upgrade);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn chunks_are_joined() {
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: a\r\nTransfer-Encoding: Chunked ,\r\n\r\n",
             "HTTP/1.1 200 OK\r\nTRANSFER-ENCODING :\r\n\tchunked\r\nContent-Length: 1\r\n\r\n",
         ] {
-            assert_passes(&[GET], &format!("{head}{body}"), &format!("{head}{expected}"));
+            assert_decodes(&[GET], &format!("{head}{body}"), &format!("{head}{expected}"));
         }
     }
 }
@@ -92,14 +92,14 @@ fn anything_else_passes_as_it_came() {
         "HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n",
         &long,
     ] {
-        assert_passes(&[GET], came, came);
+        assert_decodes(&[GET], came, came);
     }
     // Chunks that are none.
     for body in
         ["OK", "face", "face it\r\n", " 1\r\na", "-1\r\na", "+1\r\na", "11111111111111111\r\na"]
     {
-        assert_passes(&[GET], &format!("{CHUNKED}{body}"), &format!("{CHUNKED}{body}"));
-        assert_passes(&[GET], &format!("{CHUNKED}1\r\na{body}"), &format!("{CHUNKED}a{body}"));
+        assert_decodes(&[GET], &format!("{CHUNKED}{body}"), &format!("{CHUNKED}{body}"));
+        assert_decodes(&[GET], &format!("{CHUNKED}1\r\na{body}"), &format!("{CHUNKED}a{body}"));
     }
 }
 
@@ -117,7 +117,7 @@ fn the_next_answer_begins_where_the_last_one_ends() {
         (HEAD, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"),
         ("CONNECT h:1 HTTP/1.1\r\n\r\n", "HTTP/1.1 200 Connected\r\n\r\n"),
     ] {
-        assert_passes(&[request, GET], &format!("{first}{next}"), &format!("{first}{joined}"));
+        assert_decodes(&[request, GET], &format!("{first}{next}"), &format!("{first}{joined}"));
     }
 }
 
@@ -161,16 +161,16 @@ fn page(body: &str) -> Vec<Step> {
 
 /// The verdict when each of these answers arrives as a whole, which has to be the same byte by byte.
 #[track_caller]
-fn judged(steps: &[Step], answers: &[&str]) -> String {
+fn outcome(steps: &[Step], answers: &[&str]) -> String {
     let whole: Vec<(&str, u64)> = answers.iter().map(|answer| (*answer, 1)).collect();
     let bytes = answers.iter().flat_map(|answer| match *answer {
         "<end>" => vec!["<end>"],
         answer => (0..answer.len()).map(|at| &answer[at..=at]).collect(),
     });
     let bytes: Vec<(&str, u64)> = bytes.map(|byte| (byte, 1)).collect();
-    let judged = verdict(steps.to_vec(), &whole);
-    assert_eq!(verdict(steps.to_vec(), &bytes), judged, "{answers:?}");
-    judged
+    let outcome = verdict(steps.to_vec(), &whole);
+    assert_eq!(verdict(steps.to_vec(), &bytes), outcome, "{answers:?}");
+    outcome
 }
 
 #[test]
@@ -180,14 +180,14 @@ fn interim_answers_and_chunks_do_not_matter() {
         format!("{HINTS}{CHUNKED}2\r\nwe\r\n5\r\nlcome\r\n0\r\n\r\n"),
         format!("HTTP/1.1 100 Continue\r\n\r\n{HINTS}HTTP/1.0 302 Found\r\n\r\nwelcome"),
     ] {
-        assert_eq!(judged(&page("welcome"), &[&answer]), "done");
-        assert_eq!(judged(&inside, &[&answer]), "done");
+        assert_eq!(outcome(&page("welcome"), &[&answer]), "done");
+        assert_eq!(outcome(&inside, &[&answer]), "done");
         let own = [send("GET / HTTP/1.1\r\n"), send("Host: h\r\n\r\n"), one("welcome")];
-        assert_eq!(judged(&own, &[&answer]), "done");
+        assert_eq!(outcome(&own, &[&answer]), "done");
     }
     // A script may wait for the last chunk.
     let last = [send(GET), one("\r\n0\r\n\r\n")];
-    assert_eq!(judged(&last, &[&format!("{CHUNKED}2\r\nwe\r\n0\r\n\r\n")]), "done");
+    assert_eq!(outcome(&last, &[&format!("{CHUNKED}2\r\nwe\r\n0\r\n\r\n")]), "done");
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn a_script_may_wait_for_an_interim_answer() {
         (vec![one("100"), one("Continue\r\n\r\nHTTP/1.1 200")], vec![go, done]),
         (vec![one("Link"), start(&[": </a.css>"])], vec![HINTS, done]),
     ] {
-        assert_eq!(judged(&[&[send(post)], &expected[..]].concat(), &answers), "done");
+        assert_eq!(outcome(&[&[send(post)], &expected[..]].concat(), &answers), "done");
     }
 }
 
@@ -216,12 +216,12 @@ fn each_request_gets_its_own_answer() {
     ] {
         let status = || start(&["HTTP/1.1 2"]);
         let steps = [send(request), status(), send(GET), status(), one("welcome")];
-        assert_eq!(judged(&steps, &[first, &second]), "done");
+        assert_eq!(outcome(&steps, &[first, &second]), "done");
     }
     // Inside TLS, nothing is left of the answer before.
     let tls = Step::Tls(StartTls::default());
     let steps = [send(GET), one("\r\n\r\n"), tls, send(GET), one("welcome")];
-    assert_eq!(judged(&steps, &["HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n", &second]), "done");
+    assert_eq!(outcome(&steps, &["HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n", &second]), "done");
 }
 
 #[test]
@@ -229,11 +229,11 @@ fn failures_show_what_has_arrived() {
     let within = |text: &str| format!("mismatch: expected \"ok\", got \"{text}\" within 1s");
     let steps = [send(GET), one("ok")];
     let hints = HINTS.escape_debug().to_string();
-    assert_eq!(judged(&steps, &[HINTS]), within(&hints));
-    assert_eq!(judged(&steps, &[HINTS, "HTTP"]), within("HTTP"));
+    assert_eq!(outcome(&steps, &[HINTS]), within(&hints));
+    assert_eq!(outcome(&steps, &[HINTS, "HTTP"]), within("HTTP"));
     let closed = "mismatch: expected \"x\", got \"a\\r\\n12\", then the connection closed";
     let chunk = format!("{CHUNKED}1\r\na\r\n12");
-    assert_eq!(judged(&[send(GET), one("\r\n\r\n"), one("x")], &[&chunk, "<end>"]), closed);
+    assert_eq!(outcome(&[send(GET), one("\r\n\r\n"), one("x")], &[&chunk, "<end>"]), closed);
     // Not before the status is known.
     let steps = vec![send(GET), start(&["HTTP/1.1 2"])];
     let wrong = verdict(steps, &[("HTTP/1.1 4", 1), ("04 Not", 2), (" Found", 3)]);
