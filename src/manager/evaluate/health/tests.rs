@@ -36,7 +36,7 @@ fn state(health: &Health) -> State {
 }
 
 /// The first letter of the state after each of the results, the first at second 1.
-fn played(rules: &Rules, results: &str) -> String {
+fn run_script(rules: &Rules, results: &str) -> String {
     let mut health = Health::default();
     let each = (1..).zip(results.chars()).map(|(second, letter)| {
         health.take(rules, run(letter, second));
@@ -65,7 +65,7 @@ fn enough_results_in_a_row_change_the_state() {
         // Results from before an outage began or ended do not count afterwards.
         ("2", 2, "+xx+x++x", "U U D D D D U U"),
     ] {
-        let got = played(&rules(down_after, up_after), results);
+        let got = run_script(&rules(down_after, up_after), results);
         assert_eq!(got, expected, "{down_after} {up_after} {results}");
     }
 }
@@ -94,7 +94,7 @@ fn a_target_is_slow_after_enough_answers_over_the_limit() {
         // Two failures before slow answers change nothing.
         ("+xx~~", "U U U U S"),
     ] {
-        assert_eq!(played(&rules("3", 2), results), expected, "{results}");
+        assert_eq!(run_script(&rules("3", 2), results), expected, "{results}");
     }
 }
 

@@ -14,7 +14,7 @@ impl RowTimeline {
 
 /// The timeline of one result every ten seconds from second 0 on: `u` answers, `s` answers slowly,
 /// `d` fails, `.` no result, `|` the agent restarts. The window is from second 20 to 1,000.
-fn played(results: &str, rules: Rules) -> String {
+fn run_script(results: &str, rules: Rules) -> String {
     let window = Span { from: Wall(20_000), until: Wall(1_000_000) };
     let mut row = RowTimeline::new(window, rules.into(), None);
     for (i, c) in results.chars().enumerate() {
@@ -27,10 +27,10 @@ fn played(results: &str, rules: Rules) -> String {
             _ => {}
         }
     }
-    shown(&row)
+    render(&row)
 }
 
-fn shown(row: &RowTimeline) -> String {
+fn render(row: &RowTimeline) -> String {
     let shown = |(at, state): &StateChange| format!("{}{}", at.0 / 1_000, state.as_str());
     let all: Vec<String> = row.changes.iter().map(shown).collect();
     all.join(" ")
@@ -55,7 +55,7 @@ fn a_change_begins_at_the_first_result_that_led_to_it() {
         ("...ddu", "30unknown 50up"),
         ("...dddd", "30down"),
     ] {
-        assert_eq!(played(results, Rules::default()), changes, "{results}");
+        assert_eq!(run_script(results, Rules::default()), changes, "{results}");
     }
 }
 
@@ -77,7 +77,7 @@ fn a_long_time_without_results_counts_as_stale() {
         ("uuu|uuu", "0up 30stale 40up"),
         ("uuud|dduuu", "0up 30down 40stale 50down 70up"),
     ] {
-        assert_eq!(played(results, Rules::default()), changes, "{results}");
+        assert_eq!(run_script(results, Rules::default()), changes, "{results}");
     }
 }
 
@@ -92,7 +92,7 @@ fn changes_after_the_end_of_the_window_are_ignored() {
             let at = Wall(i as u64 * 10_000);
             row.result(at, (c == 'u').then_some(1_000));
         }
-        assert_eq!(shown(&row), changes, "{until}");
+        assert_eq!(render(&row), changes, "{until}");
     }
 }
 
@@ -110,7 +110,7 @@ fn each_target_has_its_own_rules() {
         ("uuusssss", rules("1", 1, slow), "0up 30slow"),
         ("uuudsssu", rules("1", 2, slow), "0up 30down 40slow"),
     ] {
-        assert_eq!(played(results, rules), changes, "{results}");
+        assert_eq!(run_script(results, rules), changes, "{results}");
     }
 }
 
@@ -129,7 +129,7 @@ fn a_clock_set_back_replaces_only_the_repeated_time() {
         for &(second, ok) in seconds {
             row.result(Wall(second * 1_000), ok.then_some(1_000));
         }
-        assert_eq!(shown(&row), changes, "{seconds:?}");
+        assert_eq!(render(&row), changes, "{seconds:?}");
     }
 }
 
@@ -141,7 +141,7 @@ fn only_the_latest_changes_are_kept() {
         row.result(Wall(second * 1_000), (second % 20 == 0).then_some(1_000));
     }
     row.keep_latest(2);
-    assert_eq!(shown(&row), "30down 40up");
+    assert_eq!(render(&row), "30down 40up");
     for second in 5..9 {
         row.ended(Wall(second * 10_000));
         row.began(Wall(second * 10_000 + 5_000), TEN, false);
@@ -161,7 +161,7 @@ fn a_state_survives_a_quick_restart_of_the_agent() {
         row.silent_until(Wall(starts * 1_000));
         row.began(Wall(starts * 1_000), TEN, resumed);
         row.result(Wall(starts * 1_000 + 1_000), Some(1_000));
-        assert_eq!(shown(&row), changes, "{starts}");
+        assert_eq!(render(&row), changes, "{starts}");
     }
 }
 
@@ -207,6 +207,6 @@ fn a_time_that_is_told_again_reads_the_same() {
         for (i, c) in results.chars().enumerate().skip(first) {
             row.result(Wall(i as u64 * 10_000), (c == 'u').then_some(1_000));
         }
-        assert_eq!(shown(&row), "0up 30down 110up", "{first}");
+        assert_eq!(render(&row), "0up 30down 110up", "{first}");
     }
 }

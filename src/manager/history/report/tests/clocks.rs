@@ -15,7 +15,7 @@ fn a_clock_that_is_off_is_corrected() {
     let check = |state: &AgentState, probes| {
         save(data.path(), "attic", state);
         let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
-        assert_eq!(of(&report, "web", "attic").0, probes, "{state:?}");
+        assert_eq!(row_stats(&report, "web", "attic").0, probes, "{state:?}");
     };
     check(&state, 100);
     // In this epoch the clock was right, although it is wrong now.
@@ -75,7 +75,7 @@ fn records_from_before_a_clock_change_get_the_right_time() {
         save(data.path(), "attic", &state);
         let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
         let expected = (99, 99, 990, 990, 1_000);
-        assert_eq!(of(&report, "web", "attic"), expected, "{state:?}");
+        assert_eq!(row_stats(&report, "web", "attic"), expected, "{state:?}");
     }
     // No clock record is known of this run, so the latest offset counts.
     let mut cellar = history(data.path(), 8, "cellar");
@@ -84,5 +84,5 @@ fn records_from_before_a_clock_change_get_the_right_time() {
         AgentState { id: Some(Id(8)), clock_offset_ms: Some(600_000), ..AgentState::default() };
     save(data.path(), "cellar", &state);
     let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
-    assert_eq!(of(&report, "web", "cellar").0, 40);
+    assert_eq!(row_stats(&report, "web", "cellar").0, 40);
 }

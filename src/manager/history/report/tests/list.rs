@@ -9,7 +9,7 @@ fn listed(data: &Path, fleet: &Fleet) -> Vec<Outage> {
 }
 
 /// When it began and ended, in seconds before now; how many seconds were measured; who saw it.
-fn brief(outage: &Outage) -> (u64, Option<u64>, u64, String) {
+fn summarize(outage: &Outage) -> (u64, Option<u64>, u64, String) {
     let left = |at: Wall| (NOW.0 - at.0) / S;
     let agents: Vec<&str> = outage.agents.iter().map(Name::as_str).collect();
     (left(outage.from), outage.until.map(left), outage.ms / S, agents.join(" "))
@@ -34,7 +34,7 @@ fn outages_are_listed_with_times_cause_and_agents() {
         let data = tempfile::tempdir().unwrap();
         failing(data.path(), attic, cellar);
         let list = listed(data.path(), &fleet);
-        let got: Vec<_> = list.iter().map(brief).collect();
+        let got: Vec<_> = list.iter().map(summarize).collect();
         let got: Vec<_> = got.iter().map(|(a, b, c, agents)| (*a, *b, *c, &**agents)).collect();
         assert_eq!(got, expected, "{what}");
         for outage in &list {
@@ -75,7 +75,7 @@ fn the_cause_is_the_failure_that_decided_the_outage() {
 }
 
 /// A fleet with these targets, and the agent `attic`.
-fn on_hosts_of_their_own(names: &[&str]) -> Fleet {
+fn fleet_with_separate_hosts(names: &[&str]) -> Fleet {
     let target = |name: &&str| format!(r#"{{"name":"{name}","address":"{name}:80"}}"#);
     let targets: Vec<String> = names.iter().map(target).collect();
     let agents = r#""agents":[{"name":"attic","address":"h:1"}]"#;
@@ -86,7 +86,7 @@ fn on_hosts_of_their_own(names: &[&str]) -> Fleet {
 #[test]
 fn after_a_lost_network_the_cause_is_what_was_wrong_with_the_target() {
     let names = ["web", "db", "mail", "dns"];
-    let fleet = on_hosts_of_their_own(&names);
+    let fleet = fleet_with_separate_hosts(&names);
     let data = tempfile::tempdir().unwrap();
     let mut h = history(data.path(), 7, "attic");
     for left in (0..=90).rev().map(|ten| ten * 10) {
@@ -105,7 +105,8 @@ fn after_a_lost_network_the_cause_is_what_was_wrong_with_the_target() {
         }
     }
     let list = listed(data.path(), &fleet);
-    let brief = list.iter().map(|o| (o.target.as_str(), brief(o), o.cause.as_ref().unwrap().why));
+    let brief =
+        list.iter().map(|o| (o.target.as_str(), summarize(o), o.cause.as_ref().unwrap().why));
     let attic = || "attic".to_string();
     assert_eq!(
         brief.collect::<Vec<_>>(),
@@ -118,7 +119,7 @@ fn after_a_lost_network_the_cause_is_what_was_wrong_with_the_target() {
 fn a_lost_network_stays_no_outage_when_targets_are_probed_more_often() {
     let data = tempfile::tempdir().unwrap();
     let names = ["web", "db", "mail", "dns"];
-    let fleet = on_hosts_of_their_own(&names);
+    let fleet = fleet_with_separate_hosts(&names);
     let mut h = history(data.path(), 7, "attic");
     for name in names {
         h.put(ago(960 * S), began(name, Duration::from_secs(60)));

@@ -58,7 +58,7 @@ fn probe(h: &mut Writing, from: u64, to: u64, ok: bool) {
 /// Of one target from one agent: probes, answers, and the seconds up, known and scheduled.
 type Expected = (u64, u64, u64, u64, u64);
 
-fn of(report: &Report, target: &str, agent: &str) -> Expected {
+fn row_stats(report: &Report, target: &str, agent: &str) -> Expected {
     let target = report.targets.iter().find(|t| t.name.as_str() == target);
     let agents = &target.unwrap().agents;
     let (_, numbers) = agents.iter().find(|(a, ..)| a.as_str() == agent).unwrap();
@@ -76,7 +76,7 @@ fn check(cases: &[Case]) {
         let mut h = history(data.path(), 7, "attic");
         write(&mut h);
         let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
-        assert_eq!(of(&report, "web", "attic"), *expected, "{what}");
+        assert_eq!(row_stats(&report, "web", "attic"), *expected, "{what}");
     }
 }
 
@@ -193,7 +193,7 @@ fn a_result_just_before_the_window_covers_its_start() {
     let mut fleet = fleet();
     fleet.targets[0].settings.interval = Some(Duration::from_secs(600));
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
-    assert_eq!(of(&report, "web", "attic"), (1, 1, 1_000, 1_000, 1_000));
+    assert_eq!(row_stats(&report, "web", "attic"), (1, 1, 1_000, 1_000, 1_000));
 }
 
 /// The agent's record of the longer interval is older than the report's window.
@@ -239,7 +239,7 @@ fn a_removed_row_is_scheduled_until_its_last_result_expires() {
     let mut gone = history(data.path(), 9, "gone");
     probe(&mut gone, 1_000, 0, true);
     let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
-    assert_eq!(of(&report, "db", "cellar"), (2, 2, 30, 30, 30));
+    assert_eq!(row_stats(&report, "db", "cellar"), (2, 2, 30, 30, 30));
     h.put(ago(470 * S), result("db", ago(470 * S), false));
     h.put(ago(460 * S), result("db", ago(460 * S), false));
     h.put(ago(450 * S), result("db", ago(450 * S), false));
@@ -259,7 +259,7 @@ fn rows_of_two_machines_with_the_same_name_are_joined() {
     new.put(ago(290 * S), began("web", TEN));
     probe(&mut new, 290, 0, true);
     let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
-    assert_eq!(of(&report, "web", "attic"), (79, 79, 790, 790, 1_000));
+    assert_eq!(row_stats(&report, "web", "attic"), (79, 79, 790, 790, 1_000));
 }
 
 #[test]
@@ -290,7 +290,7 @@ web        far      30.00 %   11m40s
 }
 
 /// Two agents that see the same target differently.
-fn scene(data: &Path) -> Report {
+fn two_agent_report(data: &Path) -> Report {
     let mut attic = history(data, 7, "attic");
     for i in 0..100u64 {
         let at = ago((1_000 - 10 * i) * S);
@@ -317,7 +317,7 @@ fn scene(data: &Path) -> Report {
 #[test]
 fn reports_match_the_golden_files() {
     let data = tempfile::tempdir().unwrap();
-    let report = scene(data.path());
+    let report = two_agent_report(data.path());
     made::golden("report.txt", &report.text());
     made::golden("report.json", &report.json());
     let empty = run(data.path(), &Fleet::default(), SINCE, NOW).unwrap();
@@ -579,7 +579,7 @@ fn excluded_maintenance_does_not_count() {
         let data = tempfile::tempdir().unwrap();
         failing(data.path(), &[(500, 400)], &[(500, 400)]);
         let report = run(data.path(), &Fleet { maintenance, ..fleet() }, SINCE, NOW).unwrap();
-        assert_eq!(of(&report, "web", "attic"), expected, "{what}");
+        assert_eq!(row_stats(&report, "web", "attic"), expected, "{what}");
         let web = &report.targets[0];
         assert_eq!(down(&web.all), outages, "{what}");
         let answered: u64 = web.agents.iter().map(|(.., n)| n.counted.latencies.count()).sum();
@@ -640,7 +640,7 @@ fn too_much_excluded_maintenance_is_an_error() {
 }
 
 /// Replaces the plain results of a history by summaries.
-fn thin_out(h: &Writing) {
+fn compact_history(h: &Writing) {
     let mut index = Index::open(&h.dir, Depth::Everything).unwrap().0;
     let segment = index.oldest_whole(None).unwrap().clone();
     let text = thin(&segment, &[], 12).expect("worth it");
@@ -665,17 +665,17 @@ fn summaries_give_the_same_report_as_the_results_they_replace() {
     probe(&mut h, 80, 0, true);
     let ask = || run(data.path(), &fleet(), SINCE, NOW).unwrap();
     let before = ask();
-    thin_out(&h);
+    compact_history(&h);
     let after = ask();
     let figures = |report: &Report| {
-        let (probes, ok, _, measured, scheduled) = of(report, "web", "attic");
+        let (probes, ok, _, measured, scheduled) = row_stats(report, "web", "attic");
         let outages = report.targets[0].all.uptime.outages.clone();
         (probes, ok, measured, scheduled, outages)
     };
     assert_eq!(figures(&after), figures(&before));
     // A summary spreads its results evenly. A single failure between them may then count for less
     // than an interval.
-    let up = |report: &Report| of(report, "web", "attic").2;
+    let up = |report: &Report| row_stats(report, "web", "attic").2;
     assert!(up(&after).abs_diff(up(&before)) <= 5);
     let quantile = |report: &Report| report.targets[0].all.counted.latencies.quantile(0.95);
     assert_eq!(quantile(&after), quantile(&before));
