@@ -54,7 +54,7 @@ fn status_text(agent: &Agent) -> String {
         out += &format!("manager {manager}: {state}\n");
     }
     let probes = usize::try_from(load.late.count()).unwrap_or(usize::MAX);
-    out += &format!("{} since the start, {} skipped", counted(probes, "probe"), load.skipped);
+    out += &format!("{} since startup, {} skipped", counted(probes, "probe"), load.skipped);
     if let Some(us) = load.late.quantile(0.99) {
         out += &format!("; 99% of them started at most {} late", latency_text(us));
     }

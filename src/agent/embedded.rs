@@ -56,6 +56,6 @@ fn serve(agent: &Arc<Agent>, stream: TcpStream) {
         |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
     );
     if let Ok((channel, session)) = handshake {
-        accept::attend(session, channel, "within its process");
+        accept::attend(session, channel, "in-process");
     }
 }

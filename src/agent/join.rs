@@ -100,7 +100,7 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
         ));
     }
     Error::new(format!(
-        "the manager at {manager} refuses this invitation: it was already used, replaced or revoked, or is older than a day; each agent needs its own, so run tcpmon-manager invite NAME there"
+        "the manager at {manager} refuses this invitation: it was used, replaced or revoked, or is older than a day; each agent needs its own, so run tcpmon-manager invite NAME there"
     ))
 }
 

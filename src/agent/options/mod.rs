@@ -39,7 +39,7 @@ pub const PROGRAM: Program = Program {
         "--manager HOST:PORT  connect to this manager; may be repeated; for a manager on another \
          host, join is simpler (run tcpmon-manager invite NAME there)",
         "--key-file FILE  authenticate and encrypt the link with the key in this file (create one \
-         with tcpmon-manager keygen --agent); repeat for each manager",
+         with tcpmon-manager keygen --agent); may be repeated, once for each manager",
         "--name NAME  name of this agent; with a key, managers use the name in the key (default: \
          the host name)",
         "--data DIR  directory for the configuration and results (default: the \

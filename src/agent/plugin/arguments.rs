@@ -24,7 +24,7 @@ pub const PROGRAM: Program = Program {
         "-c, --critical SECONDS  critical if the probe takes longer than this",
         "-t, --timeout SECONDS  give up and report critical after this long (default: 10)",
         r"-s, --send TEXT  send this after connecting; \r \n \t \\ and \xHH are escape sequences",
-        "-e, --expect TEXT  expect this text in the response; if repeated, any one must match",
+        "-e, --expect TEXT  expect this text in the response; may be repeated, and then any one must match",
         "-A, --all  require all -e texts to match",
         r"-q, --quit TEXT  send this before closing, followed by \r\n",
         r"-E, --escape  do not append \r\n to a later -q",

@@ -208,7 +208,7 @@ pub(super) fn record_connect_outcome(
     };
     let reveals_limit = pool.schedule.record_connect(job, outcome, sample.tries, now);
     if let (true, Some(failure)) = (reveals_limit, &mut sample.failure) {
-        failure.text.push_str("; it may limit how often a host may connect");
+        failure.text.push_str("; the server may be rate limiting connections");
     }
 }
 
