@@ -92,17 +92,17 @@ impl Trust {
     /// Describes the result in a phrase that follows "the certificate", such as "is self-signed".
     pub fn about(self) -> &'static str {
         match self {
-            Trust::Trusted => "is signed by a trusted authority",
-            Trust::OldAuthority => "is signed by an authority whose own certificate has expired",
-            Trust::Constrained => "has a name that its authority may not sign",
-            Trust::OtherUse => "is not for servers",
-            Trust::NotAuthority => "is signed with a certificate that may not sign others",
-            Trust::Invalid => "breaks the rules for certificates (RFC 5280)",
+            Trust::Trusted => "is signed by a trusted CA",
+            Trust::OldAuthority => "is signed by a CA whose own certificate has expired",
+            Trust::Constrained => "violates the name constraints of its CA",
+            Trust::OtherUse => "is not valid for server authentication",
+            Trust::NotAuthority => "is signed by an issuer that is not a CA",
+            Trust::Invalid => "is invalid according to RFC 5280",
             Trust::Unsupported => "is signed in a way that tcpmon can't verify",
-            Trust::OtherKey => "is signed with another key than its authority's",
-            Trust::UnknownAuthority => "is signed by an authority that this host does not know",
+            Trust::OtherKey => "has a signature that does not match its issuer's key",
+            Trust::UnknownAuthority => "is signed by a CA that this host does not know",
             Trust::Incomplete => {
-                "can't be verified: an intermediate certificate is missing, or this host does not know the authority"
+                "can't be verified: an intermediate certificate is missing, or this host does not know the CA"
             }
             Trust::SelfSigned => "is self-signed",
             Trust::NoAuthorities => {

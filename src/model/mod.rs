@@ -64,8 +64,9 @@ impl FromStr for Name {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Name, String> {
-        let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-        if text.is_empty() || text.len() > NAME_LEN_MAX || !text.bytes().all(allowed) {
+        let has_valid_chars =
+ text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+        if text.is_empty() || text.len() > NAME_LEN_MAX || !has_valid_chars {
             return Err(format!(
                 "expected a name of 1 to {NAME_LEN_MAX} letters, digits, '.', '_' or '-'"
             ));

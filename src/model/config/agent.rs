@@ -61,7 +61,7 @@ pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec
             problems.report(&target.name, || refusal);
         }
         if !names.insert(&target.name) {
-            problems.report(&target.name, || "another target has this name already".to_string());
+            problems.report(&target.name, || "another target already has this name".to_string());
         }
     }
     if problems.is_empty() { Ok(targets) } else { Err(problems.listed(None)) }
@@ -71,9 +71,12 @@ pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec
 fn read_targets(config: &mut ParseContext<'_, '_>) -> Vec<Target> {
     let mut key_count = 0;
     config.value.each_member(|_| key_count += 1);
-    let (Some(list), 1) = (config.value.get("targets"), key_count) else {
-        config.problem("expected the key \"targets\", once");
-        return Vec::new();
+    let list = match config.value.get("targets") {
+        Some(list) if key_count == 1 => list,
+        _ => {
+            config.problem("expected \"targets\" as the only key");
+            return Vec::new();
+        }
     };
 
     let mut interner = SettingsInterner::default();

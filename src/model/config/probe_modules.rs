@@ -32,9 +32,9 @@ pub struct ProbeModule {
 impl Entry for ProbeModule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("what the module is called");
+        keys.means("the module's name");
         keys.name(&mut self.name);
-        keys.means("time limit of a probe; if the scraper's timeout is shorter, that counts");
+        keys.means("time limit of a probe; the scraper's timeout applies if it is shorter");
         keys.duration("timeout", &mut self.timeout, TIMEOUT_MIN..=MODULE_TIMEOUT_MAX);
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
@@ -98,7 +98,7 @@ mod tests {
             [
                 "1:39: modules[0].timeout: expected 10ms to 2m, found \"1h\"",
                 "2:1: modules[1]: \"name\" is missing",
-                "2:30: modules[1].script: it needs an open port, not \"want\": \"closed\"",
+                "2:30: modules[1].script: this key requires an open port, not \"want\": \"closed\"",
                 "2:39: unknown key \"more\"; the keys here are modules",
             ]
         );

@@ -174,7 +174,7 @@ impl<'v> Keys<'_, 'v> {
 
     /// Visits the `comment` key, which is preserved but has no effect.
     pub fn comment(&mut self, slot: &mut Option<String>) {
-        self.text::<String>("comment", slot, "a text in quotes");
+        self.text::<String>("comment", slot, "text in quotes");
     }
 
     pub fn name(&mut self, slot: &mut Name) {

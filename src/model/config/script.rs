@@ -16,6 +16,7 @@ use crate::model::script::{
 };
 
 const CERT_EXPECTED: &str = "\"warn\", \"required\" or \"trusted\"";
+const HOST_EXPECTED: &str = "a host name in quotes";
 
 /// What a probe does after connecting, as written in a fleet or modules file.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -39,74 +40,75 @@ pub enum Begin {
 
 impl Exchange {
     pub fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let write = |begin: &Begin| match begin {
-            Begin::AtOnce => "true".to_string(),
-            Begin::StartTls => quote("starttls"),
-        };
         keys.means("start with TLS, or upgrade with STARTTLS");
-        keys.key("tls", &mut self.tls, read_tls, write);
+        keys.key("tls", &mut self.tls, read_tls, write_tls);
         keys.means("the host name for TLS and HTTP; by default the one in `address`");
-        keys.checked("server_name", &mut self.server_name, "a host's name in quotes", |name| {
-            let expected = || "expected a host's name such as \"www.example.org\"".to_string();
-            is_host(name).then(|| name.to_string()).ok_or_else(expected)
-        });
-        keys.means("what a bad certificate does: warn, or fail the probe; `trusted` also verifies who signed it");
+        keys.checked("server_name", &mut self.server_name, HOST_EXPECTED, check_server_name);
+        keys.means("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
         keys.means("the reply to expect: a preset, or a list of steps");
         keys.key("script", &mut self.script, read_fleet_script, FleetScript::json);
     }
 
+    /// Reports TLS settings that contradict each other or the script.
     pub fn check(&self, object: &mut ParseContext<'_, '_>) {
-        if self.begins().is_none() {
+        if self.tls_mode().is_none() {
             for key in ["server_name", "cert"] {
-                object.problem_of(key, "it is for TLS; add \"tls\": true");
+                object.problem_of(key, "this key requires TLS; add \"tls\": true");
             }
         }
-        let begins_tls = |steps: &[Draft]| steps.iter().any(|step| step.tls.is_some());
-        let script_starts_tls =
-            matches!(&self.script, Some(FleetScript::Steps(s)) if begins_tls(s));
+
+        let script_starts_tls = match &self.script {
+            Some(FleetScript::Steps(steps)) => steps.iter().any(|step| step.tls.is_some()),
+            _ => false,
+        };
         if self.tls.is_some() && script_starts_tls {
-            object.problem_of("tls", "the script begins TLS itself; remove one of the two");
+            object.problem_of("tls", "the script also starts TLS; remove one of the two");
         }
 
         let can_upgrade =
             matches!(&self.script, Some(FleetScript::Preset(preset)) if supports_starttls(preset));
         if self.tls == Some(Begin::StartTls) && !can_upgrade && !script_starts_tls {
-            let can = NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name)));
-            let can = can.collect::<Vec<_>>().join(", ");
-            object.problem_of("tls", &format!("\"starttls\" goes with a preset that can: {can}"));
+            let presets: Vec<&str> =
+                NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name))).collect();
+            let message = format!("\"starttls\" requires one of these presets: {}", presets.join(", "));
+            object.problem_of("tls", &message);
         }
     }
 
     /// Returns the effective TLS mode. The `https` preset implies TLS.
-    fn begins(&self) -> Option<Begin> {
-        let is_https = matches!(&self.script, Some(FleetScript::Preset(p)) if p.name == "https");
-        self.tls.or(is_https.then_some(Begin::AtOnce))
+    fn tls_mode(&self) -> Option<Begin> {
+        match (self.tls, &self.script) {
+            (None, Some(FleetScript::Preset(preset))) if preset.name == "https" => Some(Begin::AtOnce),
+            _ => self.tls,
+        }
     }
 
     /// Expands the preset and the TLS settings into explicit steps for a target at `address`.
     pub fn expand(&self, address: &HostPort) -> Script {
-        // Certificates rarely list IP addresses, so the name is not checked for a literal address.
-        let by_name = address.literal().is_none().then(|| address.host.to_string());
-        let tls = StartTls {
-            host: self.server_name.clone().or(by_name).unwrap_or_default(),
-            cert: self.cert,
+        let host = match &self.server_name {
+            Some(name) => name.clone(),
+            // Certificates rarely list IP addresses, so the name is not checked for a literal one.
+            None if address.literal().is_some() => String::new(),
+            None => address.host.to_string(),
         };
+        let tls = StartTls { host, cert: self.cert };
+
         let mut steps = match &self.script {
             None => Vec::new(),
             Some(FleetScript::Steps(steps)) => steps.iter().filter_map(Draft::step).collect(),
             Some(FleetScript::Preset(preset)) => {
                 let host = self.server_name.as_deref().map_or(address.host.clone(), Host::from);
-                let named = HostPort { host, port: address.port };
+                let server = HostPort { host, port: address.port };
                 match self.tls {
                     Some(Begin::StartTls) => {
-                        preset.starttls(&named, tls.clone()).unwrap_or_default()
+                        preset.starttls(&server, tls.clone()).unwrap_or_default()
                     }
-                    _ => preset.steps(&named),
+                    _ => preset.steps(&server),
                 }
             }
         };
-        if self.begins() == Some(Begin::AtOnce) {
+        if self.tls_mode() == Some(Begin::AtOnce) {
             steps.insert(0, Step::Tls(tls));
         }
         Script { steps }
@@ -119,7 +121,8 @@ fn supports_starttls(preset: &Preset) -> bool {
 
 fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<Begin> {
     match (cx.value.bool(), cx.value.str().as_deref()) {
-        (Some(is_on), _) => is_on.then_some(Begin::AtOnce),
+        (Some(true), _) => Some(Begin::AtOnce),
+        (Some(false), _) => None,
         (_, Some("starttls")) => Some(Begin::StartTls),
         _ => {
             cx.unexpected("expected true or \"starttls\"");
@@ -128,6 +131,21 @@ fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<Begin> {
     }
 }
 
+fn write_tls(begin: &Begin) -> String {
+    match begin {
+        Begin::AtOnce => "true".to_string(),
+        Begin::StartTls => quote("starttls"),
+    }
+}
+
+fn check_server_name(name: &str) -> Result<String, String> {
+    if !is_host(name) {
+        return Err("expected a host name such as \"www.example.org\"".to_string());
+    }
+    Ok(name.to_string())
+}
+
+/// The value of the `script` key: explicit steps or a preset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FleetScript {
     Steps(Vec<Draft>),
@@ -135,6 +153,7 @@ pub enum FleetScript {
 }
 
 impl FleetScript {
+    /// Serializes the script. A preset without parameters is written as just its name.
     pub fn json(&self) -> String {
         match self {
             FleetScript::Steps(steps) => compact(steps.iter().cloned()),
@@ -150,59 +169,70 @@ impl FleetScript {
 impl Entry for Preset {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["preset"]);
-        let read =
-            |cx: &mut ParseContext<'_, '_>| cx.string("a preset's name in quotes", preset_name);
-        keys.key("preset", &mut self.name, read, |name| quote(name));
+        keys.key(
+            "preset",
+            &mut self.name,
+            |cx| cx.string("a preset name in quotes", parse_preset_name),
+            |name| quote(name),
+        );
         keys.checked("path", &mut self.path, "a path in quotes", path);
         keys.number("status", &mut self.status, 100..=599);
-        keys.checked("body", &mut self.body, "a text in quotes", body);
-        keys.checked("user", &mut self.user, "a user's name in quotes", user);
+        keys.checked("body", &mut self.body, "text in quotes", check_body);
+        keys.checked("user", &mut self.user, "a user name in quotes", check_user);
         keys.comment(&mut self.comment);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if !self.is_http() {
             for key in ["path", "status", "body"] {
-                object.problem_of(key, "it is for the presets \"http\" and \"https\"");
+                object.problem_of(key, "this key only applies to the presets \"http\" and \"https\"");
             }
         }
         if !matches!(self.name, "mysql" | "postgres") {
-            object.problem_of("user", "it is for the presets \"mysql\" and \"postgres\"");
+            object.problem_of("user", "this key only applies to the presets \"mysql\" and \"postgres\"");
         }
     }
 }
 
-fn preset_name(text: &str) -> Result<&'static str, String> {
-    let known = NAMES.into_iter().find(|name| *name == text);
-    known.ok_or_else(|| match nearest(text, NAMES.into_iter()) {
-        Some(near) => format!("expected a preset such as \"{near}\""),
-        None => format!("expected a preset ({})", NAMES.join(", ")),
-    })
+fn parse_preset_name(text: &str) -> Result<&'static str, String> {
+    if let Some(name) = NAMES.into_iter().find(|name| *name == text) {
+        return Ok(name);
+    }
+    match nearest(text, NAMES.into_iter()) {
+        Some(similar) => Err(format!("expected a preset such as \"{similar}\"")),
+        None => Err(format!("expected a preset ({})", NAMES.join(", "))),
+    }
 }
 
 /// Validates a database user name. The limit of 80 comes from MariaDB.
-fn user(text: &str) -> Result<String, String> {
-    let fits = (1..=80).contains(&text.len()) && !text.contains(char::is_control);
-    fits.then(|| text.to_string()).ok_or_else(|| "expected a name of 1 to 80 bytes".to_string())
+fn check_user(text: &str) -> Result<String, String> {
+    if !(1..=80).contains(&text.len()) || text.contains(char::is_control) {
+        return Err("expected a name of 1 to 80 bytes".to_string());
+    }
+    Ok(text.to_string())
 }
 
 /// Validates the path of an HTTP request.
 pub fn path(text: &str) -> Result<String, String> {
-    let fits = text.starts_with('/')
+    let is_valid = text.starts_with('/')
         && text.len() <= TEXT_BYTES_MAX / 2
-        && text.bytes().all(|b| b.is_ascii_graphic());
-    let expected = || "expected a path such as \"/health\", without spaces".to_string();
-    fits.then(|| text.to_string()).ok_or_else(expected)
+        && text.bytes().all(|byte| byte.is_ascii_graphic());
+    if !is_valid {
+        return Err("expected a path such as \"/health\", without spaces".to_string());
+    }
+    Ok(text.to_string())
 }
 
-fn body(text: &str) -> Result<String, String> {
-    bounded(text.as_bytes().to_vec()).map(|_| text.to_string())
+fn check_body(text: &str) -> Result<String, String> {
+    check_length(text.as_bytes())?;
+    Ok(text.to_string())
 }
 
-fn bounded(bytes: Vec<u8>) -> Result<Vec<u8>, String> {
-    let fits = (1..=TEXT_BYTES_MAX).contains(&bytes.len());
-    let expected = || format!("expected 1 to {TEXT_BYTES_MAX} bytes");
-    fits.then_some(bytes).ok_or_else(expected)
+fn check_length(bytes: &[u8]) -> Result<(), String> {
+    if !(1..=TEXT_BYTES_MAX).contains(&bytes.len()) {
+        return Err(format!("expected 1 to {TEXT_BYTES_MAX} bytes"));
+    }
+    Ok(())
 }
 
 fn read_fleet_script(cx: &mut ParseContext<'_, '_>) -> Option<FleetScript> {
@@ -212,7 +242,7 @@ fn read_fleet_script(cx: &mut ParseContext<'_, '_>) -> Option<FleetScript> {
     if cx.value.kind() == Kind::Object {
         return Some(FleetScript::Preset(cx.entry::<Preset>().into()));
     }
-    let name = cx.string("a list of steps, or a preset's name in quotes", preset_name)?;
+    let name = cx.string("a list of steps, or a preset name in quotes", parse_preset_name)?;
     Some(FleetScript::Preset(Preset::new(name).into()))
 }
 
@@ -230,17 +260,16 @@ pub struct Draft {
 
 impl Entry for Draft {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let read = |cx: &mut ParseContext<'_, '_>| cx.string("a text in quotes", text);
-        keys.means("the text to send; no line end is added");
-        keys.key("send", &mut self.send, read, |bytes| quote(&escape(bytes)));
+        keys.means("the text to send; no line ending is added");
+        keys.key("send", &mut self.send, read_text, |bytes| quote(&escape(bytes)));
         keys.means("one of these texts must arrive after the last `send`");
-        texts(keys, "expect", &mut self.expect);
-        keys.means("the same, but the reply must begin with it");
-        texts(keys, "expect_start", &mut self.expect_start);
-        keys.means("with `expect`: the probe fails at once if a line begins with this");
-        texts(keys, "reject", &mut self.reject);
+        visit_patterns(keys, "expect", &mut self.expect);
+        keys.means("like `expect`, but the reply must start with the text");
+        visit_patterns(keys, "expect_start", &mut self.expect_start);
+        keys.means("with `expect`: the probe fails immediately if a line starts with this text");
+        visit_patterns(keys, "reject", &mut self.reject);
         keys.means("start TLS here, for this host name; `\"\"` accepts any");
-        keys.checked("tls", &mut self.tls, "a host's name in quotes", host_or_none);
+        keys.checked("tls", &mut self.tls, HOST_EXPECTED, check_optional_host);
         keys.means("with `tls`: as in a target");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
         keys.comment(&mut self.comment);
@@ -248,7 +277,7 @@ impl Entry for Draft {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.step().is_none() {
-            object.problem("a step sends, expects, or begins TLS: one of the three");
+            object.problem("a step must do exactly one thing: send, expect or start TLS");
         }
     }
 }
@@ -256,55 +285,87 @@ impl Entry for Draft {
 impl Draft {
     /// Converts to a [`Step`], or returns `None` unless the keys describe exactly one action.
     fn step(&self) -> Option<Step> {
-        let Draft { send, expect: anywhere, expect_start: start, reject, tls, cert, .. } =
-            self.clone();
-        match (send, tls, anywhere.is_empty() && start.is_empty()) {
-            (Some(bytes), None, true) => Some(Step::Send(bytes)),
-            (None, Some(host), true) => Some(Step::Tls(StartTls { host, cert })),
-            (None, None, false) => Some(Step::Expect(Expect { anywhere, start, reject })),
+        let expects = !self.expect.is_empty() || !self.expect_start.is_empty();
+        match (&self.send, &self.tls, expects) {
+            (Some(bytes), None, false) => Some(Step::Send(bytes.clone())),
+            (None, Some(host), false) => {
+                Some(Step::Tls(StartTls { host: host.clone(), cert: self.cert }))
+            }
+            (None, None, true) => Some(Step::Expect(Expect {
+                anywhere: self.expect.clone(),
+                start: self.expect_start.clone(),
+                reject: self.reject.clone(),
+            })),
             _ => None,
+        }
+    }
+
+    fn from_step(step: &Step) -> Draft {
+        match step.clone() {
+            Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },
+            Step::Tls(StartTls { host, cert }) => Draft { tls: Some(host), cert, ..Draft::default() },
+            Step::Expect(Expect { anywhere, start, reject }) => {
+                Draft { expect: anywhere, expect_start: start, reject, ..Draft::default() }
+            }
         }
     }
 }
 
 /// Visits a key whose value is either one string or a list of strings.
-fn texts(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
-    let read = |cx: &mut ParseContext<'_, '_>| {
-        if cx.value.kind() == Kind::Array {
-            return cx.list(PATTERNS_MAX, |cx| cx.string("a text in quotes", text));
-        }
-        cx.string("a text in quotes, or a list of them", text).map(|text| vec![text])
-    };
-    keys.key(name, slot, read, |texts| {
-        let texts: Vec<String> = texts.iter().map(|text| quote(&escape(text))).collect();
-        if texts.len() == 1 { texts.concat() } else { format!("[{}]", texts.join(",")) }
-    });
+fn visit_patterns(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Vec<u8>>) {
+    keys.key(name, slot, read_patterns, |patterns| write_patterns(patterns));
+}
+
+fn read_patterns(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Vec<u8>>> {
+    if cx.value.kind() == Kind::Array {
+        return cx.list(PATTERNS_MAX, read_text);
+    }
+    let pattern = cx.string("text in quotes, or a list of texts", parse_text)?;
+    Some(vec![pattern])
+}
+
+fn write_patterns(patterns: &[Vec<u8>]) -> String {
+    let quoted: Vec<String> = patterns.iter().map(|pattern| quote(&escape(pattern))).collect();
+    if quoted.len() == 1 { quoted.concat() } else { format!("[{}]", quoted.join(",")) }
 }
 
 /// Validates a TLS server name. An empty name accepts a certificate for any host.
-fn host_or_none(name: &str) -> Result<String, String> {
-    let expected = || "expected a host's name, or nothing between the quotes".to_string();
-    (name.is_empty() || is_host(name)).then(|| name.to_string()).ok_or_else(expected)
+fn check_optional_host(name: &str) -> Result<String, String> {
+    if !name.is_empty() && !is_host(name) {
+        return Err("expected a host name or an empty string".to_string());
+    }
+    Ok(name.to_string())
 }
 
-fn text(text: &str) -> Result<Vec<u8>, String> {
-    bounded(unescape(text)?)
+fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
+    cx.string("text in quotes", parse_text)
 }
 
+/// Decodes the escapes in a text to send or expect, and checks its length.
+fn parse_text(text: &str) -> Result<Vec<u8>, String> {
+    let bytes = unescape(text)?;
+    check_length(&bytes)?;
+    Ok(bytes)
+}
+
+/// Reads a script in the form that agents receive: a list of steps.
 pub fn read_script(cx: &mut ParseContext<'_, '_>) -> Option<Script> {
-    Some(Script { steps: read_steps(cx)?.iter().filter_map(Draft::step).collect() })
+    let drafts = read_steps(cx)?;
+    Some(Script { steps: drafts.iter().filter_map(Draft::step).collect() })
 }
 
 fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
+    let mut tls_steps = 0;
     // The limit allows one extra step for starting TLS.
-    let mut begins = 0;
     let steps = cx.list(STEPS_MAX + 1, |cx| {
         let step: Draft = cx.entry();
-        begins += usize::from(step.tls.is_some());
+        if step.tls.is_some() {
+            tls_steps += 1;
+        }
         Some(step)
     })?;
-    if begins > 1 {
-        cx.problem("TLS begins twice");
+    if tls_steps > 1 {
+        cx.problem("the script starts TLS twice");
     }
     Some(steps)
 }
@@ -313,7 +374,7 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
     keys.means("the IP version to connect with");
     keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");
-    keys.means("what the port has to do: accept connections, refuse them, or not accept any");
+    keys.means("the expected behaviour of the port: accept connections, refuse them, or not accept any");
     keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
 }
 
@@ -330,19 +391,12 @@ pub fn check_port(
     }
     if want != Want::Open {
         for key in ["tls", "script"] {
-            object.problem_of(key, &format!("it needs an open port, not \"want\": \"{want}\""));
+            object.problem_of(key, &format!("this key requires an open port, not \"want\": \"{want}\""));
         }
     }
 }
 
 /// Serializes a script as a JSON list of steps, which parses back to an equal script.
 pub fn script_json(script: &Script) -> String {
-    let draft = |step: &Step| match step.clone() {
-        Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },
-        Step::Tls(StartTls { host, cert }) => Draft { tls: Some(host), cert, ..Draft::default() },
-        Step::Expect(Expect { anywhere, start, reject }) => {
-            Draft { expect: anywhere, expect_start: start, reject, ..Draft::default() }
-        }
-    };
-    compact(script.steps.iter().map(draft))
+    compact(script.steps.iter().map(Draft::from_step))
 }

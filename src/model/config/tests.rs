@@ -308,8 +308,8 @@ fn an_agent_rejects_an_invalid_configuration() {
     let cases = [
         (r#"{"targets":["#.to_string(), "1:13: not valid JSON: unexpected end"),
         (r#"{"targets":{}}"#.to_string(), "1:12: targets: expected a list, found an object"),
-        ("{}".to_string(), "1:1: expected the key \"targets\", once"),
-        (format!(r#"{{"targets":[{good},{good}]}}"#), "a: another target has this name already"),
+        ("{}".to_string(), "1:1: expected \"targets\" as the only key"),
+        (format!(r#"{{"targets":[{good},{good}]}}"#), "a: another target already has this name"),
         (with("h:1", "10.0.0.7:1"), "a: 10.0.0.7 is within --deny 10.0.0.0/24"),
         (with("1000", "99"), "1:55: targets[0].interval_ms: expected 100ms to 7d, found 99"),
         (
@@ -346,7 +346,7 @@ fn only_the_first_problems_are_listed_and_the_others_counted() {
         (
             parse_fleet(format!(r#"{{"targets": [{names}]}}"#).as_bytes(), KeyRule::Waived)
                 .unwrap_err(),
-            "1:25: targets[1].name: targets[0] has \"web\" already",
+            "1:25: targets[1].name: \"web\" is already used by targets[0]",
             "problems that are not listed: 80",
         ),
     ] {

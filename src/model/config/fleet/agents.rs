@@ -73,7 +73,7 @@ impl FleetAgent {
 impl Entry for FleetAgent {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("what the agent is called");
+        keys.means("the agent's name");
         keys.name(&mut self.name);
 
         // The `contact` field is spread over two keys.
@@ -81,10 +81,10 @@ impl Entry for FleetAgent {
             Contact::Dial(address) => Some(address.clone()),
             Contact::DialsIn | Contact::BuiltIn => None,
         };
-        keys.means("where the manager connects to it");
+        keys.means("the address that the manager connects to");
         keys.address(&mut address);
         let mut dials_in = (self.contact == Contact::DialsIn).then_some(true);
-        keys.means("the agent connects to the manager; instead of `address`");
+        keys.means("whether the agent connects to the manager; replaces `address`");
         keys.flag("dials_in", &mut dials_in);
         self.contact = match (address, dials_in) {
             (Some(address), _) => Contact::Dial(address),
@@ -92,9 +92,9 @@ impl Entry for FleetAgent {
             _ => Contact::BuiltIn,
         };
 
-        keys.means("the file with the key of the link; an agent that was invited needs none");
+        keys.means("the file that contains the link's key; not needed for an invited agent");
         keys.path("key_file", &mut self.key_file);
-        keys.means("targets that always answer; while all are down, its uplink counts as down");
+        keys.means("targets that should always respond; while all are down, the agent's uplink is considered down");
         keys.texts("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         keys.comment(&mut self.comment);
     }
@@ -106,7 +106,7 @@ impl Entry for FleetAgent {
         }
         let dials_in = object.value.get("dials_in").and_then(|value| value.bool()) == Some(true);
         if object.value.get("address").is_some() == dials_in {
-            object.problem("an agent has either an \"address\", or \"dials_in\": true");
+            object.problem("an agent needs either an \"address\" or \"dials_in\": true");
         }
     }
 }

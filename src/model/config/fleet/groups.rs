@@ -27,11 +27,11 @@ pub struct FleetGroup {
 impl Entry for FleetGroup {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("what its targets have as their `group`");
+        keys.means("the name that targets refer to in `group`");
         keys.name(&mut self.name);
-        keys.means("the agents that belong to it, and probe its targets");
+        keys.means("the agents that belong to the group and probe its targets");
         keys.texts("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
-        keys.means("a private file with the token for a status page of this group alone");
+        keys.means("a private file with a token that shows only this group's status page");
         keys.path("token_file", &mut self.token_file);
         keys.comment(&mut self.comment);
     }

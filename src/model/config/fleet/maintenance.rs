@@ -34,22 +34,22 @@ impl Entry for Maintenance {
             from = Some(self.span.from);
             until = Some(self.span.until);
         }
-        keys.means("when to mute, every week; also `\"Mon-Fri 22:00-06:00\"`");
+        keys.means("a weekly window; a range of days also works: `\"Mon-Fri 22:00-06:00\"`");
         keys.text::<Weekly>(
             "weekly",
             &mut self.weekly,
             "days and times such as \"Sun 02:00-04:00\"",
         );
-        keys.means("whose times these are; by default UTC");
+        keys.means("the time zone of the window; by default UTC");
         let expected = "a time zone such as \"Europe/Berlin\"";
         keys.checked("zone", &mut self.zone, expected, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::of_rule);
 
         // An invalid zone still makes the times local, which avoids misleading follow-up errors.
         let is_local = self.zone.is_some() || keys.given("zone").is_some();
-        keys.means("the beginning of a single window, instead of `weekly`");
+        keys.means("the start of a one-off window, instead of `weekly`");
         keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
-        keys.means("the end of that window");
+        keys.means("the end of a one-off window");
         keys.key("to", &mut until, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
         if let (None, Some(from), Some(until)) = (self.weekly, from, until) {
             self.span = Span { from, until };
@@ -84,7 +84,7 @@ fn read_time(cx: &mut ParseContext<'_, '_>, is_local: bool) -> Option<Wall> {
         // A date without a time of day takes no suffix.
         let suffix = if text.len() > "YYYY-MM-DD".len() { "Z" } else { "" };
         parse_utc(&format!("{text}{suffix}"))
-            .map_err(|_| "expected a time in the zone such as \"2026-12-01T22:00\"".to_string())
+            .map_err(|_| "expected a local time such as \"2026-12-01T22:00\"".to_string())
     })
 }
 

@@ -86,19 +86,19 @@ impl Entry for Fleet {
         keys.always(&["targets"]);
         keys.comment(&mut self.comment);
         self.visit_agent_keys(keys);
-        keys.means("settings for all targets and agents without their own");
+        keys.means("default settings for targets and agents");
         keys.object("defaults", &mut self.defaults);
-        keys.means("what belongs together: the agents of groups of targets");
+        keys.means("groups of targets, and the agents that probe them");
         keys.entries("groups", &mut self.groups, AGENTS_MAX);
-        keys.means("what to probe. Short: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
+        keys.means("what to probe. Shorthand: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
         keys.entries("targets", &mut self.targets, TARGETS_MAX);
-        keys.means("when targets are muted");
+        keys.means("windows in which targets are muted");
         keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
-        keys.means("who is notified");
+        keys.means("the receivers of alerts");
         keys.entries("alerts", &mut self.alerts, ALERTS_MAX);
-        keys.means("time-series databases that get every result");
+        keys.means("time-series databases that receive every result");
         keys.entries("export", &mut self.export, EXPORTS_MAX);
-        keys.means("the title of the status page, and what it hides");
+        keys.means("the title of the status page, and the targets that it hides");
         keys.object("page", &mut self.page);
     }
 }
@@ -181,7 +181,7 @@ impl Fleet {
         let orphans = self.probed_only_by(name);
         if !orphans.is_empty() {
             let orphans = orphans.join(", ");
-            return Err(format!("only {name} probes {orphans}: change \"agents\" there first"));
+            return Err(format!("only {name} probes {orphans}: change their \"agents\" first"));
         }
 
         for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {

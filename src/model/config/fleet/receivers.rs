@@ -37,11 +37,11 @@ impl Default for AlertRule {
 impl Entry for AlertRule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("what the receiver is called");
+        keys.means("the receiver's name");
         keys.name(&mut self.name);
-        keys.means("which events it gets");
+        keys.means("the events to send");
         keys.texts("on", &mut self.on, On::ALL.len(), "an event in quotes");
-        keys.means("which targets it is notified of: names or patterns");
+        keys.means("the targets to alert on: names or patterns");
         keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
         // The `way` field is spread over four keys.
@@ -55,13 +55,13 @@ impl Entry for AlertRule {
             Way::WebhookFile { file, .. } => webhook_file = Some(file),
         }
         keys.means("the program to run, and its arguments");
-        keys.texts::<String>("run", &mut run, RUN_ARGS_MAX, "a text in quotes");
+        keys.texts::<String>("run", &mut run, RUN_ARGS_MAX, "text in quotes");
         keys.means("the URL to post messages to, instead of `run`");
         keys.url("webhook", &mut webhook);
-        keys.means("a private file with that URL");
+        keys.means("a private file that contains the URL, instead of `webhook`");
         keys.path("webhook_file", &mut webhook_file);
-        keys.means("what a webhook gets: see Webhooks below");
-        keys.text("body", &mut body, "a form or a template in quotes");
+        keys.means("the format of a webhook's body: see Webhooks below");
+        keys.text("body", &mut body, "a format or a template in quotes");
         self.way = match (webhook, webhook_file) {
             (Some(url), _) => Way::Webhook { url, body },
             (None, Some(file)) => Way::WebhookFile { file, body },
@@ -72,7 +72,7 @@ impl Entry for AlertRule {
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
         keys.means("time between reminders while a problem lasts, and between `alive` messages");
         keys.duration("repeat", &mut self.repeat, REPEAT);
-        keys.means("changes within this time are one message; shorter outages are not reported");
+        keys.means("time to collect changes into one message; shorter outages are not reported");
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
         keys.comment(&mut self.comment);
     }
@@ -80,7 +80,7 @@ impl Entry for AlertRule {
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         let ways = ["run", "webhook", "webhook_file"];
         if ways.iter().filter(|way| object.value.get(way).is_some()).count() != 1 {
-            object.problem("an alert has one of \"run\", \"webhook\" and \"webhook_file\"");
+            object.problem("an alert needs exactly one of \"run\", \"webhook\" and \"webhook_file\"");
         }
         if let Way::Webhook { url, body } = &self.way {
             if let Err(message) = body.check(url) {
@@ -90,10 +90,10 @@ impl Entry for AlertRule {
 
         let opens_incidents = self.on.contains(&On::Down) || self.on.contains(&On::Slow);
         if opens_incidents && !self.on.contains(&On::Up) && self.has_incidents() {
-            object.problem_of("on", "\"up\" is missing: it closes the incidents that others open");
+            object.problem_of("on", "\"up\" is missing: without it, incidents are never closed");
         }
         if self.on.contains(&On::Alive) && self.reminder().is_none() {
-            object.problem_of("on", "\"alive\" needs \"repeat\": how often to send it");
+            object.problem_of("on", "\"alive\" requires \"repeat\", which sets how often it is sent");
         }
         if self.on.contains(&On::Alive) && self.form() == Some(&Form::PagerDuty) {
             object.problem_of("on", "\"alive\" would open an incident that never ends");
@@ -142,11 +142,11 @@ impl Default for ExportRule {
 impl Entry for ExportRule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name", "influx"]);
-        keys.means("what the export is called");
+        keys.means("the export's name");
         keys.name(&mut self.name);
-        keys.means("the URL that takes InfluxDB's line protocol");
+        keys.means("a URL that accepts the InfluxDB line protocol");
         keys.url("influx", &mut self.url);
-        keys.means("a file with the receiver's token");
+        keys.means("a file that contains the database's token");
         keys.path("token_file", &mut self.token_file);
         keys.means("the targets to export: names or patterns");
         keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);

@@ -32,29 +32,29 @@ pub struct Settings {
 impl Settings {
     /// Visits the keys that control how a target is probed.
     pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("time from one probe to the next");
+        keys.means("time between probes");
         keys.duration("interval", &mut self.interval, INTERVAL);
-        keys.means("time limit of a probe with all its tries; at most the interval");
+        keys.means("time limit of a probe, including retries; at most the interval");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
-        keys.means("further tries within a probe");
+        keys.means("additional attempts within a probe");
         keys.number("retries", &mut self.retries, RETRIES);
     }
 
     /// Visits the keys that control how results determine a target's state.
     pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("an answer that takes longer is slow");
+        keys.means("the latency above which a response is slow");
         keys.duration("slow", &mut self.slow, SLOW);
-        keys.means("packet loss that makes a target slow: in so many percent of connections");
+        keys.means("packet loss that makes a target slow: a percentage of connections");
         keys.number("loss", &mut self.loss, 1..=100);
-        keys.means("failures in a row until a target is down");
+        keys.means("consecutive failures before a target is down");
         keys.number("down_after", &mut self.down_after, RESULTS);
-        keys.means("answers in a row until it is up again");
+        keys.means("consecutive successes before it is up again");
         keys.number("up_after", &mut self.up_after, RESULTS);
-        keys.means("the interval after a changed result; by default a quarter of `interval`");
+        keys.means("the interval while confirming a state change; by default a quarter of `interval`");
         keys.duration("retry_interval", &mut self.retry_interval, INTERVAL);
-        keys.means("how many agents must see it down. Agents without results do not count");
+        keys.means("how many agents must see the target down; agents without results do not count");
         keys.key("down_when", &mut self.down_when, read_down_when, write_down_when);
-        keys.means("days of notice before a certificate ends; usually at most a quarter of its life; `0`: none");
+        keys.means("days of warning before a certificate expires; by default at most a quarter of its lifetime; `0` disables it");
         keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
     }
 
@@ -87,7 +87,7 @@ impl Entry for Defaults {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         self.settings.visit_probe_keys(keys);
         self.settings.visit_rule_keys(keys);
-        keys.means("the key file of agents that name none");
+        keys.means("the key file for agents without their own");
         keys.path("key_file", &mut self.key_file);
         keys.comment(&mut self.comment);
     }
@@ -110,12 +110,12 @@ pub struct PageSettings {
 
 impl Entry for PageSettings {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        let expected = "a text in quotes";
+        let expected = "text in quotes";
         keys.means("the page's title");
         keys.checked("title", &mut self.title, expected, |text| {
             check_single_line(text, TITLE_LEN_MAX)
         });
-        keys.means("a line below it");
+        keys.means("a line of text below the title");
         keys.checked("note", &mut self.note, expected, |text| {
             check_single_line(text, NOTE_LEN_MAX)
         });

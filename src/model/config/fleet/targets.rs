@@ -46,23 +46,23 @@ impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name", "address"]);
         let name = "a name in quotes";
-        keys.means("what the target is called");
+        keys.means("the target's name");
         keys.name(&mut self.name);
-        keys.means("what to connect to. If a name has several addresses, one must answer");
+        keys.means("the host and port. If the host has several addresses, one of them must respond");
         keys.address(&mut self.address);
         self.settings.visit_probe_keys(keys);
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
         self.settings.visit_rule_keys(keys);
-        keys.means("the agents that probe it; by default those of its group, else all");
+        keys.means("the agents that probe it; by default its group's agents, or else all agents");
         keys.texts("agents", &mut self.agents, AGENTS_MAX, name);
         keys.means("targets that this one is reached through");
         keys.texts("depends_on", &mut self.depends_on, NAMES_MAX, name);
-        keys.means("what it belongs to: see `groups`");
+        keys.means("the group that it belongs to: see `groups`");
         keys.text::<Name>("group", &mut self.group, name);
         keys.means("labels in reports and on the page");
         keys.texts("tags", &mut self.tags, NAMES_MAX, name);
-        keys.means("its name before, if its address changes, too: its history goes on");
+        keys.means("the previous name; keeps the history when both name and address change");
         keys.text::<Name>("was", &mut self.was, name);
         keys.comment(&mut self.comment);
     }

@@ -27,7 +27,7 @@ pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
 
     let defaults = &fleet.defaults.settings;
     if defaults.timeout > Some(defaults.interval.unwrap_or(INTERVAL_DEFAULT)) {
-        problems.report("defaults.timeout", || "it is longer than the interval".into());
+        problems.report("defaults.timeout", || "the timeout is longer than the interval".into());
     }
 
     let target_index: TargetIndex =
@@ -44,7 +44,7 @@ fn check_unique<'n>(list: &str, names: impl Iterator<Item = &'n Name>, problems:
     for (index, name) in names.enumerate() {
         if let Some(previous) = seen.insert(name, index) {
             problems.report(format_args!("{list}[{index}].name"), || {
-                format!("{list}[{previous}] has \"{name}\" already")
+                format!("\"{name}\" is already used by {list}[{previous}]")
             });
         }
     }
@@ -58,7 +58,7 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
             if needs_key && fleet.key_file_of(agent).is_none() {
                 problems.report(format_args!("agents[{index}].address"), || {
                     format!(
-                        "{}: instead of this entry run tcpmon-manager invite {name}, or add \"key_file\" here or in \"defaults\"",
+                        "{}: remove this entry and run tcpmon-manager invite {name}, or add \"key_file\" here or in \"defaults\"",
                         key_needed(address)
                     )
                 });
@@ -102,7 +102,7 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         if let Some(DownWhen::AtLeast(quorum)) = target.settings.down_when {
             if quorum as usize > agent_count {
                 problems.report(format_args!("targets[{index}].down_when"), || {
-                    format!("expected at most {agent_count}, as many as probe it")
+                    format!("expected at most {agent_count}, the number of agents that probe this target")
                 });
             }
         }
@@ -116,7 +116,7 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         }
         if !is_bounded[index] {
             problems.report(format_args!("targets[{index}].depends_on"), || {
-                format!("it depends on itself, or on over {DEPENDS_MAX} targets in a row")
+                format!("the dependencies form a cycle, or a chain of more than {DEPENDS_MAX} targets")
             });
         }
     }
