@@ -9,6 +9,7 @@
 
 mod api;
 mod components;
+mod latency_chart;
 mod metrics;
 mod outages;
 mod page;
@@ -19,14 +20,15 @@ mod target_page;
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use self::page::Page;
-use self::public_names::{Ranked, ShownNames};
+use self::public_names::{DisplayNames, Position};
 use self::query::Query;
 use crate::base::error::{self, Error};
 use crate::manager::board::{AgentStatus, Event, Overall, RowStatus, Snapshot};
+use crate::manager::display::locations::{Class, class};
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::model::config::{Fleet, FleetTarget};
@@ -38,9 +40,12 @@ use crate::net::http::server::{self, Answer};
 use crate::sys::clock;
 use crate::sys::files::read_token;
 
-const FRESH: Duration = Duration::from_millis(500);
+/// How long a [`View`] is reused.
+const VIEW_LIFETIME: Duration = Duration::from_millis(500);
+/// Maximum number of pages cached per view.
 const PAGES_MAX: usize = 16;
 
+/// The state shared by all HTTP requests.
 struct Web {
     core: Arc<Core>,
     trends: Arc<Trends>,
@@ -51,19 +56,26 @@ struct Web {
     reading: Mutex<()>,
     /// Serializes requests that copy every row of the board.
     copying: Mutex<()>,
-    /// The most recently seen fleet, with its display names for the whole fleet and for each group.
-    names: Mutex<(Arc<Fleet>, NamesByGroup)>,
+    names: Mutex<NameCache>,
+}
+
+/// The display names for the most recently seen fleet.
+#[derive(Default)]
+struct NameCache {
+    fleet: Arc<Fleet>,
+    /// The key `None` stands for the whole fleet.
+    by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
 /// A snapshot of what one access level may see. A group's token gives the same level of detail as
 /// public access, restricted to the group's targets.
 struct View {
-    made: Mono,
+    created: Mono,
     now: Wall,
     grant: Grant,
-    names: Arc<ShownNames>,
+    names: Arc<DisplayNames>,
     /// The visible targets, sorted by display name.
-    targets: Vec<Listed>,
+    targets: Vec<ListedTarget>,
     agents: Vec<AgentStatus>,
     /// Oldest first.
     events: Vec<Arc<Event>>,
@@ -72,9 +84,17 @@ struct View {
     pages: Mutex<HashMap<Query, Arc<Page>>>,
 }
 
-/// A target's position in the fleet, and its overall state.
-type Listed = (Ranked, Overall);
-type NamesByGroup = HashMap<Option<Name>, Arc<ShownNames>>;
+/// A target in a [`View`].
+struct ListedTarget {
+    position: Position,
+    overall: Overall,
+}
+
+impl ListedTarget {
+    fn class(&self) -> Class {
+        class(&self.overall)
+    }
+}
 
 /// The result of a handler. The error is the HTTP error response.
 type Result<T = Reply> = std::result::Result<T, Reply>;
@@ -86,30 +106,39 @@ pub(in crate::manager) fn start(
 ) -> error::Result<SocketAddr> {
     let web = Arc::new(Web::new(core, Trends::start(core)?, Arc::clone(&access)));
     server::start(&access, 0, move |request| {
-        answer(&web, request).unwrap_or_else(|reply| page::dead_end(&web, request, reply).into())
+        answer(&web, request).unwrap_or_else(|reply| page::error_page(&web, request, reply).into())
     })
 }
 
 impl Web {
     fn new(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> Web {
-        let core = Arc::clone(core);
-        let started = core.now();
-        let (views, reading, copying, names) = Default::default();
-        Web { core, trends, access, started, views, reading, copying, names }
+        Web {
+            core: Arc::clone(core),
+            trends,
+            access,
+            started: core.now(),
+            views: Mutex::default(),
+            reading: Mutex::default(),
+            copying: Mutex::default(),
+            names: Mutex::default(),
+        }
     }
 
     /// Returns the display names for the current fleet, or for one of its groups.
-    fn names(&self, group: Option<&Name>) -> Arc<ShownNames> {
-        let mut names = self.names.lock().expect("names");
+    fn names(&self, group: Option<&Name>) -> Arc<DisplayNames> {
+        let mut cache = self.names.lock().expect("the name cache is not poisoned");
         let fleet = self.core.fleet();
-        if !Arc::ptr_eq(&names.0, &fleet) {
-            *names = (Arc::clone(&fleet), HashMap::new());
+        if !Arc::ptr_eq(&cache.fleet, &fleet) {
+            *cache = NameCache { fleet: Arc::clone(&fleet), by_group: HashMap::new() };
         }
-        let make = || match group {
-            Some(group) => ShownNames::of_group(&fleet, group),
-            None => ShownNames::new(fleet, self.access.is_public.then_some(&self.core.identity)),
-        };
-        Arc::clone(names.1.entry(group.cloned()).or_insert_with(|| Arc::new(make())))
+        let names = cache.by_group.entry(group.cloned()).or_insert_with(|| {
+            Arc::new(match group {
+                Some(group) => DisplayNames::for_group(&fleet, group),
+                None if self.access.is_public => DisplayNames::new(fleet, Some(&self.core.identity)),
+                None => DisplayNames::new(fleet, None),
+            })
+        });
+        Arc::clone(names)
     }
 
     /// Determines a request's access level. A group's token is accepted wherever the manager's
@@ -137,74 +166,100 @@ impl Web {
 
     /// Returns the view for an access level, reusing a cached one if it is fresh.
     fn view(&self, grant: &Grant) -> Arc<View> {
-        let mut views = self.views.lock().expect("views");
-        let made = clock::mono();
-        views.retain(|view| made.since(view.made) < FRESH);
+        let mut views = self.views.lock().expect("the view cache is not poisoned");
+        let now = clock::mono();
+        views.retain(|view| now.since(view.created) < VIEW_LIFETIME);
         if let Some(view) = views.iter().find(|view| view.grant == *grant) {
             return Arc::clone(view);
         }
-        let group = if let Grant::Group(group) = grant { Some(group) } else { None };
+        let view = Arc::new(self.build_view(grant, now));
+        views.push(Arc::clone(&view));
+        view
+    }
+
+    fn build_view(&self, grant: &Grant, created: Mono) -> View {
         let now = self.core.now();
-        let names = self.names(group);
-        let grant = grant.clone();
-        let trends = Arc::clone(&self.trends);
-        let is_public = grant != Grant::Everything;
-        let places = if is_public { &names.public } else { &names.everything };
+        let names = match grant {
+            Grant::Group(group) => self.names(Some(group)),
+            _ => self.names(None),
+        };
+        let is_public = *grant != Grant::Everything;
+        let positions = if is_public { &names.public_targets } else { &names.all_targets };
+
+        let target_names = positions.iter().map(|position| &names.fleet.targets[position.index].name);
         let board = self.core.board();
-        let states = board.states(places.iter().map(|of| &names.fleet.targets[of.0].name), now);
+        let states = board.states(target_names, now);
         let (agents, mut events) = board.around(now);
         drop(board);
+
         if is_public {
-            events = events.iter().filter_map(|event| names.publish(event)).collect();
+            events = events.iter().filter_map(|event| names.public_event(event)).collect();
         }
-        // Skip targets that aren't on the board, which can happen while the fleet is being
-        // replaced.
-        let targets = places.iter().zip(states).filter_map(|(place, state)| Some((*place, state?)));
-        let targets = targets.collect();
-        let pages = Mutex::default();
-        trends.settle(&self.core, now);
-        let view = View { made, now, grant, names, targets, agents, events, trends, pages };
-        views.push(Arc::new(view));
-        Arc::clone(&views[views.len() - 1])
+        let mut targets = Vec::new();
+        for (&position, state) in positions.iter().zip(states) {
+            // A target can be missing from the board while the fleet is being replaced.
+            if let Some(overall) = state {
+                targets.push(ListedTarget { position, overall });
+            }
+        }
+
+        self.trends.settle(&self.core, now);
+        View {
+            created,
+            now,
+            grant: grant.clone(),
+            names,
+            targets,
+            agents,
+            events,
+            trends: Arc::clone(&self.trends),
+            pages: Mutex::default(),
+        }
     }
 
     /// Returns the per-agent rows of `targets`, with the view's states and display names.
-    fn rows(&self, view: &View, targets: &[&Listed]) -> Vec<Vec<RowStatus>> {
+    fn agent_rows(&self, view: &View, targets: &[&ListedTarget]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
-        let rows = |listed: &&Listed| {
-            let rows = board.rows_of(&view.of(listed).name, listed.1, view.now).into_iter();
-            rows.map(|row| RowStatus { target: view.name(listed).clone(), ..row }).collect()
-        };
-        targets.iter().map(rows).collect()
+        let mut rows_by_target = Vec::new();
+        for target in targets {
+            let mut rows = board.rows_of(&view.config(target).name, target.overall, view.now);
+            for row in &mut rows {
+                row.target = view.display_name(target).clone();
+            }
+            rows_by_target.push(rows);
+        }
+        rows_by_target
     }
 
     /// Returns the named target's rows and configuration. Clients with full access may also use its
     /// public name.
-    fn target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
-        let own = view.names.own.get(name).filter(|_| !view.is_public());
-        let listed = view.target(own.map_or(name, Name::as_str)).ok_or_else(not_found)?;
-        Ok((self.rows(view, &[listed]).swap_remove(0), view.of(listed)))
+    fn find_target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
+        let name = if view.is_public() { name } else { view.names.resolve_pseudonym(name) };
+        let target = view.find(name).ok_or_else(not_found)?;
+        let rows = self.agent_rows(view, &[target]).swap_remove(0);
+        Ok((rows, view.config(target)))
     }
 
     /// Returns a snapshot of the whole board. Cached views are dropped, so that no later response
     /// shows older data.
-    fn whole(&self, view: &View) -> Snapshot {
-        let whole = self.core.snapshot(view.now);
-        self.views.lock().expect("views").clear();
-        whole
+    fn full_snapshot(&self, view: &View) -> Snapshot {
+        let snapshot = self.core.snapshot(view.now);
+        self.views.lock().expect("the view cache is not poisoned").clear();
+        snapshot
     }
 
+    /// Returns the page for a query, from the view's cache if possible.
     fn page(&self, view: &View, query: &Query) -> Result<Arc<Page>> {
-        let pages = || view.pages.lock().expect("pages");
-        if let Some(page) = pages().get(query) {
+        if let Some(page) = view.cached_pages().get(query) {
             return Ok(Arc::clone(page));
         }
         let page = Arc::new(match &query.target {
-            None => status_page::status(self, view, query),
-            Some(name) => target_page::target(self, view, query, name)?,
+            None => status_page::render(self, view, query),
+            Some(name) => target_page::render(self, view, query, name)?,
         });
-        if pages().len() < PAGES_MAX {
-            pages().insert(query.clone(), Arc::clone(&page));
+        let mut cache = view.cached_pages();
+        if cache.len() < PAGES_MAX {
+            cache.insert(query.clone(), Arc::clone(&page));
         }
         Ok(page)
     }
@@ -215,38 +270,50 @@ impl View {
         self.grant != Grant::Everything
     }
 
-    fn of(&self, (place, _): &Listed) -> &FleetTarget {
-        &self.names.fleet.targets[place.0]
+    fn cached_pages(&self) -> MutexGuard<'_, HashMap<Query, Arc<Page>>> {
+        self.pages.lock().expect("the page cache is not poisoned")
+    }
+
+    /// Returns a target's entry in the fleet file.
+    fn config(&self, target: &ListedTarget) -> &FleetTarget {
+        &self.names.fleet.targets[target.position.index]
     }
 
     /// Returns a target's display name in this view.
-    fn name(&self, listed: &Listed) -> &Name {
-        let own = &self.of(listed).name;
-        self.names.shown.get(own).filter(|_| self.is_public()).unwrap_or(own)
-    }
-
-    /// Finds a target by its display name, or by a former name.
-    fn target(&self, name: &str) -> Option<&Listed> {
-        let find = |name: &str| {
-            let place = self.targets.binary_search_by(|of| self.name(of).as_str().cmp(name));
-            place.ok().map(|place| &self.targets[place])
-        };
-        let later = || self.names.fleet.edits.names.latest(&name.parse().ok()?);
-        find(name).or_else(|| find(later()?.as_str()))
+    fn display_name(&self, target: &ListedTarget) -> &Name {
+        let name = &self.config(target).name;
+        if self.is_public() { self.names.public_names.get(name).unwrap_or(name) } else { name }
     }
 
     /// Maps a display name back to the target's name in the fleet file.
-    fn own_name<'n>(&'n self, shown: &'n Name) -> &'n Name {
-        self.names.own.get(shown.as_str()).filter(|_| self.is_public()).unwrap_or(shown)
+    fn fleet_name<'n>(&'n self, name: &'n Name) -> &'n Name {
+        if self.is_public() { self.names.fleet_names.get(name).unwrap_or(name) } else { name }
+    }
+
+    /// Finds a target by its display name, or by a former name.
+    fn find(&self, name: &str) -> Option<&ListedTarget> {
+        if let Some(target) = self.find_by_display_name(name) {
+            return Some(target);
+        }
+        let current_name = self.names.fleet.edits.names.latest(&name.parse().ok()?)?;
+        self.find_by_display_name(current_name.as_str())
+    }
+
+    fn find_by_display_name(&self, name: &str) -> Option<&ListedTarget> {
+        let index =
+            self.targets.binary_search_by(|target| self.display_name(target).as_str().cmp(name)).ok()?;
+        Some(&self.targets[index])
     }
 }
 
 /// Routes a request to its handler.
 fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let path = &request.path[1..];
+    if !request.only_reads() {
+        return api::handle_write(web, request).map(Answer::from);
+    }
     // Health checks need no token.
     match path {
-        _ if !request.only_reads() => return api::change(web, request).map(Answer::from),
         "healthz" => return Ok(Reply::text(200, "ok").into()),
         "readyz" => return Ok(api::ready(web).into()),
         "login" if web.access.has_login() => {
@@ -258,18 +325,22 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let view = web.view(&grant);
     let reply = match path.split_once('/').unwrap_or((path, "")) {
         ("", "") | ("target", _) if request.query("live").is_some() => {
-            return Ok(page::live(web, grant, Query::read(request)));
+            return Ok(page::stream_updates(web, grant, Query::from_request(request)));
         }
-        ("", "") | ("target", _) => page::whole(web, &view, &Query::read(request)),
-        ("badge", picture) => api::badge(web, &view, picture),
+        ("", "") | ("target", _) => page::document(web, &view, &Query::from_request(request)),
+        ("badge", file) => api::badge(web, &view, file),
         ("feed.atom", "") => outages::feed(web, &view),
         _ if view.is_public() => Err(not_found()),
-        ("metrics", part @ ("" | "short")) => Ok(metrics::metrics(web, &view, part.is_empty())),
-        ("api", path) => api::answer(web, &view, request, path),
+        ("metrics", part @ ("" | "short")) => Ok(metrics::render(web, &view, part.is_empty())),
+        ("api", path) => api::handle_read(web, &view, request, path),
         _ => Err(not_found()),
     };
-    let explained = |reply: Reply| if view.is_public() { reply } else { reply.explained() };
-    reply.map(Answer::from).map_err(explained)
+    match reply {
+        Ok(reply) => Ok(reply.into()),
+        // The details of an error could reveal private information.
+        Err(error) if view.is_public() => Err(error),
+        Err(error) => Err(error.explained()),
+    }
 }
 
 fn not_found() -> Reply {

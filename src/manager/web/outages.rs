@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use super::components::{lasting, seen_by};
-use super::public_names::ShownNames;
+use super::components::{format_duration, seen_by};
+use super::public_names::DisplayNames;
 use super::{Result, View, Web};
 use crate::base::crypto::sha256;
 use crate::base::text::html;
@@ -25,74 +25,93 @@ const ENTRIES_MAX: usize = 50;
 /// # Errors
 ///
 /// Fails with status 503 while the history is still being read.
-pub fn within(view: &View, is_asked: impl Fn(&Name) -> bool, window: Span) -> Result<Vec<Outage>> {
+pub fn within(view: &View, is_selected: impl Fn(&Name) -> bool, window: Span) -> Result<Vec<Outage>> {
     let sums = view.trends.sums();
     if !sums.is_complete {
         return Err(Reply::text(503, "the history is still being read"));
     }
-    Ok(sums.past.outages(window, is_asked))
+    Ok(sums.past.outages(window, is_selected))
 }
 
 /// Returns the recent outages that the viewer may see. Public views omit causes and agents.
 pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     let from = view.now.before(RECENT);
-    let own = target.map(|target| view.own_name(target));
-    let is_seen = |name: &Name| !view.is_public() || view.names.shown.contains_key(name);
-    let is_asked = |name: &Name| own.is_none_or(|own| own == name) && is_seen(name);
-    let mut all = within(view, is_asked, Span { from, until: view.now })?;
+    let selected = target.map(|target| view.fleet_name(target));
+    let mut outages = within(
+        view,
+        |name| {
+            let is_visible = !view.is_public() || view.names.public_names.contains_key(name);
+            is_visible && selected.is_none_or(|selected| selected == name)
+        },
+        Span { from, until: view.now },
+    )?;
     // Drop outages that began before the window, because their start time is unknown.
-    all.retain(|outage| outage.from > from);
+    outages.retain(|outage| outage.from > from);
     if view.is_public() {
-        for outage in &mut all {
-            outage.target = view.names.shown[&outage.target].clone();
+        for outage in &mut outages {
+            outage.target = view.names.public_names[&outage.target].clone();
             outage.cause = None;
             outage.agents.clear();
         }
     }
-    Ok(all)
+    Ok(outages)
 }
 
+/// Handles `/feed.atom`.
 pub fn feed(web: &Web, view: &View) -> Result {
     let mut outages = recent(view, None)?;
     outages.truncate(ENTRIES_MAX);
     let title = view.names.fleet.page.title.as_deref().unwrap_or("tcpmon");
-    Ok(Reply::new(ATOM, text(web.core.identity.id, title, &outages, &view.names, web.started)))
+    Ok(Reply::new(ATOM, feed_xml(web.core.identity.id, title, &outages, &view.names, web.started)))
 }
 
 /// Formats the feed. `since` is its date if there are no outages. Entry ids are derived from public
 /// names, so they are the same for every viewer.
-fn text(manager: Id, title: &str, outages: &[Outage], names: &ShownNames, since: Wall) -> String {
-    let changed = |outage: &Outage| outage.until.unwrap_or(outage.from);
-    let entry = |outage: &Outage| {
-        let Outage { target, from, cause, agents, .. } = outage;
-        // The summary reads like `seen from attic: connect to …`, and is empty in public views.
-        let cause = cause.as_ref().map(|cause| cause.text.clone());
-        let summary: Vec<String> = seen_by(agents, agents.len()).into_iter().chain(cause).collect();
-        format!(
-            include_str!("entry.xml"),
-            id = id(&format!("{manager} {} {}", names.shown.get(target).unwrap_or(target), from.0)),
-            state = match outage.until {
-                None => "is down".to_string(),
-                Some(until) => format!("was down for {}", lasting(until.since(*from))),
-            },
-            target = target,
-            from = timestamp(*from),
-            updated = timestamp(changed(outage)),
-            summary = xml(&summary.join(": ")),
-        )
-    };
+fn feed_xml(manager: Id, title: &str, outages: &[Outage], names: &DisplayNames, since: Wall) -> String {
+    let updated = outages.iter().map(last_changed).max().unwrap_or(since);
+    let entries: String = outages.iter().map(|outage| entry_xml(manager, outage, names)).collect();
     format!(
         include_str!("feed.xml"),
-        id = id(&manager.to_string()),
-        title = xml(title),
-        updated = timestamp(outages.iter().map(changed).max().unwrap_or(since)),
-        entries = outages.iter().map(entry).collect::<String>(),
+        id = uuid_urn(&manager.to_string()),
+        title = escape_xml(title),
+        updated = timestamp(updated),
+        entries = entries,
     )
 }
 
+fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
+    let Outage { target, from, agents, .. } = outage;
+    let public_name = names.public_names.get(target).unwrap_or(target);
+    let state = match outage.until {
+        None => "is down".to_string(),
+        Some(until) => format!("was down for {}", format_duration(until.since(*from))),
+    };
+
+    // The summary reads like `seen from attic: connect to …`, and is empty in public views.
+    let mut summary = Vec::new();
+    summary.extend(seen_by(agents, agents.len()));
+    if let Some(cause) = &outage.cause {
+        summary.push(cause.text.clone());
+    }
+
+    format!(
+        include_str!("entry.xml"),
+        id = uuid_urn(&format!("{manager} {public_name} {}", from.0)),
+        state = state,
+        target = target,
+        from = timestamp(*from),
+        updated = timestamp(last_changed(outage)),
+        summary = escape_xml(&summary.join(": ")),
+    )
+}
+
+fn last_changed(outage: &Outage) -> Wall {
+    outage.until.unwrap_or(outage.from)
+}
+
 /// Derives a version 8 UUID from a text (RFC 9562, section 5.8).
-fn id(of: &str) -> String {
-    let mut bytes = sha256(of.as_bytes());
+fn uuid_urn(text: &str) -> String {
+    let mut bytes = sha256(text.as_bytes());
     bytes[6] = bytes[6] & 0x0f | 0x80;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     let hex: String = bytes[..16].iter().map(|byte| format!("{byte:02x}")).collect();
@@ -102,7 +121,7 @@ fn id(of: &str) -> String {
 
 /// Escapes text for XML, replacing the two characters that HTML allows but XML doesn't (XML 1.0,
 /// section 2.2).
-fn xml(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
@@ -151,11 +170,11 @@ mod tests {
     #[test]
     fn a_feed_is_valid_xml_whatever_its_texts_contain() {
         let title = "A <b> & 'c'\u{fffe}";
-        let one = text(
+        let one = feed_xml(
             Id(7),
             title,
             &[outage(Some(240_000)), outage(None)],
-            &ShownNames::default(),
+            &DisplayNames::default(),
             Wall(1),
         );
         assert_eq!(left_open(&one), [""; 0], "{one}");
@@ -166,7 +185,7 @@ mod tests {
         assert!(one.contains("<title>web was down for 4 min</title>"), "{one}");
         assert!(one.contains("<title>web is down</title>"), "{one}");
         assert!(one.contains("<updated>2026-12-01T22:04:00.000Z</updated>\n<author>"), "{one}");
-        let none = text(Id(7), "x", &[], &ShownNames::default(), Wall(0));
+        let none = feed_xml(Id(7), "x", &[], &DisplayNames::default(), Wall(0));
         assert_eq!(left_open(&none), [""; 0], "{none}");
         assert!(none.contains("<updated>1970-01-01T00:00:00.000Z</updated>"), "{none}");
         assert_eq!(left_open("<?xml?><feed><a></feed>"), ["feed", "a"]);
@@ -175,7 +194,7 @@ mod tests {
     #[test]
     fn an_outage_keeps_its_id_when_it_ends() {
         let ids = |outage, manager| {
-            let text = text(Id(manager), "x", &[outage], &ShownNames::default(), Wall(0));
+            let text = feed_xml(Id(manager), "x", &[outage], &DisplayNames::default(), Wall(0));
             let ids: Vec<String> =
                 text.split("<id>").skip(1).map(|t| t[..45].to_string()).collect();
             ids

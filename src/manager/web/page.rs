@@ -38,6 +38,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
+/// The rendered content of a page, without the surrounding document.
 #[derive(Debug, Default)]
 pub struct Page {
     title: String,
@@ -54,32 +55,47 @@ type Cells = BTreeMap<(String, u64), String>;
 impl Page {
     /// Adds the verdict banner. `beside` is the tag and content of the element next to the heading.
     /// The heading, without markup, also becomes the page title.
-    pub fn verdict(&mut self, class: Class, heading: &str, beside: (&str, String), below: String) {
-        let after_tag =
-            |part: &str| part.split_once('>').map_or(part, |(_, text)| text).to_string();
-        self.title = heading.split('<').map(after_tag).collect();
+    pub fn add_verdict(&mut self, class: Class, heading: &str, beside: (&str, String), below: String) {
+        self.title = strip_tags(heading);
         self.class = Some(class);
-        let parts = [("h2 aria-live=\"polite\"", heading.to_string()), beside, ("section", below)];
-        self.line("v", &format!("v {class}"), "section", &parts);
+        let children = [("h2 aria-live=\"polite\"", heading.to_string()), beside, ("section", below)];
+        self.add_live_element("v", &format!("v {class}"), "section", &children);
     }
 
     /// Adds an element whose class and children can be updated individually. Each child is a tag,
     /// optionally with attributes, and its content.
-    pub fn line(&mut self, id: &str, class: &str, tag: &str, children: &[(&str, String)]) {
-        let content: String = children.iter().map(|(tag, content)| element(tag, content)).collect();
-        self.html += &element(&format!("{tag} id=\"{id}\" class=\"{class}\""), &content);
-        let parts = [class].into_iter().chain(children.iter().map(|(_, content)| content.as_str()));
-        let cells = (0..).zip(parts).map(|(at, part)| ((id.to_string(), at), part.to_string()));
-        self.cells.extend(cells);
+    pub fn add_live_element(&mut self, id: &str, class: &str, tag: &str, children: &[(&str, String)]) {
+        self.cells.insert((id.to_string(), 0), class.to_string());
+        let mut inner_html = String::new();
+        for (index, (child_tag, content)) in (1..).zip(children) {
+            inner_html += &element(child_tag, content);
+            self.cells.insert((id.to_string(), index), content.clone());
+        }
+        self.html += &element(&format!("{tag} id=\"{id}\" class=\"{class}\""), &inner_html);
     }
 }
 
+fn strip_tags(markup: &str) -> String {
+    markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect()
+}
+
 /// Renders the status page or a target's page as a complete document.
-pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
+pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     let page = web.page(view, query)?;
     // This is the relative path to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
-    let link = |to: &str, text: &str| format!(" · <a href=\"{root}{to}\">{text}</a>");
+    let footer_links: &[(&str, &str)] = if !view.is_public() {
+        &[("api/v1/status", "API"), ("metrics", "metrics")]
+    } else if web.access.has_login() {
+        &[("login", "log in")]
+    } else {
+        &[]
+    };
+    let mut links = String::new();
+    for (path, text) in footer_links {
+        links += &format!(" · <a href=\"{root}{path}\">{text}</a>");
+    }
+
     let text = format!(
         include_str!("page.html"),
         title = page.title,
@@ -99,52 +115,55 @@ pub fn whole(web: &Web, view: &View, query: &Query) -> Result {
         clock = &clock_text(view.now)[..5],
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
-        links = match view.is_public() {
-            true if web.access.has_login() => link("login", "log in"),
-            true => String::new(),
-            false => link("api/v1/status", "API") + &link("metrics", "metrics"),
-        },
+        links = links,
         script = SCRIPT,
     );
-    Ok(as_page(Reply::new(HTML, ""), text))
+    Ok(with_html(Reply::new(HTML, ""), text))
 }
 
 /// Turns a 401 or 404 response to a browser into an HTML page with helpful links. The page reveals
 /// nothing about the fleet.
-pub fn dead_end(web: &Web, request: &Request, reply: Reply) -> Reply {
-    let root = format!("./{}", "../".repeat(request.path.matches('/').count().saturating_sub(1)));
-    let link = |to: &str, text: &str| format!("<a href=\"{root}{to}\">{text}</a>");
-    let (heading, ways) = match (reply.status, request.path.strip_prefix("/target/")) {
-        _ if !request.header("accept").is_some_and(|kinds| kinds.contains("text/html")) => {
-            return reply;
+pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
+    let accepts_html = request.header("accept").is_some_and(|types| types.contains("text/html"));
+    if !accepts_html {
+        return reply;
+    }
+
+    let depth = request.path.matches('/').count().saturating_sub(1);
+    let root = format!("./{}", "../".repeat(depth));
+    let (heading, links) = match reply.status {
+        401 => {
+            let has_token = request.header("authorization").is_some();
+            let heading = if has_token { "Wrong token" } else { "This page needs a token" };
+            let mut links =
+                "<a href=\"\">Try again</a>: any user name, and the token as the password".to_string();
+            if web.access.is_public {
+                links += &format!(" · <a href=\"{root}\">Public page</a>");
+            }
+            (heading.to_string(), links)
         }
-        (401, _) => {
-            let is_wrong = request.header("authorization").is_some();
-            let public = web.access.is_public.then(|| format!(" · {}", link("", "Public page")));
-            let again = "<a href=\"\">Try again</a>: any user name, and the token as the password";
-            let heading = if is_wrong { "Wrong token" } else { "This page needs a token" };
-            (heading.to_string(), again.to_string() + &public.unwrap_or_default())
+        404 => {
+            let heading = match request.path.strip_prefix("/target/") {
+                Some(name) => format!("No target is named {}", html(name)),
+                None => "There is nothing here".to_string(),
+            };
+            (heading, format!("<a href=\"{root}\">All targets</a>"))
         }
-        (404, Some(name)) => {
-            (format!("No target is named {}", html(name)), link("", "All targets"))
-        }
-        (404, None) => ("There is nothing here".to_string(), link("", "All targets")),
         _ => return reply,
     };
-    as_page(
-        reply,
-        format!(include_str!("dead_end.html"), heading = heading, style = STYLE, ways = ways),
-    )
+    let text = format!(include_str!("dead_end.html"), heading = heading, style = STYLE, links = links);
+    with_html(reply, text)
 }
 
-fn as_page(reply: Reply, text: String) -> Reply {
+/// Sets the body of `reply` to an HTML document, and adds the security headers.
+fn with_html(reply: Reply, text: String) -> Reply {
     let reply = reply.saying(HTML, text).with("Content-Security-Policy", POLICY.as_str());
     reply.with("X-Frame-Options", "DENY")
 }
 
 /// Streams the changed cells as JSON once a second. The first event contains every cell, because
 /// the client's page may be out of date.
-pub fn live(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
+pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     let web = Arc::clone(web);
     Answer::Events(Box::new(move |events| {
         let mut sent = Arc::new(Page::default());
@@ -152,7 +171,7 @@ pub fn live(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
             // End the stream if the target is removed. Without further writes, a disconnected
             // client would go unnoticed.
             let page = web.page(&web.view(&grant), &query).map_err(|_| ErrorKind::NotFound)?;
-            events.send("cells", &changed(&sent.cells, &page.cells).json())?;
+            events.send("cells", &changed_cells(&sent.cells, &page.cells).json())?;
             sent = page;
             clock::sleep(UPDATE_INTERVAL);
         }
@@ -160,12 +179,18 @@ pub fn live(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
 }
 
 /// Returns the cells that differ from `sent`, plus a reload prompt if the set of cells has changed.
-fn changed(sent: &Cells, cells: &Cells) -> Cells {
-    let differs = |(at, part): &(&(String, u64), &String)| sent.get(*at) != Some(*part);
-    let changed = cells.iter().filter(differs).map(|(at, part)| (at.clone(), part.clone()));
-    let is_other = !sent.is_empty() && !sent.keys().eq(cells.keys());
-    let note = "<a href=\"\">The targets have changed: reload</a>".to_string();
-    changed.chain(is_other.then(|| (("new".to_string(), 1), note))).collect()
+fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
+    let mut changes = Cells::new();
+    for (key, content) in cells {
+        if sent.get(key) != Some(content) {
+            changes.insert(key.clone(), content.clone());
+        }
+    }
+    if !sent.is_empty() && !sent.keys().eq(cells.keys()) {
+        let prompt = "<a href=\"\">The targets have changed: reload</a>";
+        changes.insert(("new".to_string(), 1), prompt.to_string());
+    }
+    changes
 }
 
 /// Formats an HTML element. `tag` may include attributes.
@@ -183,16 +208,16 @@ mod tests {
         let page = |rows: &[(&str, &str)]| {
             let mut page = Page::default();
             for (id, latency) in rows {
-                page.line(id, "up", "tr", &[("td", latency.to_string())]);
+                page.add_live_element(id, "up", "tr", &[("td", latency.to_string())]);
             }
             page.cells
         };
         let first = page(&[("t-a", "7"), ("t-b", "3")]);
-        assert_eq!(changed(&Cells::new(), &first), first);
-        assert_eq!(changed(&first, &first), Cells::new());
+        assert_eq!(changed_cells(&Cells::new(), &first), first);
+        assert_eq!(changed_cells(&first, &first), Cells::new());
         let next = page(&[("t-a", "8"), ("t-b", "3")]);
-        assert_eq!(changed(&first, &next).json(), r#"[[["t-a",1],"8"]]"#);
-        let gone = changed(&next, &page(&[("t-a", "8")])).json();
+        assert_eq!(changed_cells(&first, &next).json(), r#"[[["t-a",1],"8"]]"#);
+        let gone = changed_cells(&next, &page(&[("t-a", "8")])).json();
         assert!(gone.starts_with(r#"[[["new",1],"<a "#), "{gone}");
     }
 }

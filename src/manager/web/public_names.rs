@@ -8,7 +8,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 
-use super::components::Figures;
+use super::components::UptimeSummary;
 use crate::manager::board::Event;
 use crate::manager::history::trends::Cached;
 use crate::model::Name;
@@ -17,78 +17,124 @@ use crate::model::config::{Fleet, FleetTarget, PageSettings};
 use crate::model::key::Identity;
 use crate::model::maintenance::means;
 
-/// A target's index in the fleet, and its group's rank by name. Ungrouped targets rank last.
-pub type Ranked = (usize, usize);
-
-#[derive(Default)]
-pub struct ShownNames {
-    pub fleet: Arc<Fleet>,
-    /// All targets, sorted by name.
-    pub everything: Vec<Ranked>,
-    /// The publicly visible targets, sorted by public name.
-    pub public: Vec<Ranked>,
-    /// Maps the name of each publicly visible target to its public name.
-    pub shown: HashMap<Name, Name>,
-    /// The inverse of `shown`, for the names that differ.
-    pub own: HashMap<Name, Name>,
-    /// The cached combined uptime of all targets, and of the publicly visible ones.
-    pub all: [Mutex<Cached<Figures>>; 2],
+/// The position of a target in the fleet.
+#[derive(Debug, Clone, Copy)]
+pub struct Position {
+    /// The index in [`Fleet::targets`].
+    pub index: usize,
+    /// The rank of the target's group by name. Ungrouped targets rank last.
+    pub group_rank: usize,
 }
 
-impl ShownNames {
+/// A fleet, together with the names and the order in which its targets are displayed.
+#[derive(Default)]
+pub struct DisplayNames {
+    pub fleet: Arc<Fleet>,
+    /// All targets, sorted by name.
+    pub all_targets: Vec<Position>,
+    /// The publicly visible targets, sorted by public name.
+    pub public_targets: Vec<Position>,
+    /// Maps the name of each publicly visible target to its public name.
+    pub public_names: HashMap<Name, Name>,
+    /// The inverse of `public_names`, for the names that differ.
+    pub fleet_names: HashMap<Name, Name>,
+    /// The combined uptime of all targets.
+    pub total_uptime: Mutex<Cached<UptimeSummary>>,
+    /// The combined uptime of the publicly visible targets.
+    pub public_uptime: Mutex<Cached<UptimeSummary>>,
+}
+
+impl DisplayNames {
     /// Builds the names for a fleet, deriving pseudonyms from `manager`. Pass `None` if there is no
     /// public page.
-    pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> ShownNames {
-        let public = |target: &FleetTarget| {
-            let (name, manager) = (&target.name, manager?);
-            let is_own = !target.is_named_by_address();
-            Some(if is_own { name.clone() } else { numbered(name, manager) })
-        };
-        ShownNames::called_by(fleet, public)
+    pub fn new(fleet: Arc<Fleet>, manager: Option<&Identity>) -> DisplayNames {
+        DisplayNames::build(fleet, |target| {
+            let manager = manager?;
+            if target.is_named_by_address() {
+                Some(pseudonym(&target.name, manager))
+            } else {
+                Some(target.name.clone())
+            }
+        })
     }
 
     /// Builds the names for a client that may see only `group`. The rest of the fleet is omitted.
-    pub fn of_group(fleet: &Fleet, group: &Name) -> ShownNames {
-        let own = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
-        let page = PageSettings { title: Some(group.to_string()), ..PageSettings::default() };
-        let (targets, edits) = (own.cloned().collect(), Arc::clone(&fleet.edits));
-        let fleet = Fleet { targets, page, edits, ..Fleet::default() };
-        ShownNames::called_by(fleet.into(), |target| Some(target.name.clone()))
+    pub fn for_group(fleet: &Fleet, group: &Name) -> DisplayNames {
+        let members = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
+        let fleet = Fleet {
+            targets: members.cloned().collect(),
+            page: PageSettings { title: Some(group.to_string()), ..PageSettings::default() },
+            edits: Arc::clone(&fleet.edits),
+            ..Fleet::default()
+        };
+        DisplayNames::build(fleet.into(), |target| Some(target.name.clone()))
     }
 
-    fn called_by(fleet: Arc<Fleet>, public: impl Fn(&FleetTarget) -> Option<Name>) -> ShownNames {
+    /// Builds the names. A target is private if the page hides it or `public_name` returns `None`.
+    fn build(fleet: Arc<Fleet>, public_name: impl Fn(&FleetTarget) -> Option<Name>) -> DisplayNames {
         let targets = &fleet.targets;
-        let groups: BTreeSet<&Name> = targets.iter().filter_map(|of| of.group.as_ref()).collect();
-        let groups: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
-        let group = |of: &FleetTarget| of.group.as_ref().map_or(groups.len(), |name| groups[name]);
-        let mut everything: Vec<Ranked> = targets.iter().map(group).enumerate().collect();
-        everything.sort_by_key(|(number, _)| &targets[*number].name);
-        let seen = targets.iter().filter(|target| !means(&fleet.page.hide, target.called()));
-        let shown: HashMap<Name, Name> =
-            seen.filter_map(|of| Some((of.name.clone(), public(of)?))).collect();
-        let others = shown.iter().filter(|(own, public)| own != public);
-        let own = others.map(|(own, public)| (public.clone(), own.clone())).collect();
-        let name = |(number, _): &Ranked| shown.get(&targets[*number].name);
-        let mut public = everything.clone();
-        public.retain(|place| name(place).is_some());
-        public.sort_by_key(name);
-        ShownNames { everything, public, shown, own, fleet, all: Default::default() }
+        let mut public_names = HashMap::new();
+        let mut fleet_names = HashMap::new();
+        for target in targets {
+            if means(&fleet.page.hide, target.called()) {
+                continue;
+            }
+            let Some(name) = public_name(target) else { continue };
+            if name != target.name {
+                fleet_names.insert(name.clone(), target.name.clone());
+            }
+            public_names.insert(target.name.clone(), name);
+        }
+
+        let all_targets = positions_by_name(targets);
+        let mut public_targets = all_targets.clone();
+        public_targets.retain(|position| public_names.contains_key(&targets[position.index].name));
+        public_targets.sort_by_key(|position| &public_names[&targets[position.index].name]);
+
+        DisplayNames {
+            fleet,
+            all_targets,
+            public_targets,
+            public_names,
+            fleet_names,
+            total_uptime: Mutex::default(),
+            public_uptime: Mutex::default(),
+        }
+    }
+
+    /// Translates a pseudonym to the target's name in the fleet file. Other text is unchanged.
+    pub fn resolve_pseudonym<'n>(&'n self, name: &'n str) -> &'n str {
+        self.fleet_names.get(name).map_or(name, Name::as_str)
     }
 
     /// Returns an event with the target's public name, or `None` unless it concerns a publicly
     /// visible target.
-    pub fn publish(&self, event: &Event) -> Option<Arc<Event>> {
+    pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };
-        *target = self.shown.get(target)?.clone();
+        *target = self.public_names.get(target)?.clone();
         Some(Arc::new(event))
     }
 }
 
-fn numbered(name: &Name, manager: &Identity) -> Name {
+/// Returns the positions of `targets`, sorted by target name.
+fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
+    let groups: BTreeSet<&Name> = targets.iter().filter_map(|target| target.group.as_ref()).collect();
+    let ranks: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
+
+    let mut positions = Vec::with_capacity(targets.len());
+    for (index, target) in targets.iter().enumerate() {
+        let group_rank = target.group.as_ref().map_or(ranks.len(), |group| ranks[group]);
+        positions.push(Position { index, group_rank });
+    }
+    positions.sort_by_key(|position| &targets[position.index].name);
+    positions
+}
+
+fn pseudonym(name: &Name, manager: &Identity) -> Name {
     let bytes = manager.number(&format!("public name of {name}"));
     let digits: String = bytes[..6].iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("target-{digits}").parse().expect("a valid name")
+    format!("target-{digits}").parse().expect("a pseudonym is a valid name")
 }
 
 #[cfg(test)]
@@ -103,10 +149,10 @@ mod tests {
             "page": {"hide": ["10.0.0.8*"]}}"#;
         let fleet = Arc::new(parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
         let [first, second] = [1, 2].map(|secret| {
-            let names = ShownNames::new(Arc::clone(&fleet), Some(&Identity::new([secret; 32])));
+            let names = DisplayNames::new(Arc::clone(&fleet), Some(&Identity::new([secret; 32])));
             let shown = |target: &FleetTarget| {
-                let shown = names.shown.get(&target.name)?.to_string();
-                assert_eq!(names.own.get(&*shown).unwrap_or(&target.name), &target.name);
+                let shown = names.public_names.get(&target.name)?.to_string();
+                assert_eq!(names.fleet_names.get(&*shown).unwrap_or(&target.name), &target.name);
                 Some(shown)
             };
             fleet.targets.iter().map(shown).collect::<Vec<_>>()

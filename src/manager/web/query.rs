@@ -1,9 +1,8 @@
 //! The parameters of a page request. They are all in the URL, so that any view can be shared as a
 //! link.
 
-use super::{Listed, View};
-use crate::manager::display::locations::{Class, class};
-use crate::model::config::FleetTarget;
+use super::{ListedTarget, View};
+use crate::manager::display::locations::Class;
 use crate::model::stats::charts::Series;
 use crate::net::http::request::{Request, encoded};
 
@@ -15,7 +14,9 @@ pub struct Query {
     pub range: Option<Series>,
     /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
+    /// Show only the targets in this class.
     pub state: Option<Class>,
+    /// The time that one bar of a strip represents.
     pub by: Series,
     /// The page number, starting at 1.
     pub page: usize,
@@ -23,42 +24,51 @@ pub struct Query {
 
 impl Query {
     /// Parses a request's parameters. Invalid values fall back to their defaults.
-    pub fn read(request: &Request) -> Query {
-        let given = |name| request.query(name).unwrap_or_default();
+    pub fn from_request(request: &Request) -> Query {
         let target = request.path.strip_prefix("/target");
+        let range = request.query("range");
+        let by_day = request.query("by") == Some(Series::Days.as_str());
+        let page = request.query("page").and_then(|text| text.parse().ok());
         Query {
             target: target.map(|name| name.trim_start_matches('/').to_string()),
-            range: Series::CHARTS.into_iter().find(|range| range.as_str() == given("range")),
-            search: given("q").to_lowercase(),
-            state: Class::from_word(given("state")),
-            by: if given("by") == Series::Days.as_str() { Series::Days } else { Series::Hours },
-            page: given("page").parse().unwrap_or(1).max(1),
+            range: Series::CHARTS.into_iter().find(|series| Some(series.as_str()) == range),
+            search: request.query("q").unwrap_or_default().to_lowercase(),
+            state: request.query("state").and_then(Class::from_word),
+            by: if by_day { Series::Days } else { Series::Hours },
+            page: page.unwrap_or(1).max(1),
         }
     }
 
     /// Returns a link with the same filters, but the given page and bar resolution.
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
-        let is_this = (page, by) == (self.page, self.by);
-        let current = if is_this { " aria-current=\"true\"" } else { "" };
-        let (search, state) = (encoded(&self.search), self.state.map_or("", Class::as_str));
+        let is_current = page == self.page && by == self.by;
+        let current = if is_current { " aria-current=\"true\"" } else { "" };
+        let search = encoded(&self.search);
+        let state = self.state.map_or("", Class::as_str);
         format!(
             "<a href=\"?by={by}&amp;page={page}&amp;state={state}&amp;q={search}\"{current}>{text}</a>"
         )
     }
 
-    pub fn filters(&self) -> bool {
+    pub fn has_filter(&self) -> bool {
         self.state.is_some() || !self.search.is_empty()
     }
 
-    pub fn matches(&self, view: &View, listed: &Listed) -> bool {
-        let found = |text: &str| text.to_lowercase().contains(&self.search);
-        let is_found = |target: &FleetTarget| {
-            let mut names =
-                [view.name(listed)].into_iter().chain(&target.group).chain(&target.tags);
-            names.any(|name| found(name.as_str()))
-                || (!view.is_public() && found(&target.address.to_string()))
-        };
-        self.state.is_none_or(|state| state == class(&listed.1))
-            && (self.search.is_empty() || is_found(view.of(listed)))
+    /// Returns whether a target passes the filters. Public views don't search addresses.
+    pub fn matches(&self, view: &View, target: &ListedTarget) -> bool {
+        if self.state.is_some_and(|state| state != target.class()) {
+            return false;
+        }
+        if self.search.is_empty() {
+            return true;
+        }
+        let config = view.config(target);
+        let mut names = [view.display_name(target)].into_iter().chain(&config.group).chain(&config.tags);
+        names.any(|name| self.matches_text(name.as_str()))
+            || (!view.is_public() && self.matches_text(&config.address.to_string()))
+    }
+
+    fn matches_text(&self, text: &str) -> bool {
+        text.to_lowercase().contains(&self.search)
     }
 }

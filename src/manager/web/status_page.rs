@@ -2,453 +2,623 @@
 //! first), the agents and recent events.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::components::{
-    BARS, Figures, HEAD, TEXT_LEN_MAX, Table, item, lasting, lasting_min, list, ms, time, uptime,
-    window,
+    BARS, TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_duration, format_duration_coarse,
+    format_ms, format_uptime, format_window, list_item, list_or_message, time_element,
 };
 use super::page::{Page, element};
 use super::query::Query;
-use super::{Listed, View, Web};
+use super::{ListedTarget, View, Web};
 use crate::base::text::{cut, html, listed};
 use crate::base::units::counted;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AWAY_MIN, AgentStatus, Overall, State, TargetStatus};
-use crate::manager::display::locations::{self, Cell, Class, Places, class};
+use crate::manager::display::locations::{self, Cell, Class, Places, ServiceLine, class};
 use crate::model::alert::{Change, Condition, On, Subject};
 use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
+/// Normal number of rows per page.
 const ROWS_MAX: usize = 200;
 /// Maximum rows per page when pages are enlarged to fit every target that needs attention on the
 /// first.
-const FIRST_MAX: usize = 1_000;
+const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
-const UNFOLDED_MAX: usize = 12;
-/// Maximum numbers of targets and of location columns in the verdict.
-const OPEN_MAX: usize = 8;
-const PLACES_MAX: usize = 4;
+const EXPANDED_MAX: usize = 12;
+/// Maximum number of targets in the matrix of current problems.
+const PROBLEMS_MAX: usize = 8;
+/// Maximum number of location columns in the matrix of current problems.
+const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
-const DOWN_MAX: usize = 3;
+const DOWN_NAMES_MAX: usize = 3;
+/// Maximum number of other targets named in a group's heading.
+const OTHER_NAMES_MAX: usize = 12;
 const EVENTS_MAX: usize = 6;
-pub const HOUR: Duration = Duration::from_secs(3600);
 const AGENTS_MAX: usize = 40;
-/// Maximum number of names in a collapsed group's heading.
-const NAMES_MAX: usize = 12;
+pub const HOUR: Duration = Duration::from_secs(3600);
 /// The suggested next step for a fleet without alerts.
-const NOTIFY: &str = "<dt>Somebody to notify</dt><dd>\"alerts\" in the fleet file, then <code>tcpmon-manager alert test NAME</code></dd>";
+const ALERTS_HINT: &str = "<dt>Alerts</dt><dd>\"alerts\" in the fleet file, then <code>tcpmon-manager alert test NAME</code></dd>";
 
-type Shown<'v> = (TargetStatus<'v>, &'v FleetTarget);
+/// A target on the current page.
+struct TargetRow<'v> {
+    status: TargetStatus<'v>,
+    config: &'v FleetTarget,
+}
 
-pub fn status(web: &Web, view: &View, query: &Query) -> Page {
-    let each = view.targets.iter().map(|of| Figures::new(view, &view.of(of).name, None));
-    let all = &view.names.all[usize::from(view.is_public())];
-    let all = all.lock().expect("figures").get(|| Figures::sum(each));
+/// Renders the status page.
+pub fn render(web: &Web, view: &View, query: &Query) -> Page {
+    let total = total_uptime(view);
     let has_silences = !view.is_public() && web.access.takes_changes();
-    let table = Table { has_silences, ..Table::new(view, query.by, &all) };
+    let table = Table { has_silences, ..Table::new(view, query.by, &total) };
     let mut page = Page::default();
-    let open = (!query.filters()).then(|| problems(web, &table, &all));
-    verdict(&mut page, view, query, open.unwrap_or_default());
+
+    let problems =
+        if query.has_filter() { String::new() } else { current_problems(web, &table, &total) };
+    add_verdict(&mut page, view, query, problems);
+
     if !view.targets.is_empty() {
-        let mut taken = sorted(view.targets.iter().filter(|listed| query.matches(view, listed)));
-        page.html += &labels(query, &table, taken.len());
-        // Put every target that needs attention on the first page.
-        taken.sort_by_key(|listed| !stands_out(&listed.1));
-        let first = taken.partition_point(|listed| stands_out(&listed.1));
-        let mut pages = taken.chunks(first.clamp(ROWS_MAX, FIRST_MAX));
-        let count = pages.len();
-        let shown = sorted(pages.nth(query.page - 1).into_iter().flatten().copied());
-        let of_each = web.rows(view, &shown);
-        let shown = shown
-            .iter()
-            .zip(&of_each)
-            .filter_map(|(listed, rows)| Some((TargetStatus::of(rows.iter())?, view.of(listed))));
-        rows(&mut page, &table, query, &shown.collect::<Vec<_>>());
-        page.html += &foot(query, count);
+        add_targets(&mut page, web, &table, query);
     }
+
     if !view.is_public() {
         if table.age < HOUR && view.agents.len() < 2 {
-            let notify = if view.names.fleet.alerts.is_empty() { NOTIFY } else { "" };
+            let notify = if view.names.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
             page.html += &format!(include_str!("next.html"), notify = notify);
         }
-        let seen_from = agents(view) + &failing(&web.core.receivers.all());
-        page.line("a", "q", "section", &[("div", seen_from)]);
+        let content = agent_list(view) + &failing_receivers(&web.core.receivers.all());
+        page.add_live_element("a", "q", "section", &[("div", content)]);
     }
-    let events = list("inc", events(view), "No outage has ended yet.");
-    page.line("e", "q", "section", &[("h2", "Recent events".to_string()), ("section", events)]);
+
+    let events = list_or_message("inc", recent_events(view), "No outage has ended yet.");
+    let children = [("h2", "Recent events".to_string()), ("section", events)];
+    page.add_live_element("e", "q", "section", &children);
     page
 }
 
+/// Returns the combined uptime of all visible targets. It is cached, because there may be many.
+fn total_uptime(view: &View) -> Arc<UptimeSummary> {
+    let cache = if view.is_public() { &view.names.public_uptime } else { &view.names.total_uptime };
+    cache.lock().expect("the uptime cache is not poisoned").get(|| {
+        let names = view.targets.iter().map(|target| &view.config(target).name);
+        UptimeSummary::sum(names.map(|name| UptimeSummary::new(view, name, None)))
+    })
+}
+
 /// Returns whether a target needs attention.
-pub fn stands_out(state: &Overall) -> bool {
-    class(state) != Class::Up || state.cert_due || state.partly.is_some()
+pub fn needs_attention(overall: &Overall) -> bool {
+    class(overall) != Class::Up || overall.cert_due || overall.partly.is_some()
 }
 
 /// Sorts targets by group, starting with the groups that have the worst states. Ungrouped targets
 /// come last in a tie.
-fn sorted<'v>(taken: impl Iterator<Item = &'v Listed>) -> Vec<&'v Listed> {
-    let mut taken: Vec<&Listed> = taken.collect();
-    let groups = taken.iter().map(|((_, group), _)| group + 1).max();
-    let mut worst = vec![Class::Up; groups.unwrap_or_default()];
-    for ((_, group), state) in &taken {
-        worst[*group] = class(state).min(worst[*group]);
+fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v ListedTarget> {
+    let mut targets: Vec<&ListedTarget> = targets.collect();
+    let group_count = targets.iter().map(|target| target.position.group_rank + 1).max();
+    let mut worst = vec![Class::Up; group_count.unwrap_or_default()];
+    for target in &targets {
+        let group = target.position.group_rank;
+        worst[group] = worst[group].min(target.class());
     }
+
     // The sort is stable, so targets that compare equal stay ordered by name.
-    taken.sort_by_cached_key(|((_, group), state)| (worst[*group], *group, class(state)));
-    taken
+    targets.sort_by_cached_key(|target| {
+        let group = target.position.group_rank;
+        (worst[group], group, target.class())
+    });
+    targets
 }
 
 /// Returns the label for a class. `is_suppressed` is whether any of the targets is behind a failed
 /// dependency, rather than just lacking results.
-fn word(class: Class, is_suppressed: bool) -> &'static str {
+fn class_label(class: Class, is_suppressed: bool) -> &'static str {
     match class {
         Class::Unreachable if !is_suppressed => "without results",
         _ => class.as_str(),
     }
 }
 
+fn targets_in(view: &View, class: Class) -> impl Iterator<Item = &ListedTarget> {
+    view.targets.iter().filter(move |target| target.class() == class)
+}
+
+/// Returns whether any target in `class` is behind a failed dependency.
+fn has_suppressed(view: &View, class: Class) -> bool {
+    targets_in(view, class).any(|target| target.overall.state == State::Unreachable)
+}
+
 /// Adds the verdict: the number of targets in each state, worst first, or the reason why results
-/// are missing. `more` is shown below it.
-fn verdict(page: &mut Page, view: &View, query: &Query, more: String) {
-    let in_class = |wanted| view.targets.iter().filter(move |(_, state)| class(state) == wanted);
-    let counts = Class::ALL.map(|class| (class, in_class(class).count()));
-    let mut counts = counts.into_iter().filter(|(_, count)| *count > 0).peekable();
-    let is_suppressed =
-        in_class(Class::Unreachable).any(|(_, overall)| overall.state == State::Unreachable);
-    let word = |class| word(class, is_suppressed);
-    let link = |to: Class, look: &str, text: &str| {
-        let current = if query.state == Some(to) { " aria-current=\"true\"" } else { "" };
-        let tag = format!("a class=\"{look}\" href=\"?state={to}\" data-is=\"{to}\"{current}");
-        element(&tag, text)
+/// are missing. `details` is shown below it.
+fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
+    let mut counts = Class::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
+    counts.retain(|(_, count)| *count > 0);
+
+    let cause = match counts.first() {
+        Some((Class::Unreachable, _)) => missing_results_cause(view),
+        _ => None,
     };
-    let (mut shown, mut heading) = (Class::Unreachable, "Nothing is watched yet".to_string());
-    let is_cause = counts.peek().is_some_and(|(worst, _)| *worst == Class::Unreachable);
-    let without: Vec<&FleetTarget> = in_class(Class::Unreachable).map(|of| view.of(of)).collect();
-    if let Some(cause) = is_cause.then(|| cause(view, &without)).flatten() {
-        (shown, heading) = (Class::Slow, link(Class::Unreachable, "", &cause));
-    } else if let Some((worst, count)) = counts.next() {
-        let is = if count == 1 { "is" } else { "are" };
-        let is_partly = !view.is_public() && in_class(worst).any(|(_, overall)| overall.is_apart);
-        let what = match worst {
-            Class::Up if is_partly => format!("{is} up, but not from every place"),
-            Class::Muted => format!("{is} muted, nothing is down"),
-            Class::Slow if in_class(worst).any(|(_, overall)| overall.state != State::Slow) => {
-                format!("{is} slow or flapping")
-            }
-            _ => format!("{is} {}", word(worst)),
-        };
-        let text = match view.targets.len() {
-            1 => format!("The target {what}"),
-            total if worst == Class::Up => format!("All {total} targets {what}"),
-            total => format!("{count} <i>of {total} targets</i> {what}"),
-        };
-        shown = match worst {
-            Class::Unreachable => Class::Slow,
-            Class::Up if is_partly => Class::Slow,
-            Class::Muted => Class::Up,
-            worst => worst,
-        };
+    let (colour, heading) = if let Some(cause) = cause {
+        (Class::Slow, filter_link(query, Class::Unreachable, "", &cause))
+    } else if counts.is_empty() {
+        (Class::Unreachable, "No targets yet".to_string())
+    } else {
+        let (worst, count) = counts.remove(0);
+        let (colour, text) = headline(view, worst, count);
         // Link the heading only if the filter would exclude some targets.
-        heading = if counts.peek().is_some() { link(worst, "", &text) } else { text };
+        (colour, if counts.is_empty() { text } else { filter_link(query, worst, "", &text) })
+    };
+
+    let mut links = String::new();
+    for (class, count) in counts {
+        let text = format!("{count} {}", class_label(class, has_suppressed(view, class)));
+        links += &filter_link(query, class, &format!("i {class}"), &text);
     }
-    let others = counts.map(|(class, count)| {
-        link(class, &format!("i {class}"), &format!("{count} {}", word(class)))
-    });
-    page.verdict(shown, &heading, ("nav aria-label=\"Show only\"", others.collect()), more);
+    page.add_verdict(colour, &heading, ("nav aria-label=\"Show only\"", links), details);
+}
+
+/// Returns the verdict's colour and heading if `count` targets are in the class `worst`.
+fn headline(view: &View, worst: Class, count: usize) -> (Class, String) {
+    let is_partial =
+        !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_apart);
+    let (colour, state) = match worst {
+        Class::Up if is_partial => (Class::Slow, "up, but not from every location"),
+        Class::Muted => (Class::Up, "muted, nothing is down"),
+        Class::Slow if targets_in(view, worst).any(|target| target.overall.state != State::Slow) => {
+            (Class::Slow, "slow or flapping")
+        }
+        Class::Unreachable => (Class::Slow, class_label(worst, has_suppressed(view, worst))),
+        _ => (worst, worst.as_str()),
+    };
+
+    let verb = if count == 1 { "is" } else { "are" };
+    let text = match view.targets.len() {
+        1 => format!("The target {verb} {state}"),
+        total if worst == Class::Up => format!("All {total} targets {verb} {state}"),
+        total => format!("{count} <i>of {total} targets</i> {verb} {state}"),
+    };
+    (colour, text)
+}
+
+/// Formats a link that shows only the targets in `class`.
+fn filter_link(query: &Query, class: Class, css_class: &str, text: &str) -> String {
+    let current = if query.state == Some(class) { " aria-current=\"true\"" } else { "" };
+    let tag = format!("a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}");
+    element(&tag, text)
 }
 
 /// Explains missing results if the targets' agents are the cause: `attic has lost its network`.
-fn cause(view: &View, without: &[&FleetTarget]) -> Option<String> {
+fn missing_results_cause(view: &View) -> Option<String> {
     if view.is_public() {
         return None;
     }
+    let affected: Vec<&FleetTarget> =
+        targets_in(view, Class::Unreachable).map(|target| view.config(target)).collect();
     let responsible = view
         .agents
         .iter()
-        .filter(|agent| without.iter().any(|target| target.probed_by(&agent.name)));
+        .filter(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
     locations::lost(responsible)
 }
 
-/// Formats the number of locations that are probing. Empty in public views.
-fn from(view: &View) -> String {
-    let sees = |agent: &&AgentStatus| agent.is_connected() && agent.uplink_down.is_none();
-    let seen = view.agents.iter().filter(sees).count();
-    let all = view.agents.len();
-    match counted(all, "place") {
-        _ if view.is_public() => String::new(),
-        places if seen < all => format!(" from {seen} of {places}"),
-        places => format!(" from {places}"),
+/// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty in
+/// public views.
+fn from_locations(view: &View) -> String {
+    if view.is_public() {
+        return String::new();
+    }
+    let working = view
+        .agents
+        .iter()
+        .filter(|agent| agent.is_connected() && agent.uplink_down.is_none())
+        .count();
+    let locations = counted(view.agents.len(), "location");
+    if working < view.agents.len() {
+        format!(" from {working} of {locations}")
+    } else {
+        format!(" from {locations}")
     }
 }
 
 /// Formats the matrix of current problems, worst and newest first, or a summary if there are none.
-fn problems(web: &Web, table: &Table<'_>, all: &Figures) -> String {
+fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> String {
     let view = table.view;
-    let is_shown = |state: &Overall| !view.is_public() || class(state) != Class::Up;
-    let open = view.targets.iter().filter(|(_, state)| state.is_wrong() && is_shown(state));
-    let mut open: Vec<&Listed> = open.collect();
-    open.sort_by_key(|(_, state)| (class(state), Reverse(state.since)));
     let agents = if view.is_public() { &[][..] } else { &view.agents };
-    let lost = locations::lost(agents.iter()).map(|lost| format!("Seen{}: {lost}.", from(view)));
-    if !open.is_empty() {
-        let rows = web.rows(view, &open[..open.len().min(OPEN_MAX)]);
-        let first: Vec<_> = rows.iter().filter_map(|rows| TargetStatus::of(rows.iter())).collect();
-        let wrong = Places::new(&first, agents).narrowed(PLACES_MAX);
-        let more = open.len().saturating_sub(OPEN_MAX);
-        let more = if more > 0 { format!("<p>and {more} more</p>") } else { String::new() };
-        let lost = lost.map(|lost| element("p", &lost)).unwrap_or_default();
-        return who_sees_what(view, &wrong) + &more + &lost;
+    let lost_agents = locations::lost(agents.iter())
+        .map(|description| format!("Seen{}: {description}.", from_locations(view)));
+
+    let mut problems: Vec<&ListedTarget> = view
+        .targets
+        .iter()
+        .filter(|target| target.overall.is_wrong())
+        .filter(|target| !view.is_public() || target.class() != Class::Up)
+        .collect();
+    if problems.is_empty() {
+        let summary = if view.targets.is_empty() {
+            "Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>".to_string()
+        } else if let Some(lost_agents) = lost_agents {
+            lost_agents
+        } else if table.has_short_history() {
+            format!("Watching for {}{}.", format_duration_coarse(table.age), from_locations(view))
+        } else {
+            format!("{} in {}", format_uptime(&total.month), format_window(30, table.age))
+        };
+        return element("p", &summary);
     }
-    let well = if view.targets.is_empty() {
-        "Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>".to_string()
-    } else if let Some(lost) = lost {
-        lost
-    } else if table.is_fresh() {
-        format!("Watching for {}{}.", lasting_min(table.age), from(view))
-    } else {
-        format!("{} in {}", uptime(&all.month), window(30, table.age))
-    };
-    element("p", &well)
+
+    problems.sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
+    let omitted = problems.len().saturating_sub(PROBLEMS_MAX);
+    problems.truncate(PROBLEMS_MAX);
+    let rows = web.agent_rows(view, &problems);
+    let statuses: Vec<_> = rows.iter().filter_map(|rows| TargetStatus::of(rows.iter())).collect();
+
+    let mut out = matrix_table(view, &Places::new(&statuses, agents).narrowed(LOCATIONS_MAX));
+    if omitted > 0 {
+        out += &format!("<p>and {omitted} more</p>");
+    }
+    if let Some(lost_agents) = lost_agents {
+        out += &element("p", &lost_agents);
+    }
+    out
 }
 
 /// Formats a table with a row per target and a column per location. Public views omit the
 /// locations.
-fn who_sees_what(view: &View, wrong: &Places<'_>) -> String {
-    let head = |place: &locations::Place| {
-        let class = if place.is_lost { " class=\"unreachable\"" } else { "" };
-        format!("<th scope=\"col\"{class}><i>from </i>{}</th>", place.name)
-    };
-    let cell = |cell: &Option<Cell>| match cell {
-        None => "<td></td>".to_string(),
-        Some(Cell { class, us, text }) => {
-            let text = us.map_or(text.clone(), |us| format!("{} ms", ms(Some(us))));
-            format!("<td class=\"{class}\">{text}</td>")
+fn matrix_table(view: &View, matrix: &Places<'_>) -> String {
+    let mut head = String::new();
+    if !view.is_public() && view.agents.len() != 1 {
+        head += "<thead><tr><td></td>";
+        for location in &matrix.places {
+            let class = if location.is_lost { " class=\"unreachable\"" } else { "" };
+            head += &format!("<th scope=\"col\"{class}><i>from </i>{}</th>", location.name);
         }
-    };
-    let line = |line: &locations::ServiceLine<'_>| {
-        let name = link(line.target);
-        let class = line.class;
-        let cells: String = line.cells.iter().map(cell).collect();
-        let since = line.since.map(|since| lasting(view.now.since(since))).unwrap_or_default();
-        let fault = if view.is_public() { "" } else { &line.fault };
-        format!(
-            "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{since}</td><td>{fault}</td></tr>"
-        )
-    };
-    let heads: String = wrong.places.iter().map(head).collect();
-    let heads = format!("<thead><tr><td></td>{heads}<td></td><td></td></tr></thead>");
-    let heads = if view.is_public() || view.agents.len() == 1 { "" } else { &heads };
-    let lines: String = wrong.lines.iter().map(line).collect();
-    format!("<table class=\"s\">{heads}<tbody>{lines}</tbody></table>")
+        head += "<td></td><td></td></tr></thead>";
+    }
+    let rows: String = matrix.lines.iter().map(|line| matrix_row(view, line)).collect();
+    format!("<table class=\"s\">{head}<tbody>{rows}</tbody></table>")
 }
 
-fn link(target: &Name) -> String {
+fn matrix_row(view: &View, line: &ServiceLine<'_>) -> String {
+    let name = target_link(line.target);
+    let class = line.class;
+    let cells: String = line.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
+    let duration =
+        line.since.map(|since| format_duration(view.now.since(since))).unwrap_or_default();
+    let fault = if view.is_public() { "" } else { &line.fault };
+    format!(
+        "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{duration}</td><td>{fault}</td></tr>"
+    )
+}
+
+fn matrix_cell(cell: Option<&Cell>) -> String {
+    let Some(cell) = cell else {
+        return "<td></td>".to_string();
+    };
+    let text = match cell.us {
+        Some(us) => format!("{} ms", format_ms(Some(us))),
+        None => cell.text.clone(),
+    };
+    format!("<td class=\"{}\">{text}</td>", cell.class)
+}
+
+fn target_link(target: &Name) -> String {
     format!("<a class=\"i\" href=\"target/{target}\">{target}</a>")
 }
 
+/// Adds the requested page of the targets that match the query, with the filter above and the page
+/// links below.
+fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
+    let view = table.view;
+    let mut matching =
+        sort_by_group(view.targets.iter().filter(|target| query.matches(view, target)));
+    page.html += &filter_bar(query, table, matching.len());
+
+    // Put every target that needs attention on the first page.
+    matching.sort_by_key(|target| !needs_attention(&target.overall));
+    let attention_count = matching.partition_point(|target| needs_attention(&target.overall));
+    let mut pages = matching.chunks(attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX));
+    let page_count = pages.len();
+    let targets = sort_by_group(pages.nth(query.page - 1).unwrap_or_default().iter().copied());
+
+    let agent_rows = web.agent_rows(view, &targets);
+    let mut rows = Vec::new();
+    for (target, agent_rows) in targets.iter().zip(&agent_rows) {
+        if let Some(status) = TargetStatus::of(agent_rows.iter()) {
+            rows.push(TargetRow { status, config: view.config(target) });
+        }
+    }
+    add_groups(page, table, query, &rows);
+    page.html += &pagination(query, page_count);
+}
+
 /// Formats the search form, the column headings and a description of any active filter.
-fn labels(query: &Query, table: &Table<'_>, count: usize) -> String {
-    let link = |by: Series| query.link(1, by, &format!("<i>{BARS} </i>{by}s"));
-    let total = table.view.targets.len();
+fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> String {
     let search = html(&query.search);
     // The script can filter only the rows that are on the page.
-    let is_whole = !query.filters() && count <= ROWS_MAX;
-    let filter = format!(
+    let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
+    let form = format!(
         "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{search}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
-        if is_whole { " data-all" } else { "" }
+        if shows_all { " data-all" } else { "" }
     );
-    let text = (!search.is_empty()).then(|| format!("“{search}”"));
-    let state = query.state.map(|state| state.to_string());
-    let only = text.into_iter().chain(state).collect::<Vec<String>>().join(", ");
-    let found = if count == 0 { "none".to_string() } else { count.to_string() };
-    let mut note = String::new();
-    if query.filters() {
-        note = format!("Only {only}: {found} of {total} targets · <a href=\"./\">Show all</a>");
+    let [hours, days] = [Series::Hours, Series::Days]
+        .map(|unit| query.link(1, unit, &format!("<i>{BARS} </i>{unit}s")));
+    let headings = table.column_headings(&form, &format!("{hours} · {days}"));
+
+    let description = describe_filter(query, match_count, table.view.targets.len());
+    format!("<p id=\"f\" aria-live=\"polite\">{description}</p>{headings}")
+}
+
+/// Describes the active filter and how many targets match it. Empty if there is no filter.
+fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
+    if !query.has_filter() {
+        return String::new();
     }
-    let labels =
-        table.labels(&filter, &format!("{} · {}", link(Series::Hours), link(Series::Days)));
-    format!("<p id=\"f\" aria-live=\"polite\">{note}</p>{labels}")
+    let mut criteria = Vec::new();
+    if !query.search.is_empty() {
+        criteria.push(format!("“{}”", html(&query.search)));
+    }
+    if let Some(state) = query.state {
+        criteria.push(state.to_string());
+    }
+    let criteria = criteria.join(", ");
+    let found = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
+    format!("Only {criteria}: {found} of {total} targets · <a href=\"./\">Show all</a>")
 }
 
 /// Adds the targets by group. In a large fleet, groups whose targets are all healthy or all failing
-/// are collapsed.
-fn rows(page: &mut Page, table: &Table<'_>, query: &Query, shown: &[Shown<'_>]) {
-    let folds = !query.filters() && table.view.targets.len() > UNFOLDED_MAX;
-    let has_groups = shown.iter().any(|(_, target)| target.group.is_some());
+/// are collapsed, and so are the healthy targets of the other groups.
+fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
+    let may_collapse = !query.has_filter() && table.view.targets.len() > EXPANDED_MAX;
+    let has_groups = rows.iter().any(|row| row.config.group.is_some());
+
     page.html += "<div class=\"card\">";
-    for own in shown.chunk_by(|(_, a), (_, b)| a.group == b.group) {
-        let (first, rest): (Vec<_>, Vec<_>) = own.iter().partition(|(of, _)| stands_out(of));
+    for members in rows.chunk_by(|a, b| a.config.group == b.config.group) {
+        let (unhealthy, healthy): (Vec<_>, Vec<_>) =
+            members.iter().partition(|row| needs_attention(&row.status));
         if has_groups {
-            summary(page, table, query, &own[0].1.group, folds && first.is_empty());
+            let group = members[0].config.group.as_ref();
+            open_group(page, table, query, group, may_collapse && unhealthy.is_empty());
         }
-        if folds && !first.is_empty() && rest.len() > 1 {
-            body(page, table, &first);
-            let count = element("small", &format!("{} up", rest.len()));
+
+        if may_collapse && !unhealthy.is_empty() && healthy.len() > 1 {
+            add_table(page, table, unhealthy);
+            let count = element("small", &format!("{} up", healthy.len()));
             page.html += &format!("<details class=\"r\"><summary><span>{count}</span></summary>");
-            body(page, table, &rest);
+            add_table(page, table, healthy);
             page.html += "</details>";
         } else {
-            body(page, table, &own.iter().collect::<Vec<_>>());
+            add_table(page, table, members);
         }
-        page.html += if has_groups { "</details>\n" } else { "" };
+
+        if has_groups {
+            page.html += "</details>\n";
+        }
     }
     page.html += "</div>";
 }
 
-fn body(page: &mut Page, table: &Table<'_>, targets: &[&Shown<'_>]) {
-    page.html += HEAD;
-    for (status, target) in targets {
+fn add_table<'r>(
+    page: &mut Page,
+    table: &Table<'_>,
+    rows: impl IntoIterator<Item = &'r TargetRow<'r>>,
+) {
+    page.html += TABLE_HEAD;
+    for TargetRow { status, config } in rows {
         let name = status.name;
-        let tags = target.tags.join(" ");
+        let tags = config.tags.join(" ");
         // A failing target shows its full address on the line below instead.
-        let is_below = table.view.is_public() || class(status) <= Class::Slow;
-        let address = if is_below { String::new() } else { html(&status.address.to_string()) };
-        let head = format!(
+        let hides_address = table.view.is_public() || class(status) <= Class::Slow;
+        let address = if hides_address { String::new() } else { html(&status.address.to_string()) };
+        let heading = format!(
             "<a href=\"target/{name}\" data-t=\"{tags}\">{name}</a><small>{address}</small>"
         );
-        table.row(page, &format!("t-{name}"), head, status, None);
+        table.add_row(page, &format!("t-{name}"), heading, status, None);
     }
     page.html += "</table>";
 }
 
 /// Returns the common class of a group with several targets if they are all down or all
 /// unreachable.
-fn all_fail(group: &[&Listed]) -> Option<Class> {
-    // The group is sorted by class, so it is enough to compare its ends.
-    let [first, last] = [0, group.len() - 1].map(|at| class(&group[at].1));
-    (group.len() > 1 && first == last && first <= Class::Unreachable).then_some(first)
+fn common_failure(members: &[&ListedTarget]) -> Option<Class> {
+    // The members are sorted by class, so it is enough to compare the first and the last.
+    let [first, .., last] = members else {
+        return None;
+    };
+    let class = first.class();
+    if class == last.class() && class <= Class::Unreachable { Some(class) } else { None }
 }
 
-/// Adds a group's heading. It names the targets that are down, because the group may be collapsed.
-fn summary(
+/// Opens a group's `<details>` element and adds its heading, which covers all of the group's
+/// targets, even those on other pages. The caller must close the element.
+fn open_group(
     page: &mut Page,
     table: &Table<'_>,
     query: &Query,
-    group: &Option<Name>,
-    is_folded: bool,
+    group: Option<&Name>,
+    collapse: bool,
 ) {
     let view = table.view;
-    let name = group.as_ref().map_or("no group", Name::as_str);
-    let group = sorted(view.targets.iter().filter(|listed| view.of(listed).group == *group));
-    let all = group.len();
-    let fails = all_fail(&group);
-    let is_folded = is_folded || !query.filters() && all > UNFOLDED_MAX && fails.is_some();
-    let up = group.iter().filter(|(_, state)| class(state) == Class::Up).count();
-    let (down, others): (Vec<&Listed>, Vec<&Listed>) =
-        group.iter().partition(|(_, state)| class(state) == Class::Down);
-    let [down, others] =
-        [down, others].map(|of| of.iter().map(|of| view.name(of).as_str()).collect::<Vec<_>>());
-    let since = group.iter().filter_map(|(_, state)| state.since).min();
-    let lasts = since.map(|since| format!(" · {}", lasting(view.now.since(since))));
-    let count = if up == all { format!("{all} up") } else { format!("{up} of {all} up") };
-    let count = element("small", &count);
-    let state = match fails {
-        // The filter may hide some of the group's targets, so omit the counts.
-        _ if query.filters() => "<small></small>".to_string(),
-        Some(class) => {
-            let is_suppressed =
-                group.iter().any(|(_, overall)| overall.state == State::Unreachable);
-            let what = word(class, is_suppressed);
-            format!("<b>All {all} {what}{}</b>", lasts.unwrap_or_default())
-        }
-        None if down.is_empty() => count,
-        None => format!("<b class=\"down\">Down: {}</b>{count}", listed(&down, DOWN_MAX)),
-    };
-    let names = listed(&others, NAMES_MAX);
-    let head = format!("<h3>{name}</h3>{state}<small>{names}</small>");
-    let each = group.iter().map(|listed| Figures::new(view, view.name(listed), None));
-    let figures = Figures::sum(each);
-    let [short, long] = table.uptimes(&figures);
-    let strip = table.strip(&figures, group.iter().map(|listed| view.name(listed)));
-    page.html += if is_folded { "<details>" } else { "<details open>" };
-    let class = fails.map_or("", Class::as_str);
-    let cells = [("span", head), ("span", short), ("span", long), ("span class=\"g\"", strip)];
-    page.line(&format!("g-{name}"), class, "summary", &cells);
-}
+    let members = sort_by_group(
+        view.targets.iter().filter(|target| view.config(target).group.as_ref() == group),
+    );
+    let failure = common_failure(&members);
+    let is_mass_failure = !query.has_filter() && members.len() > EXPANDED_MAX && failure.is_some();
+    page.html += if collapse || is_mass_failure { "<details>" } else { "<details open>" };
 
-fn foot(query: &Query, pages: usize) -> String {
-    let page = query.page;
-    let links = [((page - 1).min(pages), "Previous"), (page.saturating_add(1), "Next")];
-    let links = links.into_iter().filter(|(page, _)| (1..=pages).contains(page));
-    let links: String = links.map(|(page, text)| query.link(page, query.by, text)).collect();
-    match pages {
-        0 | 1 if page <= 1 => String::new(),
-        _ => format!("<section class=\"q\"><p>Page {page} of {pages} {links}</p></section>"),
+    let mut down_names = Vec::new();
+    let mut other_names = Vec::new();
+    for target in &members {
+        let names = if target.class() == Class::Down { &mut down_names } else { &mut other_names };
+        names.push(view.display_name(target).as_str());
     }
+    let state = if query.has_filter() {
+        // The filter may hide some of the group's targets, so omit the counts.
+        "<small></small>".to_string()
+    } else if let Some(class) = failure {
+        describe_failed_group(view, &members, class)
+    } else {
+        describe_group(&members, &down_names)
+    };
+    let name = group.map_or("no group", Name::as_str);
+    let others = listed(&other_names, OTHER_NAMES_MAX);
+    let heading = format!("<h3>{name}</h3>{state}<small>{others}</small>");
+
+    let names = members.iter().map(|target| view.display_name(target));
+    let uptime = UptimeSummary::sum(names.clone().map(|name| UptimeSummary::new(view, name, None)));
+    let [day, month] = table.uptime_cells(&uptime);
+    let strip = table.combined_strip(&uptime, names);
+    let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
+    page.add_live_element(&format!("g-{name}"), failure.map_or("", Class::as_str), "summary", &cells);
 }
 
-fn agents(view: &View) -> String {
+/// Describes a group whose targets are all in the failing `class`: `All 5 down · 3 min`.
+fn describe_failed_group(view: &View, members: &[&ListedTarget], class: Class) -> String {
+    let is_suppressed = members.iter().any(|target| target.overall.state == State::Unreachable);
+    let mut text = format!("All {} {}", members.len(), class_label(class, is_suppressed));
+    if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
+        text += &format!(" · {}", format_duration(view.now.since(since)));
+    }
+    element("b", &text)
+}
+
+/// Counts a group's healthy targets. It also names those that are down, because the group may be
+/// collapsed.
+fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
+    let total = members.len();
+    let up = members.iter().filter(|target| target.class() == Class::Up).count();
+    let count = if up == total { format!("{total} up") } else { format!("{up} of {total} up") };
+    let count = element("small", &count);
+    if down_names.is_empty() {
+        return count;
+    }
+    format!("<b class=\"down\">Down: {}</b>{count}", listed(down_names, DOWN_NAMES_MAX))
+}
+
+/// Formats the links to the adjacent pages. Empty if everything fits on the current page.
+fn pagination(query: &Query, page_count: usize) -> String {
+    let page = query.page;
+    if page <= 1 && page_count <= 1 {
+        return String::new();
+    }
+
+    let mut links = String::new();
+    // The requested page may be beyond the last one.
+    let previous = (page - 1).min(page_count);
+    if previous > 0 {
+        links += &query.link(previous, query.by, "Previous");
+    }
+    if page < page_count {
+        links += &query.link(page + 1, query.by, "Next");
+    }
+    format!("<section class=\"q\"><p>Page {page} of {page_count} {links}</p></section>")
+}
+
+/// Lists the agents, disconnected ones first.
+fn agent_list(view: &View) -> String {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
     agents.sort_by_key(|agent| agent.is_connected());
-    let item = |agent: &&AgentStatus| {
-        let class = match (agent.is_connected(), agent.is_troubled()) {
-            (true, false) => return format!("<span class=\"i up\">{}</span>", agent.name),
-            (true, true) => Class::Slow,
-            (false, _) => Class::Unreachable,
-        };
-        let notes = agent.notes(view.now).join(", ");
-        let notes = html(cut(&notes, TEXT_LEN_MAX));
-        format!("<span class=\"i {class}\">{} <small>{notes}</small></span>", agent.name)
-    };
-    let items: String = agents.iter().take(AGENTS_MAX).map(item).collect();
-    let more = agents.len().saturating_sub(AGENTS_MAX);
-    let more = if more > 0 { format!("<span>and {more} more</span>") } else { String::new() };
-    format!("<h2>Seen from</h2>{items}{more}")
+
+    let mut out = "<h2>Seen from</h2>".to_string();
+    for agent in agents.iter().take(AGENTS_MAX) {
+        out += &agent_item(agent, view.now);
+    }
+    if agents.len() > AGENTS_MAX {
+        out += &format!("<span>and {} more</span>", agents.len() - AGENTS_MAX);
+    }
+    out
+}
+
+fn agent_item(agent: &AgentStatus, now: Wall) -> String {
+    if agent.is_connected() && !agent.is_troubled() {
+        return format!("<span class=\"i up\">{}</span>", agent.name);
+    }
+    let class = if agent.is_connected() { Class::Slow } else { Class::Unreachable };
+    let notes = html(cut(&agent.notes(now).join(", "), TEXT_LEN_MAX));
+    format!("<span class=\"i {class}\">{} <small>{notes}</small></span>", agent.name)
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.
-pub fn failing(receivers: &[Receiver]) -> String {
-    let item = |receiver: &Receiver| {
-        let (_, why) = receiver.kept.failing.as_ref()?;
-        let name = &receiver.rule.name;
-        let why = html(cut(why, TEXT_LEN_MAX));
-        Some(format!("<span class=\"i slow\">alert {name} <small>{why}</small></span>"))
-    };
-    receivers.iter().filter_map(item).collect()
-}
-
-/// Lists the problems that have ended, newest first. Repeats within an hour share one line.
-fn events(view: &View) -> String {
-    let ended = view.events.iter().rev().filter_map(|event| {
-        let change = event.change.as_ref()?;
-        Some((event.at, &change.subject, ended(change)?))
-    });
-    let mut over: Vec<(Wall, &Subject, String, usize)> = Vec::new();
-    for (at, subject, text) in ended {
-        let mut same = over.iter_mut().filter(|(_, of, ..)| *of == subject);
-        match same.find(|(last, ..)| last.since(at) < HOUR) {
-            Some((.., count)) => *count += 1,
-            None => over.push((at, subject, text, 1)),
+pub fn failing_receivers(receivers: &[Receiver]) -> String {
+    let mut out = String::new();
+    for receiver in receivers {
+        if let Some((_, reason)) = &receiver.kept.failing {
+            let name = &receiver.rule.name;
+            let reason = html(cut(reason, TEXT_LEN_MAX));
+            out += &format!("<span class=\"i slow\">alert {name} <small>{reason}</small></span>");
         }
     }
-    let items = over.into_iter().filter_map(|(at, subject, text, count)| {
-        let about = match subject {
-            Subject::Target(target) => link(target),
-            Subject::Agent(agent) if !view.is_public() => element("a class=\"i\"", agent.as_str()),
-            _ => return None,
-        };
-        let count = if count > 1 { format!(", {count} times") } else { String::new() };
-        Some(item(Class::Up, &about, &time(at), &(text + &count)))
-    });
-    items.take(EVENTS_MAX).collect()
+    out
+}
+
+/// One or more recoveries of the same target or agent.
+struct Recovery<'v> {
+    subject: &'v Subject,
+    /// The time of the latest recovery, which `description` refers to.
+    at: Wall,
+    description: String,
+    count: usize,
+}
+
+/// Returns the problems that have ended, newest first. Repeats within an hour are merged.
+fn recoveries(view: &View) -> Vec<Recovery<'_>> {
+    let mut recoveries: Vec<Recovery<'_>> = Vec::new();
+    for event in view.events.iter().rev() {
+        let Some(change) = &event.change else { continue };
+        let Some(description) = describe_recovery(change) else { continue };
+        let subject = &change.subject;
+        let later = recoveries
+            .iter_mut()
+            .find(|later| later.subject == subject && later.at.since(event.at) < HOUR);
+        match later {
+            Some(later) => later.count += 1,
+            None => recoveries.push(Recovery { subject, at: event.at, description, count: 1 }),
+        }
+    }
+    recoveries
+}
+
+/// Formats the latest recoveries as list items.
+fn recent_events(view: &View) -> String {
+    recoveries(view)
+        .into_iter()
+        .filter_map(|recovery| recovery_item(view, recovery))
+        .take(EVENTS_MAX)
+        .collect()
+}
+
+/// Formats a recovery, or returns `None` if the view doesn't show its subject.
+fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
+    let subject = match recovery.subject {
+        Subject::Target(target) => target_link(target),
+        Subject::Agent(agent) if !view.is_public() => element("a class=\"i\"", agent.as_str()),
+        _ => return None,
+    };
+    let mut text = recovery.description;
+    if recovery.count > 1 {
+        text += &format!(", {} times", recovery.count);
+    }
+    Some(list_item(Class::Up, &subject, &time_element(recovery.at), &text))
 }
 
 /// Describes the recovery that a change represents, or returns `None` if it isn't one.
-fn ended(change: &Change) -> Option<String> {
-    let after = change.lasted().filter(|lasted| !lasted.is_zero());
-    let after = after.map(|lasted| format!(" after {}", lasting(lasted)));
-    match (change.is.condition, change.on, change.was.condition) {
-        (Condition::Fine, On::Up, _) => Some(format!("up{}", after.unwrap_or_default())),
-        (_, On::Agent, _) if change.lasted() < Some(AWAY_MIN) => None,
-        (Condition::Fine, On::Agent, was) => {
-            let what = match was {
-                Condition::UplinkDown => "network back",
-                Condition::Trouble => "works again",
-                _ => "agent back",
+fn describe_recovery(change: &Change) -> Option<String> {
+    if change.is.condition != Condition::Fine {
+        return None;
+    }
+    let duration = change.lasted().unwrap_or_default();
+    match change.on {
+        On::Up if duration.is_zero() => Some("up".to_string()),
+        On::Up => Some(format!("up after {}", format_duration(duration))),
+        // A shorter absence is probably just a restart.
+        On::Agent if duration >= AWAY_MIN => {
+            let event = match change.was.condition {
+                Condition::UplinkDown => "network restored",
+                Condition::Trouble => "recovered",
+                _ => "reconnected",
             };
-            Some(what.to_string() + &after?)
+            Some(format!("{event} after {}", format_duration(duration)))
         }
         _ => None,
     }

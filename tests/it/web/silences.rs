@@ -23,7 +23,7 @@ fn clients_with_the_token_can_set_and_lift_silences() {
     let lift = |target: &str| {
         ask(http, &format!("DELETE /api/v1/silences?target={target}"), &[BEARER], "")
     };
-    lift("t1").status(404).has("there is no silence of t1 alone");
+    lift("t1").status(404).has("t1 has no silence of its own");
     let link = |long, text| format!("data-target=\"t1\" data-for=\"{long}\">{text}</a>");
     let shows = |link: &str| {
         until(link, || get_with(http, "/", &[BEARER]).body.contains(link).then_some(()));

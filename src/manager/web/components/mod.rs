@@ -24,30 +24,35 @@ use crate::model::{Name, Wall};
 /// Maximum length of displayed external text, in bytes.
 pub const TEXT_LEN_MAX: usize = 160;
 /// Number of probes in a strip while there is little history.
-const RESULTS: usize = 30;
+const PROBE_BARS: usize = 30;
 /// Number of bars in a strip.
 pub const BARS: usize = Series::Hours.size().1;
+/// Distance between the bars of hours or days, in pixels.
+const HISTORY_PITCH: usize = 4;
+/// Distance between the bars of single probes, in pixels.
+const PROBE_PITCH: usize = 12;
 /// A history shorter than this would leave more than half of the hourly bars empty.
-const FRESH: Duration = Duration::from_secs(45 * 3600);
+const SHORT_HISTORY: Duration = Duration::from_secs(45 * 3600);
 
-/// Formats a list with the CSS class `kind`, or the sentence `empty` if there are no items.
-pub fn list(kind: &str, items: String, empty: &str) -> String {
-    match items.as_str() {
-        "" => element("p", empty),
-        items => element(&format!("ul class=\"{kind}\""), items),
+/// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
+pub fn list_or_message(css_class: &str, items: String, if_empty: &str) -> String {
+    if items.is_empty() {
+        return element("p", if_empty);
     }
+    element(&format!("ul class=\"{css_class}\""), &items)
 }
 
 /// Formats a list item with a subject, a time and a short description.
-pub fn item(class: Class, about: &str, time: &str, text: &str) -> String {
-    format!("<li class=\"{class}\">{about}{time}<span>{text}</span></li>")
+pub fn list_item(class: Class, subject: &str, time: &str, text: &str) -> String {
+    format!("<li class=\"{class}\">{subject}{time}<span>{text}</span></li>")
 }
 
 /// Formats a target's state, with its duration unless the target is up.
-fn pill(view: &View, status: &TargetStatus<'_>) -> String {
+fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
+    if let Some(cause) = status.muted {
+        return element("b", if cause == Cause::Maintenance { "Maintenance" } else { "Silenced" });
+    }
     let word = match status.state {
-        _ if status.muted == Some(Cause::Maintenance) => return element("b", "Maintenance"),
-        _ if status.muted.is_some() => return element("b", "Silenced"),
         _ if status.flapping => "Flapping",
         State::Down => "Down",
         State::Unreachable => "Unreachable",
@@ -58,39 +63,47 @@ fn pill(view: &View, status: &TargetStatus<'_>) -> String {
     };
     match status.since {
         Some(since) if status.state != State::Up => {
-            format!("<b>{word} {}</b>", lasting(view.now.since(since)))
+            format!("<b>{word} {}</b>", format_duration(view.now.since(since)))
         }
         _ => format!("<b>{word}</b>"),
     }
 }
 
 /// Returns the HTML notes on a target's failure and certificate. Empty in public views.
-pub fn why(view: &View, status: &TargetStatus<'_>) -> String {
-    let Some(listed) = view.target(status.name.as_str()).filter(|_| !view.is_public()) else {
+pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
+    if view.is_public() {
+        return String::new();
+    }
+    let Some(target) = view.find(status.name.as_str()) else {
         return String::new();
     };
-    let length = |limit: Duration| format!("{} ms", ms(Some(limit.as_micros() as u64)));
-    let rules = view.names.fleet.rules_of(view.of(listed));
+
     let mut parts = vec![notes(status, &view.agents, view.now)];
     if status.state == State::Slow {
-        parts.extend(slowness(&rules, status.loss, length));
+        let rules = view.names.fleet.rules_of(view.config(target));
+        parts.extend(slowness(&rules, status.loss, |limit: Duration| {
+            format!("{} ms", format_ms(Some(limit.as_micros() as u64)))
+        }));
     }
     parts.retain(|part| !part.is_empty());
 
     let notes = parts.join(", ");
     let notes = html(cut(&notes, TEXT_LEN_MAX));
-    let is_mark = class(status) == Class::Up && !notes.is_empty();
-    if is_mark { element("b class=\"slow\"", &notes) } else { notes }
+    let is_warning = class(status) == Class::Up && !notes.is_empty();
+    if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
 
-/// Describes which of `all` agents saw an outage, or returns `None` if `agents` is empty.
-pub fn seen_by(agents: &[Name], all: usize) -> Option<String> {
-    (!agents.is_empty()).then(|| format!("seen {}", seen_from(agents, all)))
+/// Describes which of a target's `total` agents saw an outage, or returns `None` if none did.
+pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
+    if agents.is_empty() {
+        return None;
+    }
+    Some(format!("seen {}", seen_from(agents, total)))
 }
 
 /// Formats a duration in a single unit, or in hours and minutes between one hour and two days.
-pub fn lasting(time: Duration) -> String {
-    let s = time.as_secs();
+pub fn format_duration(duration: Duration) -> String {
+    let s = duration.as_secs();
     match s {
         0..60 => format!("{s} s"),
         60..3600 => format!("{} min", s / 60),
@@ -100,20 +113,20 @@ pub fn lasting(time: Duration) -> String {
     }
 }
 
-/// Like [`lasting`], but without seconds, so that the text doesn't change on every update.
-pub fn lasting_min(time: Duration) -> String {
-    if time.as_secs() < 60 { "less than a minute".to_string() } else { lasting(time) }
+/// Like [`format_duration`], but without seconds, so that the text doesn't change on every update.
+pub fn format_duration_coarse(duration: Duration) -> String {
+    if duration.as_secs() < 60 { "less than a minute".to_string() } else { format_duration(duration) }
 }
 
-/// Formats a period of `days`, or the history's `age` if that is shorter: `30 days`, `5 h`, `4
-/// min`.
-pub fn window(days: u64, age: Duration) -> String {
+/// Formats a period of `days`, or the history's `age` if that is shorter: `30 days`, `5 h`,
+/// `4 min`.
+pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
-    lasting(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
+    format_duration(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
 }
 
 /// Formats a time in UTC, such as `12 Dec 14:02`. The page's script converts it to local time.
-pub fn time(at: Wall) -> String {
+pub fn time_element(at: Wall) -> String {
     let date = http_date(at);
     let day = &date[5..16];
     let clock = &date[17..22];
@@ -122,8 +135,8 @@ pub fn time(at: Wall) -> String {
     format!("<time data-s=\"{s}\" title=\"{day} {clock} UTC\">{short} {clock}</time>")
 }
 
-/// A latency in milliseconds: `34`, `2.6`, `0.08`.
-pub fn ms(us: Option<u64>) -> String {
+/// Formats a latency in milliseconds: `34`, `2.6`, `0.08`.
+pub fn format_ms(us: Option<u64>) -> String {
     let Some(us) = us else { return "–".to_string() };
     let digits = match us {
         0..995 => 2,
@@ -133,8 +146,8 @@ pub fn ms(us: Option<u64>) -> String {
     format!("{:.digits$}", us as f64 / 1e3)
 }
 
-/// An uptime as `99.95%`; empty when nothing is known.
-pub fn uptime(uptime: &Uptime) -> String {
+/// Formats an uptime such as `99.95%`. Empty if there are no results.
+pub fn format_uptime(uptime: &Uptime) -> String {
     match uptime.share().hundredths() {
         None => String::new(),
         Some(10_000) => "<i>100%</i>".to_string(),
@@ -142,80 +155,122 @@ pub fn uptime(uptime: &Uptime) -> String {
     }
 }
 
-/// Draws a strip of hours or days. The first `before` bars precede the history. The last bar is
-/// marked as down for as long as an outage is ongoing.
-fn strip(bars: &[Bar], before: usize, by: Series, is_down: bool) -> String {
-    let look = |Bar { uptime, probes }: &Bar| match (uptime.known_ms, uptime.down_ms) {
-        (0, _) if uptime.excluded_ms > 0 => 'm',
-        (0, _) => 'x',
-        (known, down) if down > 0 && down * 10 >= known => 'd',
-        (_, 0) if probes.lost == 0 => 'u',
-        _ => 'p',
-    };
-    let mut looks: Vec<char> = bars.iter().map(look).collect();
-    looks.iter_mut().take(before).for_each(|look| *look = 'e');
-    if let (Some(last), true) = (looks.last_mut(), is_down) {
-        *last = 'd';
+/// The appearance of one bar in a strip. The variants are in the order in which they are drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum BarStyle {
+    /// Down for at least a tenth of the time.
+    Down,
+    /// Before the start of the history.
+    Empty,
+    Maintenance,
+    /// Some probes failed.
+    Partial,
+    Up,
+    NoData,
+}
+
+impl BarStyle {
+    fn from_bar(Bar { uptime, probes }: &Bar) -> BarStyle {
+        match (uptime.known_ms, uptime.down_ms) {
+            (0, _) if uptime.excluded_ms > 0 => BarStyle::Maintenance,
+            (0, _) => BarStyle::NoData,
+            (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
+            (_, 0) if probes.lost == 0 => BarStyle::Up,
+            _ => BarStyle::Partial,
+        }
     }
-    drawn(&looks, 4, by.as_str())
+
+    /// Returns the CSS class, for which the page's script also provides a tooltip.
+    fn css_class(self) -> char {
+        match self {
+            BarStyle::Down => 'd',
+            BarStyle::Empty => 'e',
+            BarStyle::Maintenance => 'm',
+            BarStyle::Partial => 'p',
+            BarStyle::Up => 'u',
+            BarStyle::NoData => 'x',
+        }
+    }
+}
+
+/// Draws a strip of hours or days. The first `empty_count` bars precede the history. The last bar
+/// is marked as down for as long as an outage is ongoing.
+fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> String {
+    let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
+    styles[..empty_count.min(bars.len())].fill(BarStyle::Empty);
+    if is_down {
+        if let Some(last) = styles.last_mut() {
+            *last = BarStyle::Down;
+        }
+    }
+    draw_strip(&styles, HISTORY_PITCH, unit.as_str())
 }
 
 /// Draws a strip of the latest probes, which is used while the history is short.
-fn results(recent: &[Brief]) -> String {
+fn probe_strip(recent: &[Brief]) -> String {
     if recent.is_empty() {
         return String::new();
     }
-    let latest = &recent[recent.len().saturating_sub(RESULTS)..];
-    let look = |brief: &Brief| brief.map_or('d', |_| 'u');
-    let missing = std::iter::repeat_n('e', RESULTS - latest.len());
-    drawn(&missing.chain(latest.iter().map(look)).collect::<Vec<char>>(), 12, "probe")
-}
-
-/// Draws bars `pitch` pixels apart. Each character in `looks` is a CSS class, for which the page's
-/// script provides a tooltip.
-fn drawn(looks: &[char], pitch: usize, what: &str) -> String {
-    let failing = match looks.iter().filter(|look| ['p', 'd'].contains(look)).count() {
-        0 => format!("no {what}s"),
-        count => counted(count, what),
-    };
-    let mut paths = BTreeMap::<char, String>::new();
-    let mut at = 0;
-    for run in looks.chunk_by(|a, b| a == b) {
-        *paths.entry(run[0]).or_default() += &format!("M{} 10h{}", at * pitch, run.len() * pitch);
-        at += run.len();
+    let latest = &recent[recent.len().saturating_sub(PROBE_BARS)..];
+    let mut styles = vec![BarStyle::Empty; PROBE_BARS - latest.len()];
+    for result in latest {
+        styles.push(if result.is_some() { BarStyle::Up } else { BarStyle::Down });
     }
-    let dashes = if pitch == 4 { "" } else { " stroke-dasharray=\"11 1\"" };
-    let path = |(look, path)| format!("<path class=\"{look}\"{dashes} d=\"{path}\"/>");
-    let paths: String = paths.into_iter().map(path).collect();
-    format!("<svg role=\"img\" aria-label=\"{failing} with failures\">{paths}</svg>")
+    draw_strip(&styles, PROBE_PITCH, "probe")
 }
 
-pub const HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
+/// Draws bars `pitch` pixels apart, with one dashed path per style. `unit` names what one bar
+/// represents, for screen readers.
+fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
+    let mut paths = BTreeMap::<BarStyle, String>::new();
+    let mut x = 0;
+    for run in styles.chunk_by(|a, b| a == b) {
+        let width = run.len() * pitch;
+        *paths.entry(run[0]).or_default() += &format!("M{x} 10h{width}");
+        x += width;
+    }
+
+    // The style sheet's dash pattern only fits the history's pitch.
+    let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
+    let mut content = String::new();
+    for (style, data) in paths {
+        content += &format!("<path class=\"{}\"{dashes} d=\"{data}\"/>", style.css_class());
+    }
+
+    let failed_count =
+        styles.iter().filter(|style| matches!(style, BarStyle::Partial | BarStyle::Down)).count();
+    let failed = if failed_count == 0 { format!("no {unit}s") } else { counted(failed_count, unit) };
+    format!("<svg role=\"img\" aria-label=\"{failed} with failures\">{content}</svg>")
+}
+
+/// The opening tags and the header row of a table of targets or agents.
+pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
 
 /// The uptime of a target, of what one agent saw of it, or of several targets together.
 #[derive(Default)]
-pub struct Figures {
+pub struct UptimeSummary {
+    /// The start of the history, or `None` if there is none yet.
     pub since: Option<Wall>,
     day: Uptime,
     pub month: Uptime,
 }
 
-impl Figures {
+impl UptimeSummary {
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
-    pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> Figures {
+    pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> UptimeSummary {
         let sums = view.trends.sums();
         let now = view.now;
-        let name = view.own_name(target);
+        let name = view.fleet_name(target);
         let [day, month] = [1, 30].map(|days| sums.past.uptime_of(name, agent, days, now));
-        Figures { since: sums.past.since(name), day, month }
+        UptimeSummary { since: sums.past.since(name), day, month }
     }
 
-    pub fn sum(all: impl Iterator<Item = Figures>) -> Figures {
-        let mut sum = Figures::default();
-        for one in all {
-            sum.since = sum.since.into_iter().chain(one.since).min();
-            sum.day.merge(&one.day);
-            sum.month.merge(&one.month);
+    pub fn sum(parts: impl Iterator<Item = UptimeSummary>) -> UptimeSummary {
+        let mut sum = UptimeSummary::default();
+        for part in parts {
+            sum.since = sum.since.into_iter().chain(part.since).min();
+            sum.day.merge(&part.day);
+            sum.month.merge(&part.month);
             // Only the total downtime is needed, and the lists of outages can be long.
             sum.day.outages.clear();
             sum.month.outages.clear();
@@ -227,131 +282,147 @@ impl Figures {
 /// The settings shared by all rows of a table.
 pub struct Table<'v> {
     pub view: &'v View,
-    pub by: Series,
+    /// The time that one bar of a strip represents.
+    pub bar_unit: Series,
+    /// The length of the longest history among the rows.
     pub age: Duration,
     /// Whether rows have a link to silence their target.
     pub has_silences: bool,
 }
 
 impl<'v> Table<'v> {
-    /// Creates a table whose rows have the combined uptime `all`.
-    pub fn new(view: &'v View, by: Series, all: &Figures) -> Table<'v> {
-        let age = view.now.since(all.since.unwrap_or(view.now));
-        Table { view, by, age, has_silences: false }
+    /// Creates a table whose rows have the combined uptime `total`.
+    pub fn new(view: &'v View, bar_unit: Series, total: &UptimeSummary) -> Table<'v> {
+        let age = view.now.since(total.since.unwrap_or(view.now));
+        Table { view, bar_unit, age, has_silences: false }
     }
 
     /// Returns whether the history is too short for a strip of hours.
-    pub fn is_fresh(&self) -> bool {
-        self.age < FRESH
+    pub fn has_short_history(&self) -> bool {
+        self.age < SHORT_HISTORY
     }
 
-    /// Formats the column headings. `first` goes above the names, and `bars` above the strips.
-    pub fn labels(&self, first: &str, bars: &str) -> String {
-        let (long, fresh_bars) = (window(30, self.age), format!("<i>{RESULTS} </i>probes"));
-        let (short, long, bars) = if self.is_fresh() {
-            let long = if self.age.is_zero() { "" } else { &long };
-            ("", format!("<i>uptime </i>{long}"), &*fresh_bars)
-        } else {
-            ("uptime 24 h", long, bars)
-        };
+    /// Formats the column headings. `first` goes above the names. `bars` goes above the strips,
+    /// unless they show single probes.
+    pub fn column_headings(&self, first: &str, bars: &str) -> String {
+        let window = format_window(30, self.age);
+        let mut short = "uptime 24 h";
+        let mut long = window.clone();
+        let mut bars = bars.to_string();
+        if self.has_short_history() {
+            short = "";
+            long = format!("<i>uptime </i>{}", if self.age.is_zero() { "" } else { &window });
+            bars = format!("<i>{PROBE_BARS} </i>probes");
+        }
         format!(
             "<div class=\"bar\">{first}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span><span>{short}</span><span>{long}</span><p><span>{bars}</span><span>now</span></p></div>"
         )
     }
 
-    pub fn uptimes(&self, figures: &Figures) -> [String; 2] {
-        let day = if self.is_fresh() { String::new() } else { uptime(&figures.day) };
-        [day, uptime(&figures.month)]
+    /// Formats the uptime of the last day and month. The former is empty while the history is short.
+    pub fn uptime_cells(&self, summary: &UptimeSummary) -> [String; 2] {
+        let day = if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };
+        [day, format_uptime(&summary.month)]
     }
 
     /// Draws the combined strip of several targets, or nothing while the history is short.
-    pub fn strip<'n>(&self, figures: &Figures, targets: impl Iterator<Item = &'n Name>) -> String {
-        if self.is_fresh() {
+    pub fn combined_strip<'n>(&self, summary: &UptimeSummary, targets: impl Iterator<Item = &'n Name>) -> String {
+        if self.has_short_history() {
             return String::new();
         }
-        let mut all = vec![Bar::default(); BARS];
+        let mut totals = vec![Bar::default(); BARS];
         for target in targets {
-            let bars = self.bars(target, None);
-            all.iter_mut().zip(&bars).for_each(|(sum, bar)| sum.merge(bar));
+            for (total, bar) in totals.iter_mut().zip(self.bars(target, None)) {
+                total.merge(&bar);
+            }
         }
-        strip(&all, self.before(figures), self.by, false)
+        history_strip(&totals, self.bars_before_history(summary), self.bar_unit, false)
     }
 
     fn bars(&self, target: &Name, agent: Option<&Name>) -> Vec<Bar> {
         let view = self.view;
-        let target = view.own_name(target);
-        view.trends.sums().past.bars(target, agent, self.by, view.now)
+        let target = view.fleet_name(target);
+        view.trends.sums().past.bars(target, agent, self.bar_unit, view.now)
     }
 
     /// Returns the number of bars that precede the start of the history.
-    fn before(&self, figures: &Figures) -> usize {
-        let since = figures.since.unwrap_or(self.view.now);
-        let begins = self.by.begins(self.view.now);
-        (since.since(begins).as_millis() as u64 / self.by.size().0) as usize
+    fn bars_before_history(&self, summary: &UptimeSummary) -> usize {
+        let since = summary.since.unwrap_or(self.view.now);
+        let begins = self.bar_unit.begins(self.view.now);
+        (since.since(begins).as_millis() as u64 / self.bar_unit.size().0) as usize
     }
 
-    /// Adds a row for a target, or for one agent's view of it if `only` is set. `head` is the HTML
-    /// of the first cell.
-    pub fn row(
+    /// Adds a row for a target, or for one agent's view of it if `agent_row` is set. `heading` is the
+    /// HTML of the first cell.
+    pub fn add_row(
         &self,
         page: &mut Page,
         id: &str,
-        head: String,
+        heading: String,
         status: &TargetStatus<'_>,
-        only: Option<&RowStatus>,
+        agent_row: Option<&RowStatus>,
     ) {
-        let agent = only.map(|row| &row.agent);
-        let figures = Figures::new(self.view, status.name, agent);
-        let [short, long] = self.uptimes(&figures);
-        let strip = if self.is_fresh() {
+        let agent = agent_row.map(|row| &row.agent);
+        let summary = UptimeSummary::new(self.view, status.name, agent);
+        let [day, month] = self.uptime_cells(&summary);
+        let strip = if self.has_short_history() {
             // Prefer an agent that agrees with the overall state, since an outvoted one isn't
             // representative.
-            let rows = status.rows.iter().copied().chain(only);
+            let rows = status.rows.iter().copied().chain(agent_row);
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
-            results(row.map_or(&[], |row| &row.recent))
+            probe_strip(row.map_or(&[], |row| &row.recent))
         } else {
             let bars = self.bars(status.name, agent);
-            strip(&bars, self.before(&figures), self.by, class(status) == Class::Down)
+            history_strip(&bars, self.bars_before_history(&summary), self.bar_unit, class(status) == Class::Down)
         };
-        let now = status.last_us.filter(|_| matches!(status.state, State::Up | State::Slow));
+        let current_us = match status.state {
+            State::Up | State::Slow => status.last_us,
+            _ => None,
+        };
+
         let cells = [
-            ("th scope=\"row\" class=\"i\"", head),
-            ("td", pill(self.view, status)),
-            ("td", ms(now)),
-            ("td", ms(status.latest.p50_us)),
-            ("td", ms(status.latest.p95_us)),
-            ("td", short),
-            ("td", long),
+            ("th scope=\"row\" class=\"i\"", heading),
+            ("td", state_label(self.view, status)),
+            ("td", format_ms(current_us)),
+            ("td", format_ms(status.latest.p50_us)),
+            ("td", format_ms(status.latest.p95_us)),
+            ("td", day),
+            ("td", month),
             ("td class=\"g\"", strip),
-            ("td class=\"why\"", self.below(status, only.is_none())),
+            ("td class=\"why\"", self.detail_line(status, agent_row.is_none())),
         ];
-        page.line(id, class(status).as_str(), "tr", &cells);
+        page.add_live_element(id, class(status).as_str(), "tr", &cells);
     }
 
     /// Formats the line below a row: the address, the failure reason and a link to silence the
     /// target.
-    fn below(&self, status: &TargetStatus<'_>, has_address: bool) -> String {
+    fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> String {
         let mut parts = Vec::new();
         if has_address && !self.view.is_public() && class(status) <= Class::Slow {
             parts.push(html(&status.address.to_string()));
         }
-        parts.push(why(self.view, status));
+        parts.push(notes_html(self.view, status));
 
-        let action = match status.muted {
-            Some(Cause::Silence) => Some(("", "Lift the silence")),
-            None if status.state == State::Down => Some(("up", "Silence until it is up")),
-            _ => None,
-        };
-        if let (true, Some((duration, label))) = (self.has_silences, action) {
-            let name = status.name;
-            parts.push(format!(
-                "<a href=\"target/{name}#s\" data-target=\"{name}\" data-for=\"{duration}\">{label}</a> <small></small>"
-));
+        if self.has_silences {
+            parts.extend(silence_link(status));
         }
 
         parts.retain(|part| !part.is_empty());
         parts.join(" · ")
     }
+}
+
+/// Formats a link that silences a down target or lifts its silence, if either applies.
+fn silence_link(status: &TargetStatus<'_>) -> Option<String> {
+    let (duration, label) = match status.muted {
+        Some(Cause::Silence) => ("", "Lift the silence"),
+        None if status.state == State::Down => ("up", "Silence until it is up"),
+        _ => return None,
+    };
+    let name = status.name;
+    Some(format!(
+        "<a href=\"target/{name}#s\" data-target=\"{name}\" data-for=\"{duration}\">{label}</a> <small></small>"
+    ))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! How times, figures and strips look.
+//! Tests for the formatting of times, statistics and strips.
 
 use super::*;
 use crate::base::units::parse_utc;
@@ -16,14 +16,14 @@ fn times_are_as_short_as_possible() {
         (172_799, "47 h 59 min"),
         (172_800, "2 days"),
     ] {
-        assert_eq!(lasting(Duration::from_secs(s)), text);
+        assert_eq!(format_duration(Duration::from_secs(s)), text);
     }
-    let shown = time(parse_utc("2026-12-05T14:02Z").unwrap());
+    let shown = time_element(parse_utc("2026-12-05T14:02Z").unwrap());
     assert!(shown.contains(">05 Dec 14:02<"), "{shown}");
     let us = [0, 82, 994, 995, 2_649, 9_949, 9_950, 34_499];
     let shown = ["0.00", "0.08", "0.99", "1.0", "2.6", "9.9", "10", "34"];
-    assert_eq!(us.map(|us| ms(Some(us))), shown);
-    assert_eq!(ms(None), "–");
+    assert_eq!(us.map(|us| format_ms(Some(us))), shown);
+    assert_eq!(format_ms(None), "–");
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_strip_is_small_and_shows_every_kind_of_bar() {
     };
     let good = vec![mark(100, 0, 0, 0); 90];
     assert_eq!(
-        strip(&good, 0, Series::Hours, false),
+        history_strip(&good, 0, Series::Hours, false),
         "<svg role=\"img\" aria-label=\"no hours with failures\"><path class=\"u\" d=\"M0 10h360\"/></svg>"
     );
     // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
@@ -46,12 +46,12 @@ fn a_strip_is_small_and_shows_every_kind_of_bar() {
         mark(100, 10, 0, 10),
     ];
     assert_eq!(
-        strip(&mixed, 0, Series::Days, true),
+        history_strip(&mixed, 0, Series::Days, true),
         "<svg role=\"img\" aria-label=\"2 days with failures\"><path class=\"d\" d=\"M16 10h4\"/>\
          <path class=\"m\" d=\"M12 10h4\"/><path class=\"p\" d=\"M4 10h4\"/>\
          <path class=\"u\" d=\"M8 10h4\"/><path class=\"x\" d=\"M0 10h4\"/></svg>"
     );
     let [all, most, none] = [(100, 0), (100_000, 1), (0, 0)]
-        .map(|(known, down)| uptime(&mark(known, down, 0, 0).uptime));
+        .map(|(known, down)| format_uptime(&mark(known, down, 0, 0).uptime));
     assert_eq!([&*all, &*most, &*none], ["<i>100%</i>", "99.99%", ""]);
 }

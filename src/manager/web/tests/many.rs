@@ -82,7 +82,7 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
         let shown = |name: &str| {
             let own = name.parse::<Name>().unwrap();
             if is_public {
-                names.shown.get(&own).map(Name::to_string)
+                names.public_names.get(&own).map(Name::to_string)
             } else {
                 Some(name.to_string())
             }

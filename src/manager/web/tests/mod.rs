@@ -105,7 +105,7 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
         }
         board.settle(NOW, &Muted::never());
     });
-    let heading = "<title>All 3 targets are up, but not from every place";
+    let heading = "<title>All 3 targets are up, but not from every location";
     for text in [heading, "class=\"v slow\"", "<b class=\"slow\">the path from far</b>"] {
         assert!(page.contains(text), "{text}: {page}");
     }
@@ -174,7 +174,7 @@ fn the_page_suggests_only_what_the_fleet_lacks() {
     for (keys, suggests) in [("", true), (r#","alerts":[{"name":"ops","run":["true"]}]"#, false)] {
         let page = page_of(keys, "/", 10, &[None], |_| ());
         assert!(page.contains("<dt>More targets</dt>"), "{page}");
-        assert_eq!(page.contains("<dt>Somebody to notify</dt>"), suggests, "{page}");
+        assert_eq!(page.contains("<dt>Alerts</dt>"), suggests, "{page}");
     }
 }
 
@@ -194,7 +194,7 @@ fn without_results_the_heading_has_the_cause() {
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
-        assert_eq!(page.contains("Seen from 0 of 1 place: attic"), failing == all, "{page}");
+        assert_eq!(page.contains("Seen from 0 of 1 location: attic"), failing == all, "{page}");
         let counts = page.contains(">4 without results</a>");
         assert_eq!(counts, failing == all, "{heading}: {page}");
     }
@@ -209,9 +209,9 @@ fn events_say_what_is_back() {
         ..LinkState::default()
     };
     for (failing, before, text) in [
-        (Some(60), link(true, "", 300), "network back after 55 s"),
-        (None, link(false, "", 300), "agent back after 4 min"),
-        (None, link(true, "disk full", 300), "works again after 50 s"),
+        (Some(60), link(true, "", 300), "network restored after 55 s"),
+        (None, link(false, "", 300), "reconnected after 4 min"),
+        (None, link(true, "disk full", 300), "recovered after 50 s"),
     ] {
         let page = page_of("", "/", 10, &[failing; 4], |board| {
             let attic = "attic".parse().unwrap();
@@ -235,5 +235,5 @@ fn the_page_says_which_receiver_nothing_reaches() {
     let well = Receiver::new(rule.clone(), Default::default(), Known::default());
     let gone = Receiver::new(rule, Default::default(), Known { failing, ..Known::default() });
     let shown = "<span class=\"i slow\">alert chat <small>&lt;gone&gt;</small></span>";
-    assert_eq!([status_page::failing(&[well]), status_page::failing(&[gone])], ["", shown]);
+    assert_eq!([status_page::failing_receivers(&[well]), status_page::failing_receivers(&[gone])], ["", shown]);
 }

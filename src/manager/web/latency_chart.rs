@@ -1,0 +1,301 @@
+//! The SVG chart of a target's median latency, with a line per agent and a band per outage.
+//!
+//! The plot is stretched to the width of the page. One horizontal unit is one time bucket, and one
+//! vertical unit is one pixel.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::View;
+use super::components::format_ms;
+use crate::base::text::cut;
+use crate::base::units::http_date;
+use crate::manager::board::{RowStatus, State, TargetStatus};
+use crate::manager::history::window::Outage;
+use crate::model::stats::charts::Series;
+use crate::model::{Name, Wall};
+
+/// Maximum number of agents that get a line.
+const LINES_MAX: usize = 6;
+/// Number of line colours in the style sheet.
+const COLOURS: usize = 3;
+/// The height of the plot, in pixels.
+const HEIGHT: u64 = 180;
+/// Number of grid steps on the latency axis.
+const GRID_STEPS: u64 = 3;
+/// Minimum vertical distance between two labels, in pixels.
+const LABEL_SPACING: u64 = 14;
+const TIME_LABELS_MAX: u64 = 7;
+
+/// The horizontal axis.
+struct TimeAxis {
+    from: Wall,
+    until: Wall,
+    bucket_ms: u64,
+    /// Number of buckets that are shown.
+    width: u64,
+    /// Number of buckets at the start of the range that precede the history, and are not shown.
+    skipped: usize,
+}
+
+impl TimeAxis {
+    /// Trims `range` to the history, which starts at `since`, but keeps at least one bucket.
+    fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
+        let (bucket_ms, bucket_count) = range.size();
+        let completed = bucket_count as u64 - 1;
+        let start = range.begins(now);
+        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed - 1);
+        let width = completed - skipped;
+        let from = start.after(Duration::from_millis(skipped * bucket_ms));
+        let until = Wall(from.0 + width * bucket_ms);
+        TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
+    }
+
+    /// Returns the coordinate of a time. Whole numbers are in the middle of their buckets.
+    fn x(&self, at: Wall) -> f64 {
+        let offset_ms = at.clamp(self.from, self.until).0 - self.from.0;
+        offset_ms as f64 / self.bucket_ms as f64 - 0.5
+    }
+}
+
+/// The vertical axis.
+struct LatencyAxis {
+    step_us: u64,
+    /// `false` if no probe has succeeded, in which case the axis has no labels.
+    has_data: bool,
+}
+
+impl LatencyAxis {
+    fn new(max_us: u64) -> LatencyAxis {
+        LatencyAxis { step_us: grid_step(max_us), has_data: max_us > 0 }
+    }
+
+    fn y(&self, us: u64) -> u64 {
+        HEIGHT - us * HEIGHT / (GRID_STEPS * self.step_us)
+    }
+
+    /// Formats the latency at a grid line, in milliseconds.
+    fn label(&self, grid_line: u64, suffix: &str) -> String {
+        if !self.has_data {
+            return String::new();
+        }
+        format!("{}{suffix}", (grid_line * self.step_us) as f64 / 1e3)
+    }
+}
+
+/// Draws the chart for `range`. `since` is the start of the target's history.
+pub fn render(
+    view: &View,
+    status: &TargetStatus<'_>,
+    range: Series,
+    since: Wall,
+    outages: &[Outage],
+) -> String {
+    let time_axis = TimeAxis::new(range, since, view.now);
+    let target = view.fleet_name(status.name);
+    let rows = &status.rows[..status.rows.len().min(LINES_MAX)];
+    let mut lines = Vec::new();
+    for row in rows {
+        let mut line = latencies(view, target, &row.agent, range);
+        // Draw only completed buckets, so that the chart changes at most once per bucket.
+        line.pop();
+        line.drain(..line.len().min(time_axis.skipped));
+        lines.push(line);
+    }
+    let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
+
+    // If the interval is longer than a bucket, empty buckets between probes aren't gaps.
+    let interval = status.rows.iter().map(|row| row.interval).max().unwrap_or_default();
+    let gap_max = (interval.as_millis() as u64 / time_axis.bucket_ms) as usize;
+    let mut paths = String::new();
+    for (index, line) in lines.iter().enumerate() {
+        let data = path_data(line, gap_max, |us| latency_axis.y(us));
+        paths += &format!("<path class=\"a{}\" d=\"{data}\"/>", index % COLOURS);
+    }
+
+    let bands: String = outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
+    let mut labels = time_labels(&time_axis);
+    if !view.is_public() {
+        labels += &line_labels(rows, &lines, &latency_axis);
+    }
+    format!(
+        include_str!("chart.svg"),
+        range = range,
+        width = time_axis.width,
+        height = HEIGHT,
+        bands = bands,
+        lines = paths,
+        low = latency_axis.label(1, ""),
+        middle = latency_axis.label(2, ""),
+        high = latency_axis.label(3, " ms"),
+        labels = labels,
+    )
+}
+
+/// Returns the median latency of each bucket in microseconds, or 0 if no probe succeeded. If the
+/// history has several rows for this target and agent, the highest latency is used.
+fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
+    let sums = view.trends.sums();
+    let mut rows = sums.past.rows_of(target, agent).map(|row| row.counts.latencies(range, view.now));
+    let mut merged = rows.next().unwrap_or_default();
+    for row in rows {
+        for (highest, us) in merged.iter_mut().zip(row) {
+            *highest = us.max(*highest);
+        }
+    }
+    merged
+}
+
+/// Draws an outage as a band, or returns `None` if it is outside the chart.
+fn outage_band(outage: &Outage, axis: &TimeAxis) -> Option<String> {
+    let left = axis.x(outage.from);
+    let right = axis.x(outage.until.unwrap_or(axis.until));
+    if right <= axis.x(axis.from) || left >= axis.x(axis.until) {
+        return None;
+    }
+    // Make the band at least two pixels wide, or one on a phone.
+    let width = (right - left).max(axis.width as f64 / 600.0);
+    Some(format!("<rect x=\"{left:.2}\" width=\"{width:.2}\" height=\"{HEIGHT}\"/>"))
+}
+
+/// Builds an SVG path, with a gap wherever more than `gap_max` consecutive buckets have no latency.
+fn path_data(line: &[u64], gap_max: usize, to_y: impl Fn(u64) -> u64) -> String {
+    let mut data = String::new();
+    let mut previous_x = None;
+    for (x, &us) in line.iter().enumerate() {
+        if us == 0 {
+            continue;
+        }
+        let is_connected = previous_x.is_some_and(|previous| x - previous <= gap_max + 1);
+        let command = if is_connected { 'L' } else { 'M' };
+        data += &format!("{command}{x} {}", to_y(us));
+        previous_x = Some(x);
+    }
+    data
+}
+
+/// The label at the end of a line. Labels sort from top to bottom.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LineLabel {
+    y: u64,
+    line_index: usize,
+    text: String,
+}
+
+/// Labels the end of each line with the agent's name and latency.
+fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> String {
+    let mut labels = Vec::new();
+    for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
+        let last_us = line.iter().copied().rfind(|us| *us > 0);
+        let value = match row.state {
+            State::Up | State::Slow => format_ms(last_us.or(row.us)),
+            State::Down | State::Unreachable => "down".to_string(),
+            State::Stale | State::Unknown => "no data".to_string(),
+        };
+        // Lower the baseline so that the text is centred on the line.
+        let y = last_us.map_or(HEIGHT / 2, |us| axis.y(us)) + 4;
+        let text = format!("{} {value}", cut(row.agent.as_str(), 12));
+        labels.push(LineLabel { y, line_index, text });
+    }
+    labels.sort();
+
+    // Move labels down where they would overlap.
+    let mut out = String::new();
+    let mut min_y = 0;
+    for label in labels {
+        let y = label.y.max(min_y);
+        min_y = y + LABEL_SPACING;
+        let colour = label.line_index % COLOURS;
+        out += &format!("<text class=\"a{colour}\" x=\"100%\" dx=\"8\" y=\"{y}\">{}</text>", label.text);
+    }
+    out
+}
+
+/// The format of a label on the time axis. The page's script uses the numbers to convert labels to
+/// local time.
+#[derive(Clone, Copy)]
+enum TimeFormat {
+    Clock = 0,
+    Weekday = 1,
+    Date = 2,
+}
+
+impl TimeFormat {
+    /// Returns the part to show of an HTTP date such as `Sat, 05 Dec 2026 14:02:00 GMT`.
+    fn http_date_range(self) -> Range<usize> {
+        match self {
+            TimeFormat::Clock => 17..22,
+            TimeFormat::Weekday => 0..3,
+            TimeFormat::Date => 5..11,
+        }
+    }
+}
+
+/// Chooses the time between labels, in milliseconds, and their format.
+fn time_step(span_ms: u64) -> (u64, TimeFormat) {
+    const MINUTE_MS: u64 = 60_000;
+    const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
+
+    for minutes in [1, 2, 5, 10, 30, 60, 240] {
+        if span_ms < TIME_LABELS_MAX * minutes * MINUTE_MS {
+            return (minutes * MINUTE_MS, TimeFormat::Clock);
+        }
+    }
+    if span_ms < TIME_LABELS_MAX * DAY_MS {
+        return (DAY_MS, TimeFormat::Weekday);
+    }
+    (5 * DAY_MS, TimeFormat::Date)
+}
+
+/// Draws the labels of the time axis, at round times.
+fn time_labels(axis: &TimeAxis) -> String {
+    let span_ms = axis.until.0 - axis.from.0;
+    let (step_ms, format) = time_step(span_ms);
+    // A label any further left would be clipped.
+    let earliest = axis.from.0 + span_ms / 50;
+
+    let mut out = String::new();
+    for (index, step) in (earliest.div_ceil(step_ms)..=axis.until.0 / step_ms).enumerate() {
+        let at = Wall(step * step_ms);
+        let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
+        // Narrow screens hide every second label.
+        let class = if index % 2 == 1 { " class=\"o\"" } else { "" };
+        out += &format!(
+            "<text{class} x=\"{x:.1}%\" y=\"204\" text-anchor=\"middle\" data-s=\"{}\" data-f=\"{}\">{}</text>",
+            at.0 / 1000,
+            format as u8,
+            &http_date(at)[format.http_date_range()]
+        );
+    }
+    out
+}
+
+/// Returns the grid spacing in microseconds: the smallest of 10, 20, 50, 100 and so on for which
+/// the grid covers `max_us`.
+fn grid_step(max_us: u64) -> u64 {
+    let mut power_of_ten = 10;
+    loop {
+        for step in [power_of_ten, 2 * power_of_ten, 5 * power_of_ten] {
+            if GRID_STEPS * step >= max_us {
+                return step;
+            }
+        }
+        power_of_ten *= 10;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_line_has_holes_where_nothing_answered() {
+        let bars = [10, 30, 0, 0, 20];
+        assert_eq!(path_data(&bars, 0, |us| us), "M0 10L1 30M4 20");
+        assert_eq!(path_data(&bars, 2, |us| us), "M0 10L1 30L4 20");
+        assert_eq!(
+            [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),
+            [10, 50, 1000, 2000, 5000, 50_000]
+        );
+    }
+}
