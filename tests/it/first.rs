@@ -318,7 +318,7 @@ fn a_starting_manager_that_answers_can_invite() {
     let _manager = site.serve(&LISTEN);
     let invited = until("an answer", || {
         let done = on_data(&site, &["invite", "attic"]);
-        (!done.stderr.contains("no manager runs on ")).then_some(done)
+        (!done.stderr.contains("no manager is running on ")).then_some(done)
     });
     invited.code(0);
 }
@@ -332,7 +332,7 @@ fn an_invitation_works_once_and_expires_after_a_day() {
         on_data(&site, words).code(1).stderr_has(why);
         assert_eq!(fs::read_to_string(site.path("fleet.json")).unwrap(), before);
     };
-    refused(&["invite", "attic"], "no manager runs on ");
+    refused(&["invite", "attic"], "no manager is running on ");
     let mut not_listening = site.serve(&[]);
     not_listening.stderr.line("monitoring");
     refused(&["invite", "attic"], "start it with --listen 0.0.0.0:");

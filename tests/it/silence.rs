@@ -32,7 +32,7 @@ fn serve(site: &Site) -> Running {
 #[test]
 fn a_silence_survives_a_restart_of_the_manager() {
     let site = site();
-    command(&site, &["silence", "t*"]).code(1).stderr_has("no manager runs on ");
+    command(&site, &["silence", "t*"]).code(1).stderr_has("no manager is running on ");
     let mut manager = serve(&site);
     command(&site, &["silence", "t*", "--note", "moving house"])
         .code(0)
@@ -104,7 +104,7 @@ fn wrong_arguments_are_rejected_with_a_reason() {
 fn a_health_check_fails_without_a_running_manager() {
     let site = site();
     let check = || command(&site, &["status", "--check"]);
-    check().code(1).stderr_has("no manager runs on ");
+    check().code(1).stderr_has("no manager is running on ");
     let mut manager = serve(&site);
     check().code(0).stdout_has("monitoring 2 targets from ");
     manager.kill();

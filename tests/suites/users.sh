@@ -107,7 +107,7 @@ check "root revokes it" manager revoke attic
 check "the menu of root shows the manager" says "A manager is already running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "all data is the service's" is_services "$dir/data"
 stop
-check "without the manager, root's menu starts none" says "no manager runs" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
+check "without the manager, root's menu starts none" says "no manager is running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "without the manager, root adds a target" manager add more=127.0.0.1:23
 check "without the manager, root reads reports" manager report
 echo '{"alerts":[{"name":"ops","run":["true"]}]}' >"$dir/trial.json"

@@ -1,7 +1,7 @@
 //! The client side of the running manager's control socket.
 //!
 //! A request is a list of words, and the response is text to print. The server side is in the
-//! `answers` module.
+//! `control_server` module.
 
 use std::path::Path;
 
@@ -67,7 +67,7 @@ pub fn not_running(data: &Path) -> Error {
     let service_hint = if controls_service { String::new() } else { or_service("") };
     let data = files::shown(data);
     let command = start(path.as_ref());
-    Error::new(format!("no manager runs on {data}: start one with {command}{service_hint}"))
+    Error::new(format!("no manager is running on {data}: start one with {command}{service_hint}"))
 }
 
 /// Returns the shell command that starts a manager with the given fleet file.

@@ -1,4 +1,4 @@
-//! The current state as JSON, the same for `status`, the API and reports.
+//! Serializes the current state as JSON. The format is shared by `status`, the API and reports.
 
 use crate::base::json::{Object, document};
 use crate::manager::alerts::receiver::Receiver;
@@ -7,6 +7,7 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::stats::Latest;
 
+/// Returns the document that `status --json` prints.
 pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]) -> String {
     document(|o| {
         o.objects("targets", snapshot.targets(), |o, target| write_target(o, &target))
@@ -51,8 +52,11 @@ fn write_row(o: &mut Object<'_>, row: &RowStatus) {
 
 pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     let link = agent.link.clone().unwrap_or_default();
-    let trouble = Some(link.spool).filter(|text| !text.is_empty()).or(link.unstored);
-    let trouble = trouble.or_else(|| agent.blindness.first().cloned());
+    let trouble = if link.spool.is_empty() {
+        link.unstored.or_else(|| agent.blindness.first().cloned())
+    } else {
+        Some(link.spool)
+    };
     o.field("name", &agent.name)
         .field("connected", &link.connected)
         .or_null("id", link.id)

@@ -21,55 +21,46 @@ use crate::sys::clock;
 
 /// Starts accepting agents on `addr`, and returns the bound address.
 pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
-    let joined = Arc::clone(core);
+    let acceptor = Arc::clone(core);
     let notifier = Arc::clone(core);
-    let door = ConnectionLimiter::of_links(move |line| notifier.notice(line));
-    // Once an agent is authenticated, its link takes over.
-    let greet = move |stream, peer| greet(&joined, &door, stream, peer);
-    let bound = listen::start(addr, "join", connection_limiter::THREADS_MAX, greet)?;
+    let limiter = ConnectionLimiter::of_links(move |line| notifier.notice(line));
+    let bound = listen::start(addr, "join", connection_limiter::THREADS_MAX, move |stream, peer| {
+        handle_connection(&acceptor, &limiter, stream, peer);
+    })?;
     core.listens_on.get_or_init(|| bound);
     Ok(bound)
 }
 
-fn greet(core: &Arc<Core>, door: &Arc<ConnectionLimiter>, stream: TcpStream, peer: SocketAddr) {
+/// Runs the handshake, and then hands the connection over to the agent's link.
+fn handle_connection(core: &Arc<Core>, limiter: &Arc<ConnectionLimiter>, stream: TcpStream, peer: SocketAddr) {
     let stream = Arc::new(stream);
-    let Some(pass) = door.admit(&stream, peer) else {
+    let Some(pass) = limiter.admit(&stream, peer) else {
         return;
     };
     // The handshake fills in the agent's name and link. An invited agent has no link yet.
-    let named = OnceCell::new();
+    let agent_name = OnceCell::new();
     let link = OnceCell::new();
     let answered = channel::answer(
         stream,
         &core.me(),
         |open| {
             let name = open.agent.as_ref();
-            let name = name.ok_or_else(|| Refusal::silent("it does not say which agent it is"))?;
-            let name = named.get_or_init(|| name.clone());
-            if let Some(key) = invitation(core, name, open) {
+            let name = name.ok_or_else(|| Refusal::silent("it did not send an agent name"))?;
+            let name = agent_name.get_or_init(|| name.clone());
+            if let Some(key) = find_invitation(core, name, open) {
                 return Ok(Some(key));
             }
-            let (found, key) = link_of(core, name, open, peer.ip())?;
+            let (found, key) = find_link(core, name, open, peer.ip())?;
             link.get_or_init(|| found);
             Ok(key)
         },
         |hello, key, fresh| match link.get() {
             Some(link) => link.check_instance(hello),
-            None => {
-                let data = core.data();
-                let name = &hello.name;
-                let joined = core.change_keys(|| {
-                    // Another connection may have used the invitation since this handshake began.
-                    let known =
-                        key.and_then(|k| invitations::find(data, name, k.id(), clock::wall()));
-                    known.ok_or_else(|| Error::new("its invitation is not valid"))?;
-                    invitations::accept(data, name, *fresh)
-                });
-                joined.map_err(|error| Refusal::explained(error.to_string()))
-            }
+            None => redeem_invitation(core, &hello.name, key, *fresh)
+                .map_err(|error| Refusal::explained(error.to_string())),
         },
     );
-    match (answered, named.get()) {
+    match (answered, agent_name.get()) {
         (Ok((channel, ())), Some(name)) => {
             pass.proved(channel.key.is_some());
             match link.get() {
@@ -86,26 +77,39 @@ fn greet(core: &Arc<Core>, door: &Arc<ConnectionLimiter>, stream: TcpStream, pee
     }
 }
 
+/// Replaces an agent's invitation with a permanent key, which is the handshake's session secret.
+fn redeem_invitation(core: &Arc<Core>, name: &Name, key: Option<&Key>, secret: [u8; 32]) -> Result<()> {
+    let data = core.data();
+    core.change_keys(|| {
+        // Another connection may have used the invitation since this handshake began.
+        if key.and_then(|key| invitations::find(data, name, key.id(), clock::wall())).is_none() {
+            return Err(Error::new("its invitation is not valid"));
+        }
+        invitations::accept(data, name, secret)
+    })
+}
+
 /// Returns the invitation key that the agent presents, if it is valid and the agent is in the fleet
 /// file.
-fn invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
+fn find_invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
     let fleet = core.fleet();
     fleet.invited.iter().chain(&fleet.agents).find(|agent| agent.name == *name)?;
     invitations::find(core.data(), name, open.key?, clock::wall())
 }
 
 /// Returns the named agent's link and key, or the reason for refusing the connection.
-fn link_of(
+fn find_link(
     core: &Core,
     name: &Name,
     open: &Open,
     from: IpAddr,
 ) -> Result<(Arc<Link>, Option<Key>), Refusal> {
-    let link = core.link_named(name).filter(|link| !link.is_leaving());
-    let is_invited = core.fleet().invited.iter().any(|agent| agent.name == *name);
-    let why =
-        if is_invited { "its invitation is not valid" } else { "it is not in the fleet file" };
-    let link = link.ok_or_else(|| Refusal::unauthentic(why))?;
+    let Some(link) = core.link_named(name).filter(|link| !link.is_leaving()) else {
+        let is_invited = core.fleet().invited.iter().any(|agent| agent.name == *name);
+        let reason =
+            if is_invited { "its invitation is not valid" } else { "it is not in the fleet file" };
+        return Err(Refusal::unauthentic(reason));
+    };
     if link.contact != Contact::DialsIn {
         let text = "the fleet file has an address for it, not \"dials_in\": true";
         return Err(Refusal::unauthentic(text));
@@ -180,7 +184,7 @@ mod tests {
                 ("192.0.2.7", elsewhere),
                 ("::ffff:192.0.2.7", elsewhere),
             ] {
-                let link = link_of(&core, &attic, &open, from.parse().unwrap());
+                let link = find_link(&core, &attic, &open, from.parse().unwrap());
                 assert_eq!(link.is_ok(), expected, "{from} {key_rule:?}");
             }
         }

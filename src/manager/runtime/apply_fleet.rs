@@ -24,6 +24,7 @@ impl Core {
     pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
         let links = self.links_for(&fleet)?;
+
         let mut board = self.board();
         board.set_fleet(&fleet, self.now());
         board.is_filling = true;
@@ -32,6 +33,7 @@ impl Core {
         self.follow_names(&fleet.edits);
         self.set_fleet(fleet);
         self.board().is_filling = false;
+
         let fleet = self.fleet();
         let silences = self.silences();
         // The threads started below read the fleet, so it has to be set first.
@@ -46,6 +48,7 @@ impl Core {
                 self.notice(notice);
             }
         }
+
         // Evaluate now, so that the next query sees states instead of unevaluated targets.
         let now = self.now();
         self.board().settle(now, &silences.muted(&fleet, now));
@@ -57,8 +60,9 @@ impl Core {
     /// that a newly joined agent becomes active. Calls are serialized.
     pub fn change_keys<T>(self: &Arc<Core>, change: impl FnOnce() -> Result<T>) -> Result<T> {
         let _file = lock(&self.file);
-        let changed = change()?;
-        self.apply(Fleet::clone(&self.fleet())).map(|()| changed)
+        let result = change()?;
+        self.apply(Fleet::clone(&self.fleet()))?;
+        Ok(result)
     }
 
     /// Returns a link for each agent in the fleet, reusing existing ones. A new link is idle until
@@ -67,30 +71,38 @@ impl Core {
         let known = lock(&self.links).clone();
         let mut links = Links::new();
         for agent in &fleet.agents {
-            let link = self.link_for(fleet, agent, known.get(&agent.name));
-            let link =
-                link.inspect_err(|_| left_over(&links, &known).for_each(|link| link.stop()))?;
-            links.insert(agent.name.clone(), link);
+            match self.link_for(fleet, agent, known.get(&agent.name)) {
+                Ok(link) => {
+                    links.insert(agent.name.clone(), link);
+                }
+                Err(error) => {
+                    // Stop the links that were started for this fleet.
+                    for link in links_not_in(&links, &known) {
+                        link.stop();
+                    }
+                    return Err(error);
+                }
+            }
         }
         Ok(links)
     }
 
+    /// Returns the `existing` link if the agent's address and key file are unchanged, and otherwise
+    /// starts a new one.
     fn link_for(
         self: &Arc<Core>,
         fleet: &Fleet,
         agent: &FleetAgent,
-        before: Option<&Arc<Link>>,
+        existing: Option<&Arc<Link>>,
     ) -> Result<Arc<Link>> {
         let name = &agent.name;
         let joined = invitations::key_file_of(self.data(), agent);
         let path = joined.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
         let holder = Holder::ManagerOf(name.clone());
         let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
-        let path = |key_file: &Option<KeyFile>| Some(key_file.as_ref()?.path.clone());
-        let is_same =
-            |link: &Link| link.contact == agent.contact && path(&link.key_file) == path(&key_file);
-        let saved = match before {
-            Some(link) if is_same(link) && !link.is_leaving() => return Ok(Arc::clone(link)),
+
+        let saved = match existing {
+            Some(link) if is_reusable(link, agent, key_file.as_ref()) => return Ok(Arc::clone(link)),
             Some(link) => link.state(),
             None => AgentState::load_own(self.data(), name)?.unwrap_or_default(),
         };
@@ -100,7 +112,7 @@ impl Core {
     /// Installs the new links, and stops those that are no longer needed.
     fn replace_links(&self, fleet: &Fleet, links: &Links) {
         let before = std::mem::replace(&mut *lock(&self.links), links.clone());
-        for link in left_over(&before, links) {
+        for link in links_not_in(&before, links) {
             // If another link dials the same address, the agent was only renamed.
             let is_renamed = link.contact != Contact::DialsIn
                 && links.values().any(|other| other.contact == link.contact);
@@ -108,10 +120,11 @@ impl Core {
         }
         let histories = replay::histories(self.data());
         for link in links.values().filter(|link| !before.contains_key(&link.name)) {
-            let filled = histories.as_ref().map_err(Error::clone);
-            if let Err(error) =
-                filled.and_then(|histories| self.replay_history(fleet, link, histories))
-            {
+            let replayed = match &histories {
+                Ok(histories) => self.replay_history(fleet, link, histories),
+                Err(error) => Err(error.clone()),
+            };
+            if let Err(error) = replayed {
                 self.notice(format!("agent {}: its last hour was skipped: {error}", link.name));
             }
         }
@@ -134,13 +147,14 @@ impl Core {
             let clocks = Clocks::new(&state, *id);
             // Lock the board per record, because this may read an hour of history.
             replay::replay(dir, &clocks, since, |epoch, record| {
-                let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
-                self.board().replay(agent, epoch, &record, manager_time, now);
+                self.board().replay(agent, epoch, &record, |at| clocks.manager_time(epoch, record.seq, at), now);
                 link.note_judged(epoch, record.seq);
             })?;
         }
         let mut board = self.board();
-        state.states.iter().for_each(|known| board.restore(agent, known, state.saved));
+        for known in &state.states {
+board.restore(agent, known, state.saved);
+}
         Ok(())
     }
 
@@ -150,18 +164,21 @@ impl Core {
         let mut file = lock(&self.file);
         let data = self.data();
         let mut fleet = Fleet::clone(&self.fleet());
-        let has_left = |name: &Name| names.contains(name) && self.link_named(name).is_none();
-        for name in names.iter().filter(|name| has_left(name)) {
+
+        let removed_agents: Vec<&Name> = names.iter().filter(|name| self.link_named(name).is_none()).collect();
+        for name in &removed_agents {
             invitations::revoke(data, name)?;
         }
-        for (agent, id, dir) in
-            replay::histories(data)?.into_iter().filter(|(agent, ..)| has_left(agent))
-        {
-            *self.history(id).lock().expect("history") = None;
+        for (agent, id, dir) in replay::histories(data)? {
+            if !removed_agents.contains(&&agent) {
+                continue;
+            }
+            *self.history(id).lock().expect("the history lock is not poisoned") = None;
             files::remove_dir(&dir)?;
             files::remove(&run_log::path(data, id))?;
             files::remove(&agent_state::path(data, &agent))?;
         }
+
         names.retain(|name| fleet.target(name).is_none());
         let edits = fleet.forget(&names, self.now());
         fleet_file::set_edits(&mut fleet, edits);
@@ -205,15 +222,15 @@ impl Core {
     /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
     /// may be in a file that the fleet file refers to.
     pub(super) fn watch_file(self: &Arc<Core>) {
-        let FleetFile { path: Some(path), stamp: before, trouble, .. } = lock(&self.file).clone()
+        let FleetFile { path: Some(path), stamp: before, error, .. } = lock(&self.file).clone()
         else {
             return;
         };
         let stamp = files::stamp(&path);
         // If the clock was set back to before the last edit, reload so that the edit applies from
         // now.
-        let is_in_time = self.fleet().edits.latest <= self.now();
-        if stamp == before && trouble.is_none() && is_in_time {
+        let is_edit_in_future = self.fleet().edits.latest > self.now();
+        if stamp == before && error.is_none() && !is_edit_in_future {
             return;
         }
         let changed = format!("{} changed on disk", path.display());
@@ -228,18 +245,24 @@ impl Core {
     }
 
     /// Records that the file was rejected, and reports the error unless it is unchanged.
-    fn reject_file(&self, file: &mut FleetFile, what: &str, error: Error) {
-        if file.trouble.as_ref() != Some(&error) {
-            self.notice(format!("{what}: not loaded; the previous configuration stays active"));
-            error.to_string().lines().for_each(|line| self.notice(line.to_string()));
-            file.trouble = Some(error);
+    fn reject_file(&self, file: &mut FleetFile, subject: &str, error: Error) {
+        if file.error.as_ref() != Some(&error) {
+            self.notice(format!("{subject}: not loaded; the previous configuration stays active"));
+            for line in error.to_string().lines() {
+self.notice(line.to_string());
+}
+            file.error = Some(error);
         }
     }
 }
 
-/// Returns the links in `links` that are not in `kept`.
-fn left_over<'l>(links: &'l Links, kept: &'l Links) -> impl Iterator<Item = &'l Arc<Link>> {
-    let is_kept =
-        |link: &Arc<Link>| kept.get(&link.name).is_some_and(|kept| Arc::ptr_eq(kept, link));
-    links.values().filter(move |link| !is_kept(link))
+/// Returns whether `link` is still in service and has the agent's address and key file.
+fn is_reusable(link: &Link, agent: &FleetAgent, key_file: Option<&KeyFile>) -> bool {
+    let has_same_key_file = link.key_file.as_ref().map(|file| &file.path) == key_file.map(|file| &file.path);
+    link.contact == agent.contact && has_same_key_file && !link.is_leaving()
+}
+
+/// Returns the links in `links` that are not in `others`, comparing by identity.
+fn links_not_in<'l>(links: &'l Links, others: &'l Links) -> impl Iterator<Item = &'l Arc<Link>> {
+    links.values().filter(|link| !others.get(&link.name).is_some_and(|other| Arc::ptr_eq(other, link)))
 }

@@ -20,15 +20,14 @@ use crate::manager::exporter::Exports;
 use crate::manager::fleet_file;
 use crate::manager::shared::{ManagerOptions, Shared, reading};
 use crate::manager::store::invitations;
-use crate::model::config::FleetAgent;
 use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::steady::ClockChange;
 use crate::sys::files::{self, DirLock, Stamp};
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-/// How often to check whether the fleet file has changed.
-const WATCH_EVERY: Duration = Duration::from_secs(2);
+/// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of housekeeping rounds between two retention passes. Agent state is saved at the same
 /// interval, because saving it more often would account for half of all disk writes.
 const RETAIN_ROUNDS: u64 = 60;
@@ -39,11 +38,12 @@ struct FleetFile {
     path: Option<PathBuf>,
     stamp: Option<Stamp>,
     /// The error from the last attempt to load the file. Loading is retried while this is set.
-    trouble: Option<Error>,
+    error: Option<Error>,
     /// The loaded contents, until a copy has been saved for the next start.
     unsaved: Option<Vec<u8>>,
 }
 
+/// A running manager. It dereferences to the state that is shared with its worker threads.
 pub struct Core {
     shared: Arc<Shared>,
     /// The lock on the data directory, until [`Core::stay`] takes it over.
@@ -67,10 +67,10 @@ impl Core {
     pub fn start(options: ManagerOptions) -> Result<Arc<Core>> {
         let lock = files::take_dir(&options.data)?;
         let core = Core::assemble(options, Some(lock))?;
-        let keeper = Arc::clone(&core);
-        let judge = Arc::clone(&core);
-        threads::start("keeper", STACK_BYTES, || keeper.housekeeping_loop())?;
-        threads::start("judge", STACK_BYTES, || judge.judge())?;
+        let housekeeper = Arc::clone(&core);
+        let evaluator = Arc::clone(&core);
+        threads::start("keeper", STACK_BYTES, || housekeeper.housekeeping_loop())?;
+        threads::start("judge", STACK_BYTES, || evaluator.evaluation_loop())?;
         Ok(core)
     }
 
@@ -93,12 +93,13 @@ impl Core {
     /// the control socket when the directory returns.
     pub fn stay(self: &Arc<Core>, listen: fn(&Arc<Core>)) -> Result<()> {
         let core = Arc::clone(self);
-        let lock = lock(&self.lock).take();
-        let back = move || {
+        let Some(lock) = lock(&self.lock).take() else {
+            return Ok(());
+        };
+        files::stay(self.data(), lock, self.identity.id, move || {
             listen(&core);
             Ok(())
-        };
-        lock.map_or(Ok(()), |lock| files::stay(self.data(), lock, self.identity.id, back))
+        })
     }
 
     pub fn link_named(&self, name: &Name) -> Option<Arc<Link>> {
@@ -119,6 +120,7 @@ impl Core {
         let stamp = files::stamp(path);
         let bytes = fleet_file::bytes_of(path)?;
         let mut fleet = fleet_file::checked(&bytes, path, self.options.key_rule)?;
+
         let mut file = lock(&self.file);
         let before = self.fleet();
         let mut changes = Vec::new();
@@ -129,12 +131,13 @@ impl Core {
         } else {
             fleet_file::remember(&mut fleet, &bytes, self.data(), self.now());
         }
+
         self.apply(fleet)?;
         for change in changes {
             self.notice(change);
         }
         let path = Some(path.to_path_buf());
-        *file = FleetFile { path, stamp, trouble: None, unsaved: Some(bytes) };
+        *file = FleetFile { path, stamp, error: None, unsaved: Some(bytes) };
         drop(file);
         self.save_fleet_copy();
         Ok(())
@@ -154,7 +157,7 @@ impl Core {
 
     fn housekeeping_loop(self: Arc<Core>) {
         for round in 1.. {
-            clock::sleep(WATCH_EVERY);
+            clock::sleep(HOUSEKEEPING_INTERVAL);
             self.keep_once(round);
         }
     }
@@ -201,32 +204,37 @@ impl Core {
 
     /// Returns the size on disk, in bytes, of each open history.
     pub fn history_bytes(&self) -> Vec<(Name, u64)> {
-        let bytes = |link: Arc<Link>| {
-            let slot = self.history(link.state().id?);
-            let history = lock(&slot);
-            Some((link.name.clone(), history.as_ref()?.bytes()))
-        };
-        self.all_links().into_iter().filter_map(bytes).collect()
+        let mut sizes = Vec::new();
+        for link in self.all_links() {
+            let Some(id) = link.state().id else { continue };
+            let slot = self.history(id);
+            if let Some(history) = lock(&slot).as_ref() {
+                sizes.push((link.name.clone(), history.bytes()));
+            }
+        }
+        sizes
     }
 
     /// Returns the error from the last attempt to load the fleet file, or `None` if it succeeded.
     pub fn trouble(&self) -> Option<Error> {
-        lock(&self.file).trouble.clone()
+        lock(&self.file).error.clone()
     }
 
     /// Returns a snapshot of the board, including invited agents that haven't joined yet.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         let mut snapshot = self.board().snapshot(now);
-        let invited = |FleetAgent { name, .. }: &FleetAgent| {
-            (name.clone(), invitations::is_good(self.data(), name, now))
-        };
-        snapshot.invited = self.fleet().invited.iter().map(invited).collect();
+        snapshot.invited = self
+            .fleet()
+            .invited
+            .iter()
+            .map(|agent| (agent.name.clone(), invitations::is_good(self.data(), &agent.name, now)))
+            .collect();
         snapshot
     }
 
     /// Runs the evaluation thread, which updates the board when results arrive and at least once a
     /// second. It never waits for the disk or a receiver while it holds the board's lock.
-    fn judge(self: Arc<Core>) {
+    fn evaluation_loop(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {
             let generation = self.bell.heard();
@@ -236,18 +244,21 @@ impl Core {
         }
     }
 
+    /// Runs one evaluation round, and passes the resulting changes to the receivers.
     pub(super) fn judge_once(&self, rounds: &mut Rounds) {
         self.watch_clock();
         let now = self.now();
         let fleet = self.fleet();
         let silences = self.silences();
         let receivers = self.receivers.facts();
+
         let mut board = self.board();
         board.receivers = receivers;
         board.storing = self.is_storing().then(|| self.options.name.clone());
         let muted = silences.muted(&fleet, now);
-        let observe = |look: &Look<'_>| self.receivers.observe(&self.options.name, look);
-        let has_events = rounds.turn(&mut board, &muted, now, observe);
+        let has_events = rounds.turn(&mut board, &muted, now, |look: &Look<'_>| {
+            self.receivers.observe(&self.options.name, look)
+        });
         drop(board);
         if has_events {
             self.bell.ring();
@@ -261,7 +272,9 @@ impl Core {
         if let Some(ClockChange::Set(by_ms)) = change {
             self.board().move_times(by_ms);
             self.receivers.move_times(by_ms);
-            self.all_links().iter().for_each(|link| link.move_times(by_ms));
+            for link in self.all_links() {
+link.move_times(by_ms);
+}
             self.retold.fetch_add(1, Ordering::Relaxed);
         }
         if let Some(change) = change {

@@ -48,6 +48,7 @@ pub fn requested(board: &Board, now: Wall, parameters: &[&str]) -> Option<String
     Some(draw(board, now, size, page.parse().ok()?, colour))
 }
 
+/// Returns the number of targets per page.
 fn page_rows(size: Size) -> usize {
     size.rows.saturating_sub(FRAME_LINES + (size.rows / 8).min(BOTTOM_MAX)).max(1)
 }
@@ -63,6 +64,7 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
     let snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
     let targets = snapshot.listed();
     let (shown, next) = targets.split_at(targets.len().min(rows));
+
     let mut lines = vec![header(&snapshot), StyledLine::default()];
     if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
@@ -70,10 +72,11 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
         lines.extend(table::lines(&snapshot, shown, size.columns));
     }
     lines.resize(3 + rows, StyledLine::default());
-    lines.extend(others(next, size.columns));
+    lines.extend(overflow_lines(next, size.columns));
     let footer_at = size.rows.saturating_sub(2);
-    lines.extend(bottom(&snapshot, footer_at.saturating_sub(lines.len())));
+    lines.extend(notes_and_events(&snapshot, footer_at.saturating_sub(lines.len())));
     lines.resize(footer_at, StyledLine::default());
+
     let mut out = String::from("\x1b[H");
     for line in &lines {
         // After a full line the cursor is still on the last column, so clearing would erase it.
@@ -90,15 +93,21 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
 fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String) -> usize {
     let pieces: Vec<_> = line.iter().map(|(text, style)| (text::escape(text), *style)).collect();
     let width: usize = pieces.iter().map(|(text, _)| text::width(text)).sum();
-    let is_cut = width > columns;
-    let mut left = if is_cut { columns.saturating_sub(1) } else { columns };
+    let is_truncated = width > columns;
+
+    let mut remaining = if is_truncated { columns.saturating_sub(1) } else { columns };
     for (text, style) in pieces {
-        let text: String = text.chars().take(left).collect();
-        left -= text::width(&text);
-        let is_plain = colour == Colour::Off || style == PLAIN || text.is_empty();
-        *out += &if is_plain { text } else { format!("{style}{text}\x1b[0m") };
+        let text: String = text.chars().take(remaining).collect();
+        remaining -= text::width(&text);
+        if colour == Colour::Off || style == PLAIN || text.is_empty() {
+            out.push_str(&text);
+        } else {
+            out.push_str(&format!("{style}{text}\x1b[0m"));
+        }
     }
-    *out += if is_cut && columns > 0 { "…" } else { "" };
+    if is_truncated && columns > 0 {
+        out.push('…');
+    }
     columns.saturating_sub(width)
 }
 
@@ -121,42 +130,69 @@ fn header(snapshot: &Snapshot) -> StyledLine {
 }
 
 /// Lists the targets that don't fit on this page in up to two lines, or returns one blank line.
-fn others(next: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
-    let name = |target: &TargetStatus<'_>| match target.state {
-        _ if target.is_apart && target.is_wrong() => format!("{} partly up", target.name),
-        state if target.is_wrong() => format!("{} {state}", target.name),
-        _ => target.name.to_string(),
-    };
-    let names = next.iter().map(name).collect::<Vec<String>>().join(", ");
-    let text = if names.is_empty() { names } else { format!("also {names}") };
-    let full = text.get(..columns).filter(|full| full.len() < text.len());
-    let end = full.map_or(text.len(), |full| full.rfind(' ').unwrap_or(columns));
-    let (first, second) = text.split_at(end);
-    let second = Some(second.trim_start()).filter(|line| !line.is_empty());
-    [first].into_iter().chain(second).map(|line| vec![(line.to_string(), DIM)]).collect()
+fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
+    if targets.is_empty() {
+        return vec![vec![(String::new(), DIM)]];
+    }
+    let labels: Vec<String> = targets.iter().map(overflow_label).collect();
+    let text = format!("also {}", labels.join(", "));
+    if text.len() <= columns {
+        return vec![vec![(text, DIM)]];
+    }
+
+    // Names and states are ASCII, so byte offsets are columns.
+    let (first, rest) = text.split_at(text[..columns].rfind(' ').unwrap_or(columns));
+    vec![vec![(first.to_string(), DIM)], vec![(rest.trim_start().to_string(), DIM)]]
+}
+
+/// Returns a target's name, followed by its state if it has a problem.
+fn overflow_label(target: &TargetStatus<'_>) -> String {
+    if !target.is_wrong() {
+        target.name.to_string()
+    } else if target.is_apart {
+        format!("{} partly up", target.name)
+    } else {
+        format!("{} {}", target.name, target.state)
+    }
 }
 
 /// Builds up to `max_lines` lines: agent problems in at most half of them, then the newest events.
-fn bottom(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
-    let mut agents: Vec<_> = snapshot.agents.iter().collect();
-    agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
-    let notes = agents.into_iter().map(|agent| (&agent.name, agent.notes(snapshot.now).join(", ")));
-    let notes = notes.filter(|(_, notes)| !notes.is_empty());
-    let mut notes: Vec<_> = notes.map(|(name, notes)| format!("{name} {notes}")).collect();
-    let notes_max = max_lines / 2;
-    if notes.len() > notes_max {
-        let more = notes.len() + 1 - notes_max;
-        notes.truncate(notes_max);
-        if let Some(last) = notes.last_mut() {
-            *last = format!("and {more} more");
-        }
+fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
+    let notes = agent_notes(snapshot, max_lines / 2);
+    let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();
+
+    let skipped = snapshot.events.len().saturating_sub(max_lines - lines.len());
+    for event in &snapshot.events[skipped..] {
+        lines.push(event_line(event));
     }
-    let skipped = snapshot.events.len().saturating_sub(max_lines - notes.len());
-    let notes = notes.into_iter().map(|note| vec![(note, YELLOW)]);
-    notes.chain(snapshot.events[skipped..].iter().map(|e| event(e))).collect()
+    lines
 }
 
-fn event(event: &Event) -> StyledLine {
+/// Returns a line for each agent with a problem, most important first. If there are more than
+/// `max_lines`, the last line counts the rest.
+fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
+    let mut agents: Vec<_> = snapshot.agents.iter().collect();
+    agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
+
+    let mut lines = Vec::new();
+    for agent in agents {
+        let notes = agent.notes(snapshot.now).join(", ");
+        if !notes.is_empty() {
+            lines.push(format!("{} {notes}", agent.name));
+        }
+    }
+
+    if lines.len() > max_lines {
+        let omitted = lines.len() + 1 - max_lines;
+        lines.truncate(max_lines);
+        if let Some(last) = lines.last_mut() {
+            *last = format!("and {omitted} more");
+        }
+    }
+    lines
+}
+
+fn event_line(event: &Event) -> StyledLine {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, On::Up | On::Agent | On::Partly)) => PLAIN,
@@ -166,11 +202,11 @@ fn event(event: &Event) -> StyledLine {
 }
 
 fn footer(page: usize, pages: usize) -> StyledLine {
-    let pages = match pages {
-        1 => String::new(),
-        _ => format!("  page {}/{pages}  n Enter: next page  p Enter: previous", page + 1),
-    };
-    vec![(format!("Enter: leave{pages}"), DIM)]
+    let mut text = "Enter: leave".to_string();
+    if pages > 1 {
+        text += &format!("  page {}/{pages}  n Enter: next page  p Enter: previous", page + 1);
+    }
+    vec![(text, DIM)]
 }
 
 #[cfg(test)]

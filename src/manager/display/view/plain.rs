@@ -7,35 +7,40 @@ use crate::base::units::{age_text, count_text};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
-use crate::model::{Name, Wall};
+use crate::model::Wall;
 
 /// Formats the complete output of `status`. The snapshot must contain all rows.
 ///
 /// Unhealthy targets come last, so that they stay visible when the output scrolls.
-pub fn tables(s: &Snapshot, receivers: &[Receiver], exports: &[ExportRow], width: usize) -> String {
+pub fn tables(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow], width: usize) -> String {
     let (unhealthy, healthy): (Vec<_>, Vec<_>) =
-        s.listed().into_iter().partition(|target| target.is_wrong());
-    let none = if s.total == 0 { "The fleet has no targets.\n" } else { "" };
-    let all = [
-        targets_table(s, &healthy, width),
-        agents_table(s),
-        receivers_table(receivers, s.now),
-        exports_table(exports, s.now),
-        targets_table(s, &unhealthy, width) + none,
+        snapshot.listed().into_iter().partition(|target| target.is_wrong());
+    let empty_note = if snapshot.total == 0 { "The fleet has no targets.\n" } else { "" };
+    let tables = [
+        targets_table(snapshot, &healthy, width),
+        agents_table(snapshot),
+        receivers_table(receivers, snapshot.now),
+        exports_table(exports, snapshot.now),
+        targets_table(snapshot, &unhealthy, width) + empty_note,
     ];
-    let all = all.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty());
-    let all = all.collect::<Vec<&str>>().join("\n");
-    let line = |line: &str| text::fit(line, width.min(text::width(line))) + "\n";
-    all.lines().map(line).collect()
+    let tables: Vec<&str> =
+        tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
+
+    let mut out = String::new();
+    for line in tables.join("\n").lines() {
+        out += &text::fit(line, width.min(text::width(line)));
+        out += "\n";
+    }
+    out
 }
 
 /// Formats a table of `targets` at most `columns` wide, or an empty string if there are none.
-pub fn targets_table(s: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> String {
+pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> String {
     let mut out = String::new();
     if targets.is_empty() {
         return out;
     }
-    for line in table::lines(s, targets, columns).iter() {
+    for line in table::lines(snapshot, targets, columns).iter() {
         draw_line(line, columns, Colour::Off, &mut out);
         out.truncate(out.trim_end().len());
         out += "\n";
@@ -43,25 +48,32 @@ pub fn targets_table(s: &Snapshot, targets: &[TargetStatus<'_>], columns: usize)
     out
 }
 
-fn agents_table(s: &Snapshot) -> String {
-    let row = |agent: &AgentStatus| {
-        let link = agent.link.as_ref();
-        let connected = link.filter(|link| link.connected).map(|_| "connected".to_string());
-        let state: Vec<String> = connected.into_iter().chain(agent.notes(s.now)).collect();
-        let revision = link.map(|link| link.revision.clone()).filter(|text| !text.is_empty());
-        [
-            agent.name.to_string(),
-            ago(link.and_then(|link| link.last_seen), s.now),
-            revision.unwrap_or("-".to_string()),
-            state.join(", "),
-        ]
-    };
-    let invited = |(name, can_join): &(Name, bool)| {
-        let state = ["its invitation has expired: invite it again", "invited, not joined yet"];
-        [name.as_str(), "-", "-", state[usize::from(*can_join)]].map(str::to_string)
-    };
-    let rows: Vec<_> = s.agents.iter().map(row).chain(s.invited.iter().map(invited)).collect();
+fn agents_table(snapshot: &Snapshot) -> String {
+    let mut rows: Vec<_> = snapshot.agents.iter().map(|agent| agent_row(agent, snapshot.now)).collect();
+    for (name, can_join) in &snapshot.invited {
+        let state = if *can_join {
+            "invited, not joined yet"
+        } else {
+            "its invitation has expired: invite it again"
+        };
+        rows.push([name.as_str(), "-", "-", state].map(str::to_string));
+    }
     below(["AGENT", "SEEN", "REVISION", "STATE"], rows)
+}
+
+fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
+    let last_seen = agent.link.as_ref().and_then(|link| link.last_seen);
+    let revision = match &agent.link {
+        Some(link) if !link.revision.is_empty() => link.revision.as_str(),
+        _ => "-",
+    };
+
+    let mut state = Vec::new();
+    if agent.is_connected() {
+        state.push("connected".to_string());
+    }
+    state.extend(agent.notes(now));
+    [agent.name.to_string(), ago(last_seen, now), revision.to_string(), state.join(", ")]
 }
 
 fn ago(at: Option<Wall>, now: Wall) -> String {
@@ -69,34 +81,36 @@ fn ago(at: Option<Wall>, now: Wall) -> String {
 }
 
 fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
-    let row = |receiver: &Receiver| {
-        [
+    let mut rows = Vec::new();
+    for receiver in receivers {
+        rows.push([
             receiver.rule.name.to_string(),
             count_text(receiver.kept.delivered),
             ago(receiver.kept.delivered_at, now),
-            failing(receiver.kept.failing.as_ref(), now),
-        ]
-    };
-    below(["ALERT", "DELIVERED", "LAST", "NOTE"], receivers.iter().map(row).collect())
+            failure_note(receiver.kept.failing.as_ref(), now),
+        ]);
+    }
+    below(["ALERT", "DELIVERED", "LAST", "NOTE"], rows)
 }
 
 fn exports_table(exports: &[ExportRow], now: Wall) -> String {
-    let row = |(rule, progress): &ExportRow| {
-        [
+    let mut rows = Vec::new();
+    for (rule, progress) in exports {
+        rows.push([
             rule.name.to_string(),
             rule.url.origin(),
             count_text(progress.delivered),
             count_text(progress.missed),
             count_text(progress.refused),
             ago(progress.delivered_at, now),
-            failing(progress.failing.as_ref(), now),
-        ]
-    };
+            failure_note(progress.failing.as_ref(), now),
+        ]);
+    }
     let titles = ["EXPORT", "TO", "DELIVERED", "MISSED", "REFUSED", "LAST", "NOTE"];
-    below(titles, exports.iter().map(row).collect())
+    below(titles, rows)
 }
 
-fn failing(failing: Option<&(Wall, String)>, now: Wall) -> String {
-    let Some((since, why)) = failing else { return String::new() };
-    format!("failing for {}: {why}", age_text(now.since(*since)))
+fn failure_note(failing: Option<&(Wall, String)>, now: Wall) -> String {
+    let Some((since, reason)) = failing else { return String::new() };
+    format!("failing for {}: {reason}", age_text(now.since(*since)))
 }

@@ -6,89 +6,97 @@ use crate::base::units::{age_text, latency_text};
 use crate::manager::board::{Snapshot, TargetStatus};
 use crate::manager::display::locations::{Cell, Class, Places, class, notes};
 use crate::manager::evaluate::certificate::short;
+use crate::model::Wall;
 
+/// Number of spaces between two columns.
+const GAP: usize = 2;
 /// Minimum width of a location column, which keeps the columns from shifting between frames.
-const PLACE_COLUMNS: usize = 9;
+const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
-const END_MIN: usize = 12;
+const NOTES_RESERVED: usize = 12;
 /// Notes are omitted unless more than this many columns are available.
 const NOTE_MIN: usize = 3;
 /// Minimum terminal width for the address, latency and agent columns.
 const WIDE: usize = 100;
 /// Minimum terminal width for the statistics columns.
-const ROOMY: usize = 140;
+const STATISTICS_MIN: usize = 140;
 
 /// Builds the title line and one line per target, with as many location columns as fit.
-pub(super) fn lines(s: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
-    let is_wide = columns >= WIDE;
-    let number = |text: Option<String>, width| format!("{:>width$}", text.unwrap_or("-".into()));
-    let each = |text: &dyn Fn(&TargetStatus<'_>) -> String| -> Vec<(String, Style)> {
-        targets.iter().map(|target| (text(target), style(class(target)))).collect()
-    };
-    let agree = |target: &TargetStatus<'_>| {
-        target.rows.iter().filter(|row| row.state == target.state).count()
-    };
+pub(super) fn lines(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::new(); targets.len() + 1];
-    add_column(&mut lines, "TARGET", each(&|target| shortened(target.name.as_str(), columns / 3)));
-    if is_wide {
-        add_column(&mut lines, "ADDRESS", each(&|target| target.address.to_string()));
+    add_status_columns(&mut lines, targets, columns, snapshot.now);
+    if columns >= STATISTICS_MIN {
+        add_statistics_columns(&mut lines, targets);
     }
-    add_column(&mut lines, "STATE", each(&|target| format!("{:8}", state(target))));
-    add_column(
-        &mut lines,
-        " FOR",
-        each(&|target| number(target.since.map(|at| age_text(s.now.since(at))), 4)),
-    );
-    if is_wide {
-        add_column(
-            &mut lines,
-            " LAST",
-            each(&|target| number(target.last_us.map(latency_text), 5)),
-        );
-        add_column(
-            &mut lines,
-            "AGENTS",
-            each(&|target| format!("{}/{}", agree(target), target.rows.len())),
-        );
-    }
-    let shown = |target: &TargetStatus<'_>| {
-        Some(short(target.certificate.filter(|_| is_wide || target.cert_due)?, s.now))
-    };
-    if targets.iter().any(|target| shown(target).is_some()) {
-        add_column(&mut lines, "CERT", each(&|target| shown(target).unwrap_or_default()));
-    }
-    if columns >= ROOMY {
-        add_column(
-            &mut lines,
-            "  P95",
-            each(&|target| number(target.latest.p95_us.map(latency_text), 5)),
-        );
-        add_column(&mut lines, "FAIL", each(&|target| number(target.latest.failed.brief(), 4)));
-        add_column(&mut lines, "LOSS", each(&|target| number(target.loss.brief(), 4)));
-    }
-    // The last column doesn't need a trailing gap.
-    let available = columns.saturating_add(2).saturating_sub(width(&lines[0]));
-    let [beside_end, alone] =
-        [END_MIN + 2, 0].map(|end| available.saturating_sub(end) / (PLACE_COLUMNS + 2));
-    // Prefer two location columns (the outlier and the rest) to the notes.
-    let places = Places::new(targets, &s.agents).narrowed(beside_end.max(alone.clamp(1, 2)));
-    for (at, place) in places.places.iter().enumerate() {
-        let cells = places.lines.iter().map(|target| text_of(&target.cells[at]));
-        add_column(&mut lines, &place.name, cells.collect());
-    }
-    add_notes(&mut lines, s, targets, columns);
+    add_location_columns(&mut lines, snapshot, targets, columns);
+    add_notes(&mut lines, snapshot, targets, columns);
     lines
 }
 
+/// Appends each target's name and state and, on a wide terminal, its address and latency.
+fn add_status_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>], columns: usize, now: Wall) {
+    let is_wide = columns >= WIDE;
+    add_target_column(lines, "TARGET", targets, |target| shortened(target.name.as_str(), columns / 3));
+    if is_wide {
+        add_target_column(lines, "ADDRESS", targets, |target| target.address.to_string());
+    }
+    add_target_column(lines, "STATE", targets, |target| format!("{:8}", state_label(target)));
+    add_target_column(lines, " FOR", targets, |target| {
+        right_aligned(target.since.map(|at| age_text(now.since(at))), 4)
+    });
+    if is_wide {
+        add_target_column(lines, " LAST", targets, |target| right_aligned(target.last_us.map(latency_text), 5));
+        add_target_column(lines, "AGENTS", targets, |target| {
+            let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
+            format!("{agreeing}/{}", target.rows.len())
+        });
+    }
+    if targets.iter().any(|target| certificate_label(target, is_wide, now).is_some()) {
+        add_target_column(lines, "CERT", targets, |target| {
+            certificate_label(target, is_wide, now).unwrap_or_default()
+        });
+    }
+}
+
+/// Summarizes a target's certificate. A narrow terminal only shows those that need attention.
+fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Option<String> {
+    if !is_wide && !target.cert_due {
+        return None;
+    }
+    Some(short(target.certificate?, now))
+}
+
+fn add_statistics_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>]) {
+    add_target_column(lines, "  P95", targets, |target| right_aligned(target.latest.p95_us.map(latency_text), 5));
+    add_target_column(lines, "FAIL", targets, |target| right_aligned(target.latest.failed.brief(), 4));
+    add_target_column(lines, "LOSS", targets, |target| right_aligned(target.loss.brief(), 4));
+}
+
+/// Appends as many location columns as fit, and at least one.
+fn add_location_columns(lines: &mut [StyledLine], snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) {
+    // The last column doesn't need a trailing gap.
+    let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
+    let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
+    let fit_without_notes = available / (LOCATION_WIDTH + GAP);
+    // Prefer two location columns (the outlier and the rest) to the notes.
+    let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
+
+    let matrix = Places::new(targets, &snapshot.agents).narrowed(count);
+    for (index, location) in matrix.places.iter().enumerate() {
+        let cells = matrix.lines.iter().map(|line| location_cell(line.cells[index].as_ref()));
+        add_column(lines, &location.name, cells.collect());
+    }
+}
+
 /// Appends each target's notes to its line, if there is space.
-fn add_notes(lines: &mut [StyledLine], s: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) {
+fn add_notes(lines: &mut [StyledLine], snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) {
     let available = columns.saturating_sub(width(&lines[0]));
-    if available >= END_MIN {
+    if available >= NOTES_RESERVED {
         lines[0].push(("WHY".to_string(), PLAIN));
     }
     if available > NOTE_MIN {
         for (line, target) in lines[1..].iter_mut().zip(targets) {
-            line.push((notes(target, &s.agents, s.now), PLAIN));
+            line.push((notes(target, &snapshot.agents, snapshot.now), PLAIN));
         }
     }
     if available == 0 {
@@ -98,14 +106,25 @@ fn add_notes(lines: &mut [StyledLine], s: &Snapshot, targets: &[TargetStatus<'_>
     }
 }
 
+/// Appends a column with a cell per target, in the colour of the target's state.
+fn add_target_column(
+    lines: &mut [StyledLine],
+    title: &str,
+    targets: &[TargetStatus<'_>],
+    cell_text: impl Fn(&TargetStatus<'_>) -> String,
+) {
+    let cells = targets.iter().map(|target| (cell_text(target), style(class(target))));
+    add_column(lines, title, cells.collect());
+}
+
 /// Appends a column that is as wide as its widest cell.
 fn add_column(lines: &mut [StyledLine], title: &str, cells: Vec<(String, Style)>) {
     let cells = [(title.to_string(), PLAIN)].into_iter().chain(cells);
     let cells: Vec<_> =
         cells.map(|(text, style)| (text::escape(&text).into_owned(), style)).collect();
-    let wide = cells.iter().map(|(text, _)| text::width(text)).max().unwrap_or(0);
+    let column_width = cells.iter().map(|(text, _)| text::width(text)).max().unwrap_or(0);
     for (line, (text, style)) in lines.iter_mut().zip(cells) {
-        line.push((format!("{text:wide$}  "), style));
+        line.push((format!("{text:column_width$}{:GAP$}", ""), style));
     }
 }
 
@@ -113,10 +132,18 @@ fn width(line: &StyledLine) -> usize {
     line.iter().map(|(text, _)| text::width(text)).sum()
 }
 
-fn text_of(cell: &Option<Cell>) -> (String, Style) {
-    let text = |cell: &Cell| cell.us.map_or_else(|| cell.text.clone(), latency_text);
-    let text = cell.as_ref().map_or(String::new(), text);
-    (format!("{text:PLACE_COLUMNS$}"), cell.as_ref().map_or(PLAIN, |cell| style(cell.class)))
+fn location_cell(cell: Option<&Cell>) -> (String, Style) {
+    let (text, style) = match cell {
+        None => (String::new(), PLAIN),
+        Some(Cell { class, us: Some(us), .. }) => (latency_text(*us), style(*class)),
+        Some(Cell { class, text, .. }) => (text.clone(), style(*class)),
+    };
+    (format!("{text:LOCATION_WIDTH$}"), style)
+}
+
+/// Pads a value on the left. A missing value is shown as `-`.
+fn right_aligned(value: Option<String>, width: usize) -> String {
+    format!("{:>width$}", value.as_deref().unwrap_or("-"))
 }
 
 /// Shortens a name to about `max_len` characters by replacing its middle with an ellipsis.
@@ -128,7 +155,8 @@ fn shortened(name: &str, max_len: usize) -> String {
     format!("{}…{}", &name[..max_len.max(4) - 1 - tail], &name[name.len() - tail..])
 }
 
-fn state(target: &TargetStatus<'_>) -> String {
+/// Returns the name of the state, in parentheses if the target is muted.
+fn state_label(target: &TargetStatus<'_>) -> String {
     match target.state {
         state if target.muted.is_some() => format!("({state})"),
         _ if target.flapping => "flapping".to_string(),
