@@ -65,7 +65,7 @@ impl FromStr for Name {
 
     fn from_str(text: &str) -> Result<Name, String> {
         let has_valid_chars =
- text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+            text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
         if text.is_empty() || text.len() > NAME_LEN_MAX || !has_valid_chars {
             return Err(format!(
                 "expected a name of 1 to {NAME_LEN_MAX} letters, digits, '.', '_' or '-'"

@@ -24,15 +24,21 @@ pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     let acceptor = Arc::clone(core);
     let notifier = Arc::clone(core);
     let limiter = ConnectionLimiter::of_links(move |line| notifier.notice(line));
-    let bound = listen::start(addr, "join", connection_limiter::THREADS_MAX, move |stream, peer| {
-        handle_connection(&acceptor, &limiter, stream, peer);
-    })?;
+    let bound =
+        listen::start(addr, "join", connection_limiter::THREADS_MAX, move |stream, peer| {
+            handle_connection(&acceptor, &limiter, stream, peer);
+        })?;
     core.listens_on.get_or_init(|| bound);
     Ok(bound)
 }
 
 /// Runs the handshake, and then hands the connection over to the agent's link.
-fn handle_connection(core: &Arc<Core>, limiter: &Arc<ConnectionLimiter>, stream: TcpStream, peer: SocketAddr) {
+fn handle_connection(
+    core: &Arc<Core>,
+    limiter: &Arc<ConnectionLimiter>,
+    stream: TcpStream,
+    peer: SocketAddr,
+) {
     let stream = Arc::new(stream);
     let Some(pass) = limiter.admit(&stream, peer) else {
         return;
@@ -78,7 +84,12 @@ fn handle_connection(core: &Arc<Core>, limiter: &Arc<ConnectionLimiter>, stream:
 }
 
 /// Replaces an agent's invitation with a permanent key, which is the handshake's session secret.
-fn redeem_invitation(core: &Arc<Core>, name: &Name, key: Option<&Key>, secret: [u8; 32]) -> Result<()> {
+fn redeem_invitation(
+    core: &Arc<Core>,
+    name: &Name,
+    key: Option<&Key>,
+    secret: [u8; 32],
+) -> Result<()> {
     let data = core.data();
     core.change_keys(|| {
         // Another connection may have used the invitation since this handshake began.

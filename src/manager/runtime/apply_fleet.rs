@@ -102,7 +102,9 @@ impl Core {
         let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
 
         let saved = match existing {
-            Some(link) if is_reusable(link, agent, key_file.as_ref()) => return Ok(Arc::clone(link)),
+            Some(link) if is_reusable(link, agent, key_file.as_ref()) => {
+                return Ok(Arc::clone(link));
+            }
             Some(link) => link.state(),
             None => AgentState::load_own(self.data(), name)?.unwrap_or_default(),
         };
@@ -147,14 +149,20 @@ impl Core {
             let clocks = Clocks::new(&state, *id);
             // Lock the board per record, because this may read an hour of history.
             replay::replay(dir, &clocks, since, |epoch, record| {
-                self.board().replay(agent, epoch, &record, |at| clocks.manager_time(epoch, record.seq, at), now);
+                self.board().replay(
+                    agent,
+                    epoch,
+                    &record,
+                    |at| clocks.manager_time(epoch, record.seq, at),
+                    now,
+                );
                 link.note_judged(epoch, record.seq);
             })?;
         }
         let mut board = self.board();
         for known in &state.states {
-board.restore(agent, known, state.saved);
-}
+            board.restore(agent, known, state.saved);
+        }
         Ok(())
     }
 
@@ -165,7 +173,8 @@ board.restore(agent, known, state.saved);
         let data = self.data();
         let mut fleet = Fleet::clone(&self.fleet());
 
-        let removed_agents: Vec<&Name> = names.iter().filter(|name| self.link_named(name).is_none()).collect();
+        let removed_agents: Vec<&Name> =
+            names.iter().filter(|name| self.link_named(name).is_none()).collect();
         for name in &removed_agents {
             invitations::revoke(data, name)?;
         }
@@ -249,8 +258,8 @@ board.restore(agent, known, state.saved);
         if file.error.as_ref() != Some(&error) {
             self.notice(format!("{subject}: not loaded; the previous configuration stays active"));
             for line in error.to_string().lines() {
-self.notice(line.to_string());
-}
+                self.notice(line.to_string());
+            }
             file.error = Some(error);
         }
     }
@@ -258,11 +267,14 @@ self.notice(line.to_string());
 
 /// Returns whether `link` is still in service and has the agent's address and key file.
 fn is_reusable(link: &Link, agent: &FleetAgent, key_file: Option<&KeyFile>) -> bool {
-    let has_same_key_file = link.key_file.as_ref().map(|file| &file.path) == key_file.map(|file| &file.path);
+    let has_same_key_file =
+        link.key_file.as_ref().map(|file| &file.path) == key_file.map(|file| &file.path);
     link.contact == agent.contact && has_same_key_file && !link.is_leaving()
 }
 
 /// Returns the links in `links` that are not in `others`, comparing by identity.
 fn links_not_in<'l>(links: &'l Links, others: &'l Links) -> impl Iterator<Item = &'l Arc<Link>> {
-    links.values().filter(|link| !others.get(&link.name).is_some_and(|other| Arc::ptr_eq(other, link)))
+    links
+        .values()
+        .filter(|link| !others.get(&link.name).is_some_and(|other| Arc::ptr_eq(other, link)))
 }

@@ -273,8 +273,8 @@ impl Core {
             self.board().move_times(by_ms);
             self.receivers.move_times(by_ms);
             for link in self.all_links() {
-link.move_times(by_ms);
-}
+                link.move_times(by_ms);
+            }
             self.retold.fetch_add(1, Ordering::Relaxed);
         }
         if let Some(change) = change {

@@ -113,7 +113,8 @@ pub fn render(
         paths += &format!("<path class=\"a{}\" d=\"{data}\"/>", index % COLOURS);
     }
 
-    let bands: String = outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
+    let bands: String =
+        outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
     let mut labels = time_labels(&time_axis);
     if !view.is_public() {
         labels += &line_labels(rows, &lines, &latency_axis);
@@ -136,7 +137,8 @@ pub fn render(
 /// history has several rows for this target and agent, the highest latency is used.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
     let sums = view.trends.sums();
-    let mut rows = sums.past.rows_of(target, agent).map(|row| row.counts.latencies(range, view.now));
+    let mut rows =
+        sums.past.rows_of(target, agent).map(|row| row.counts.latencies(range, view.now));
     let mut merged = rows.next().unwrap_or_default();
     for row in rows {
         for (highest, us) in merged.iter_mut().zip(row) {
@@ -206,7 +208,10 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> S
         let y = label.y.max(min_y);
         min_y = y + LABEL_SPACING;
         let colour = label.line_index % COLOURS;
-        out += &format!("<text class=\"a{colour}\" x=\"100%\" dx=\"8\" y=\"{y}\">{}</text>", label.text);
+        out += &format!(
+            "<text class=\"a{colour}\" x=\"100%\" dx=\"8\" y=\"{y}\">{}</text>",
+            label.text
+        );
     }
     out
 }

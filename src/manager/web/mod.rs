@@ -134,7 +134,9 @@ impl Web {
         let names = cache.by_group.entry(group.cloned()).or_insert_with(|| {
             Arc::new(match group {
                 Some(group) => DisplayNames::for_group(&fleet, group),
-                None if self.access.is_public => DisplayNames::new(fleet, Some(&self.core.identity)),
+                None if self.access.is_public => {
+                    DisplayNames::new(fleet, Some(&self.core.identity))
+                }
                 None => DisplayNames::new(fleet, None),
             })
         });
@@ -186,7 +188,8 @@ impl Web {
         let is_public = *grant != Grant::Everything;
         let positions = if is_public { &names.public_targets } else { &names.all_targets };
 
-        let target_names = positions.iter().map(|position| &names.fleet.targets[position.index].name);
+        let target_names =
+            positions.iter().map(|position| &names.fleet.targets[position.index].name);
         let board = self.core.board();
         let states = board.states(target_names, now);
         let (agents, mut events) = board.around(now);
@@ -233,7 +236,11 @@ impl Web {
 
     /// Returns the named target's rows and configuration. Clients with full access may also use its
     /// public name.
-    fn find_target<'v>(&self, view: &'v View, name: &str) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
+    fn find_target<'v>(
+        &self,
+        view: &'v View,
+        name: &str,
+    ) -> Result<(Vec<RowStatus>, &'v FleetTarget)> {
         let name = if view.is_public() { name } else { view.names.resolve_pseudonym(name) };
         let target = view.find(name).ok_or_else(not_found)?;
         let rows = self.agent_rows(view, &[target]).swap_remove(0);
@@ -300,8 +307,10 @@ impl View {
     }
 
     fn find_by_display_name(&self, name: &str) -> Option<&ListedTarget> {
-        let index =
-            self.targets.binary_search_by(|target| self.display_name(target).as_str().cmp(name)).ok()?;
+        let index = self
+            .targets
+            .binary_search_by(|target| self.display_name(target).as_str().cmp(name))
+            .ok()?;
         Some(&self.targets[index])
     }
 }

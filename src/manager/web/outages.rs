@@ -25,7 +25,11 @@ const ENTRIES_MAX: usize = 50;
 /// # Errors
 ///
 /// Fails with status 503 while the history is still being read.
-pub fn within(view: &View, is_selected: impl Fn(&Name) -> bool, window: Span) -> Result<Vec<Outage>> {
+pub fn within(
+    view: &View,
+    is_selected: impl Fn(&Name) -> bool,
+    window: Span,
+) -> Result<Vec<Outage>> {
     let sums = view.trends.sums();
     if !sums.is_complete {
         return Err(Reply::text(503, "the history is still being read"));
@@ -67,7 +71,13 @@ pub fn feed(web: &Web, view: &View) -> Result {
 
 /// Formats the feed. `since` is its date if there are no outages. Entry ids are derived from public
 /// names, so they are the same for every viewer.
-fn feed_xml(manager: Id, title: &str, outages: &[Outage], names: &DisplayNames, since: Wall) -> String {
+fn feed_xml(
+    manager: Id,
+    title: &str,
+    outages: &[Outage],
+    names: &DisplayNames,
+    since: Wall,
+) -> String {
     let updated = outages.iter().map(last_changed).max().unwrap_or(since);
     let entries: String = outages.iter().map(|outage| entry_xml(manager, outage, names)).collect();
     format!(

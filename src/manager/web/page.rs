@@ -55,16 +55,29 @@ type Cells = BTreeMap<(String, u64), String>;
 impl Page {
     /// Adds the verdict banner. `beside` is the tag and content of the element next to the heading.
     /// The heading, without markup, also becomes the page title.
-    pub fn add_verdict(&mut self, class: Class, heading: &str, beside: (&str, String), below: String) {
+    pub fn add_verdict(
+        &mut self,
+        class: Class,
+        heading: &str,
+        beside: (&str, String),
+        below: String,
+    ) {
         self.title = strip_tags(heading);
         self.class = Some(class);
-        let children = [("h2 aria-live=\"polite\"", heading.to_string()), beside, ("section", below)];
+        let children =
+            [("h2 aria-live=\"polite\"", heading.to_string()), beside, ("section", below)];
         self.add_live_element("v", &format!("v {class}"), "section", &children);
     }
 
     /// Adds an element whose class and children can be updated individually. Each child is a tag,
     /// optionally with attributes, and its content.
-    pub fn add_live_element(&mut self, id: &str, class: &str, tag: &str, children: &[(&str, String)]) {
+    pub fn add_live_element(
+        &mut self,
+        id: &str,
+        class: &str,
+        tag: &str,
+        children: &[(&str, String)],
+    ) {
         self.cells.insert((id.to_string(), 0), class.to_string());
         let mut inner_html = String::new();
         for (index, (child_tag, content)) in (1..).zip(children) {
@@ -136,7 +149,8 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
             let has_token = request.header("authorization").is_some();
             let heading = if has_token { "Wrong token" } else { "This page needs a token" };
             let mut links =
-                "<a href=\"\">Try again</a>: any user name, and the token as the password".to_string();
+                "<a href=\"\">Try again</a>: any user name, and the token as the password"
+                    .to_string();
             if web.access.is_public {
                 links += &format!(" · <a href=\"{root}\">Public page</a>");
             }
@@ -151,7 +165,8 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
         }
         _ => return reply,
     };
-    let text = format!(include_str!("dead_end.html"), heading = heading, style = STYLE, links = links);
+    let text =
+        format!(include_str!("dead_end.html"), heading = heading, style = STYLE, links = links);
     with_html(reply, text)
 }
 

@@ -71,7 +71,10 @@ impl DisplayNames {
     }
 
     /// Builds the names. A target is private if the page hides it or `public_name` returns `None`.
-    fn build(fleet: Arc<Fleet>, public_name: impl Fn(&FleetTarget) -> Option<Name>) -> DisplayNames {
+    fn build(
+        fleet: Arc<Fleet>,
+        public_name: impl Fn(&FleetTarget) -> Option<Name>,
+    ) -> DisplayNames {
         let targets = &fleet.targets;
         let mut public_names = HashMap::new();
         let mut fleet_names = HashMap::new();
@@ -119,7 +122,8 @@ impl DisplayNames {
 
 /// Returns the positions of `targets`, sorted by target name.
 fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
-    let groups: BTreeSet<&Name> = targets.iter().filter_map(|target| target.group.as_ref()).collect();
+    let groups: BTreeSet<&Name> =
+        targets.iter().filter_map(|target| target.group.as_ref()).collect();
     let ranks: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
 
     let mut positions = Vec::with_capacity(targets.len());

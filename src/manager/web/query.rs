@@ -63,7 +63,8 @@ impl Query {
             return true;
         }
         let config = view.config(target);
-        let mut names = [view.display_name(target)].into_iter().chain(&config.group).chain(&config.tags);
+        let mut names =
+            [view.display_name(target)].into_iter().chain(&config.group).chain(&config.tags);
         names.any(|name| self.matches_text(name.as_str()))
             || (!view.is_public() && self.matches_text(&config.address.to_string()))
     }

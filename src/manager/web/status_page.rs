@@ -166,7 +166,9 @@ fn headline(view: &View, worst: Class, count: usize) -> (Class, String) {
     let (colour, state) = match worst {
         Class::Up if is_partial => (Class::Slow, "up, but not from every location"),
         Class::Muted => (Class::Up, "muted, nothing is down"),
-        Class::Slow if targets_in(view, worst).any(|target| target.overall.state != State::Slow) => {
+        Class::Slow
+            if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
+        {
             (Class::Slow, "slow or flapping")
         }
         Class::Unreachable => (Class::Slow, class_label(worst, has_suppressed(view, worst))),
@@ -185,7 +187,8 @@ fn headline(view: &View, worst: Class, count: usize) -> (Class, String) {
 /// Formats a link that shows only the targets in `class`.
 fn filter_link(query: &Query, class: Class, css_class: &str, text: &str) -> String {
     let current = if query.state == Some(class) { " aria-current=\"true\"" } else { "" };
-    let tag = format!("a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}");
+    let tag =
+        format!("a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}");
     element(&tag, text)
 }
 
@@ -470,7 +473,12 @@ fn open_group(
     let [day, month] = table.uptime_cells(&uptime);
     let strip = table.combined_strip(&uptime, names);
     let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
-    page.add_live_element(&format!("g-{name}"), failure.map_or("", Class::as_str), "summary", &cells);
+    page.add_live_element(
+        &format!("g-{name}"),
+        failure.map_or("", Class::as_str),
+        "summary",
+        &cells,
+    );
 }
 
 /// Describes a group whose targets are all in the failing `class`: `All 5 down · 3 min`.

@@ -44,7 +44,8 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     page.add_live_element("n", "card n", "ul", &tiles);
 
     let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
-    let caption = format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
+    let caption =
+        format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
     let chart = latency_chart::render(view, &status, range, since, &outages);
     page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
 
@@ -188,7 +189,12 @@ fn range_links(selected: Series, age: Duration) -> String {
 }
 
 /// Adds a table with each agent's view of the target.
-fn add_agent_table(page: &mut Page, view: &View, status: &TargetStatus<'_>, uptime: &UptimeSummary) {
+fn add_agent_table(
+    page: &mut Page,
+    view: &View,
+    status: &TargetStatus<'_>,
+    uptime: &UptimeSummary,
+) {
     let table = Table::new(view, Series::Hours, uptime);
     page.html += &table.column_headings("<h2>Seen from</h2>", "<i>90 </i>hours");
     page.html += "<div class=\"card\">";

@@ -71,7 +71,8 @@ impl Exchange {
         if self.tls == Some(Begin::StartTls) && !can_upgrade && !script_starts_tls {
             let presets: Vec<&str> =
                 NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name))).collect();
-            let message = format!("\"starttls\" requires one of these presets: {}", presets.join(", "));
+            let message =
+                format!("\"starttls\" requires one of these presets: {}", presets.join(", "));
             object.problem_of("tls", &message);
         }
     }
@@ -79,7 +80,9 @@ impl Exchange {
     /// Returns the effective TLS mode. The `https` preset implies TLS.
     fn tls_mode(&self) -> Option<Begin> {
         match (self.tls, &self.script) {
-            (None, Some(FleetScript::Preset(preset))) if preset.name == "https" => Some(Begin::AtOnce),
+            (None, Some(FleetScript::Preset(preset))) if preset.name == "https" => {
+                Some(Begin::AtOnce)
+            }
             _ => self.tls,
         }
     }
@@ -185,11 +188,15 @@ impl Entry for Preset {
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if !self.is_http() {
             for key in ["path", "status", "body"] {
-                object.problem_of(key, "this key only applies to the presets \"http\" and \"https\"");
+                object
+                    .problem_of(key, "this key only applies to the presets \"http\" and \"https\"");
             }
         }
         if !matches!(self.name, "mysql" | "postgres") {
-            object.problem_of("user", "this key only applies to the presets \"mysql\" and \"postgres\"");
+            object.problem_of(
+                "user",
+                "this key only applies to the presets \"mysql\" and \"postgres\"",
+            );
         }
     }
 }
@@ -303,7 +310,9 @@ impl Draft {
     fn from_step(step: &Step) -> Draft {
         match step.clone() {
             Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },
-            Step::Tls(StartTls { host, cert }) => Draft { tls: Some(host), cert, ..Draft::default() },
+            Step::Tls(StartTls { host, cert }) => {
+                Draft { tls: Some(host), cert, ..Draft::default() }
+            }
             Step::Expect(Expect { anywhere, start, reject }) => {
                 Draft { expect: anywhere, expect_start: start, reject, ..Draft::default() }
             }
@@ -374,7 +383,9 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
     keys.means("the IP version to connect with");
     keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");
-    keys.means("the expected behaviour of the port: accept connections, refuse them, or not accept any");
+    keys.means(
+        "the expected behaviour of the port: accept connections, refuse them, or not accept any",
+    );
     keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
 }
 
@@ -391,7 +402,10 @@ pub fn check_port(
     }
     if want != Want::Open {
         for key in ["tls", "script"] {
-            object.problem_of(key, &format!("this key requires an open port, not \"want\": \"{want}\""));
+            object.problem_of(
+                key,
+                &format!("this key requires an open port, not \"want\": \"{want}\""),
+            );
         }
     }
 }

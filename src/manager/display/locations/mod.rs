@@ -28,9 +28,12 @@ words! {
     }
 }
 
+/// Returns the class in which a target is displayed.
 pub fn class(status: &Overall) -> Class {
+    if status.muted.is_some() {
+        return Class::Muted;
+    }
     match status.state {
-        _ if status.muted.is_some() => Class::Muted,
         State::Down => Class::Down,
         State::Unreachable | State::Stale | State::Unknown => Class::Unreachable,
         State::Slow => Class::Slow,
@@ -48,6 +51,22 @@ pub struct Cell {
     pub text: String,
 }
 
+impl Cell {
+    fn with_text(class: Class, text: &str) -> Cell {
+        Cell { class, us: None, text: text.to_string() }
+    }
+
+    /// Creates a cell with the latency of the row's most recent successful probe.
+    fn with_latency(class: Class, row: &RowStatus) -> Cell {
+        let us = match (row.us, row.why) {
+            (Some(us), None) => Some(us),
+            _ => row.recent.iter().flatten().next_back().map(|us| us.get().into()),
+        };
+        Cell { class, us, text: String::new() }
+    }
+}
+
+/// A column of the matrix: one agent, or several that were merged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     pub name: String,
@@ -55,6 +74,7 @@ pub struct Place {
     pub is_lost: bool,
 }
 
+/// A row of the matrix: one target.
 #[derive(Debug)]
 pub struct ServiceLine<'s> {
     pub target: &'s Name,
@@ -66,6 +86,7 @@ pub struct ServiceLine<'s> {
     pub fault: String,
 }
 
+/// The status of several targets from each location.
 #[derive(Debug)]
 pub struct Places<'s> {
     pub places: Vec<Place>,
@@ -76,86 +97,106 @@ impl<'s> Places<'s> {
     /// Builds a line for each target, in order, and a column for each agent that probes any of
     /// them.
     pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> Places<'s> {
-        let looks =
-            |agent: &&AgentStatus| targets.iter().any(|target| cell(target, agent).is_some());
-        let looking: Vec<&AgentStatus> = agents.iter().filter(looks).collect();
-        let place =
-            |agent: &&AgentStatus| Place { name: agent.name.to_string(), is_lost: agent.is_lost };
-        let line = |target: &TargetStatus<'s>| ServiceLine {
-            target: target.name,
-            class: class(target),
-            since: since(target),
-            cells: looking.iter().map(|agent| cell(target, agent)).collect(),
-            fault: fault(target, agents),
-        };
-        let places = looking.iter().map(place).collect();
-        Places { places, lines: targets.iter().map(line).collect() }
+        let probers: Vec<&AgentStatus> = agents
+            .iter()
+            .filter(|agent| targets.iter().any(|target| cell(target, agent).is_some()))
+            .collect();
+        let places = probers
+            .iter()
+            .map(|agent| Place { name: agent.name.to_string(), is_lost: agent.is_lost })
+            .collect();
+
+        let mut lines = Vec::new();
+        for target in targets {
+            lines.push(ServiceLine {
+                target: target.name,
+                class: class(target),
+                since: since(target),
+                cells: probers.iter().map(|agent| cell(target, agent)).collect(),
+                fault: fault(target, agents),
+            });
+        }
+        Places { places, lines }
     }
 
-    /// Reduces the matrix to at most `most` columns. The locations that differ most from the rest
+    /// Reduces the matrix to at most `max_columns`. The locations that differ most from the rest
     /// keep their own column, and the others are merged into one.
-    pub fn narrowed(mut self, most: usize) -> Places<'s> {
-        let count = self.places.len();
-        if count <= most {
+    pub fn narrowed(mut self, max_columns: usize) -> Places<'s> {
+        if self.places.len() <= max_columns {
             return self;
         }
         // If every target is probed from a single location, one column is enough.
-        let has_one = |line: &ServiceLine<'_>| line.cells.iter().flatten().count() <= 1;
-        let own = if self.lines.iter().all(has_one) { 0 } else { most.saturating_sub(1) };
-        let class =
-            |line: &ServiceLine<'_>, place: usize| line.cells[place].as_ref().map(|is| is.class);
-        let looks = |place| self.lines.iter().map(|line| class(line, place)).collect::<Vec<_>>();
-        let looks: Vec<_> = (0..count).map(looks).collect();
-        let mut order: Vec<usize> = (0..count).collect();
-        order.sort_by_cached_key(|place| {
-            looks.iter().filter(|other| **other == looks[*place]).count()
-        });
-        order[..own].sort_unstable();
-        let (own, others) = order.split_at(own);
+        let is_sparse = self.lines.iter().all(|line| line.cells.iter().flatten().count() <= 1);
+        let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
+        let mut columns = self.columns_by_rarity();
+        let (kept, merged) = columns.split_at_mut(kept_count);
+        kept.sort_unstable();
+
         for line in &mut self.lines {
-            let shared = merge_cells(others.iter().filter_map(|place| line.cells[*place].as_ref()));
-            let cells = own.iter().map(|place| line.cells[*place].clone());
-            line.cells = cells.chain([shared]).collect();
+            let to_merge: Vec<&Cell> =
+                merged.iter().filter_map(|&column| line.cells[column].as_ref()).collect();
+            let mut cells: Vec<_> = kept.iter().map(|&column| line.cells[column].clone()).collect();
+            cells.push(merge_cells(&to_merge));
+            line.cells = cells;
         }
-        let name = if own.is_empty() { "places" } else { "others" };
-        let is_lost = others.iter().all(|place| self.places[*place].is_lost);
-        let shared = Place { name: format!("{} {name}", others.len()), is_lost };
-        self.places = own.iter().map(|at| self.places[*at].clone()).chain([shared]).collect();
+
+        let noun = if kept.is_empty() { "agents" } else { "others" };
+        let mut places: Vec<_> = kept.iter().map(|&column| self.places[column].clone()).collect();
+        places.push(Place {
+            name: format!("{} {noun}", merged.len()),
+            is_lost: merged.iter().all(|&column| self.places[column].is_lost),
+        });
+        self.places = places;
         self
+    }
+
+    /// Returns the column indices, sorted by how many columns have the same pattern of classes.
+    fn columns_by_rarity(&self) -> Vec<usize> {
+        let mut columns: Vec<usize> = (0..self.places.len()).collect();
+        let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
+        columns.sort_by_cached_key(|&column| {
+            patterns.iter().filter(|pattern| **pattern == patterns[column]).count()
+        });
+        columns
+    }
+
+    fn classes_in(&self, column: usize) -> Vec<Option<Class>> {
+        self.lines.iter().map(|line| line.cells[column].as_ref().map(|cell| cell.class)).collect()
     }
 }
 
-/// Merges the cells of several locations into one.
-fn merge_cells<'c>(cells: impl Iterator<Item = &'c Cell> + Clone) -> Option<Cell> {
-    let first = cells.clone().next()?;
-    let all = cells.clone().count();
-    let up = cells.clone().filter(|cell| cell.us.is_some() || cell.class == Class::Up).count();
-    let (class, text) = match first.class {
-        _ if cells.clone().all(|cell| cell == first) => return Some(first.clone()),
-        class if cells.clone().all(|cell| cell.class == class) => (class, class.to_string()),
-        _ => (Class::Slow, format!("{up} of {all} up")),
-    };
-    Some(Cell { class, us: None, text })
+/// Merges the cells of several locations into one. Returns `None` if there are none.
+fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
+    let first = *cells.first()?;
+    if cells.iter().all(|cell| *cell == first) {
+        return Some(first.clone());
+    }
+    if cells.iter().all(|cell| cell.class == first.class) {
+        return Some(Cell { class: first.class, us: None, text: first.class.to_string() });
+    }
+    let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == Class::Up).count();
+    Some(Cell { class: Class::Slow, us: None, text: format!("{up} of {} up", cells.len()) })
 }
 
+/// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
-    let reason = row.why.map(reason);
+    if agent.is_lost {
+        let text = if agent.is_connected() { "no network" } else { "away" };
+        return Some(Cell::with_text(Class::Unreachable, text));
+    }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
-    let is_withheld = limitations.is_some_and(|limitations| limitations.withholds(target.name));
-    let (class, text) = match row.state {
-        _ if agent.is_lost && agent.is_connected() => (Class::Unreachable, "no network"),
-        _ if agent.is_lost => (Class::Unreachable, "away"),
-        _ if is_withheld => (Class::Unreachable, "needs upgrade"),
-        State::Up => (Class::Up, ""),
-        State::Slow => (Class::Slow, ""),
-        State::Down => (Class::Down, reason.unwrap_or("recovering")),
-        _ => (Class::Unreachable, reason.unwrap_or("no data")),
-    };
-    // Use the latency of the most recent successful probe.
-    let us = row.us.filter(|_| row.why.is_none());
-    let us = us.or_else(|| row.recent.iter().rev().find_map(|us| us.map(|us| us.get().into())));
-    Some(Cell { class, us: us.filter(|_| text.is_empty()), text: text.to_string() })
+    if limitations.is_some_and(|limitations| limitations.withholds(target.name)) {
+        return Some(Cell::with_text(Class::Unreachable, "needs upgrade"));
+    }
+
+    let reason = row.why.map(reason);
+    Some(match row.state {
+        State::Up => Cell::with_latency(Class::Up, row),
+        State::Slow => Cell::with_latency(Class::Slow, row),
+        State::Down => Cell::with_text(Class::Down, reason.unwrap_or("recovering")),
+        _ => Cell::with_text(Class::Unreachable, reason.unwrap_or("no data")),
+    })
 }
 
 /// Returns when the target entered its state or, if only some agents reach it, when the first of
@@ -171,11 +212,11 @@ pub fn reason(why: FailureKind) -> &'static str {
         FailureKind::Refused => "refused",
         FailureKind::Timeout => "no answer",
         FailureKind::Unreachable => "no route",
-        FailureKind::Reset | FailureKind::Closed => "hangs up",
-        FailureKind::Dns => "name unknown",
+        FailureKind::Reset | FailureKind::Closed => "hung up",
+        FailureKind::Dns => "DNS error",
         FailureKind::Mismatch => "wrong answer",
         FailureKind::Local => "can't probe",
-        FailureKind::Unsupported => "other TLS",
+        FailureKind::Unsupported => "unsupported",
     }
 }
 
@@ -202,12 +243,13 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
 
     if fault.is_empty() {
         let is_new = !has_caveat && target.rows.iter().all(|row| row.at.is_none());
-        let first_within = target.rows.iter().map(|row| row.first_within).min();
-        if let (true, Some(within)) = (is_new, first_within) {
-            notes.push(format!("first result within {}", duration_text(within)));
+        if is_new {
+            if let Some(within) = target.rows.iter().map(|row| row.first_within).min() {
+                notes.push(format!("first result within {}", duration_text(within)));
+            }
         }
         if target.partly.is_some() {
-            notes.push("another certificate from some places".to_string());
+            notes.push("certificate differs between locations".to_string());
         }
     }
 
@@ -241,35 +283,44 @@ fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
 pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String> {
     let lost: Vec<&AgentStatus> = agents.filter(|agent| agent.is_lost).collect();
     let names: Vec<&str> = lost.iter().map(|agent| agent.name.as_str()).collect();
-    let what = match lost[..] {
+    let state = match lost[..] {
         [] => return None,
         [one] if one.is_connected() => "has lost its network",
         [_] => "is away",
-        _ => "see nothing",
+        _ => "are not reporting",
     };
-    Some(format!("{} {what}", listed(&names, NAMED_MAX)))
+    Some(format!("{} {state}", listed(&names, NAMED_MAX)))
 }
 
 /// Infers the likely source of a problem from which agents see it.
 fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
-    let is_slow = target.state == State::Slow;
-    let fails = |row: &RowStatus| row.state == if is_slow { State::Slow } else { State::Down };
-    let names = |is: &dyn Fn(&RowStatus) -> bool| -> Vec<&str> {
-        target.rows.iter().filter(|row| is(row)).map(|row| row.agent.as_str()).collect()
-    };
-    let failing = names(&fails);
-    let healthy = names(&|row| !fails(row) && row.state.answers() == Some(true));
+    if target.state == State::Unreachable {
+        return "a dependency is down".to_string();
+    }
+    if target.flapping {
+        return "intermittent".to_string();
+    }
+
+    let bad_state = if target.state == State::Slow { State::Slow } else { State::Down };
+    let mut failing = Vec::new();
+    let mut healthy = Vec::new();
+    for row in &target.rows {
+        if row.state == bad_state {
+            failing.push(row.agent.as_str());
+        } else if row.state.answers() == Some(true) {
+            healthy.push(row.agent.as_str());
+        }
+    }
+
     match (failing.len(), healthy.len()) {
-        _ if target.state == State::Unreachable => "behind what it depends on".to_string(),
-        _ if target.flapping => "comes and goes".to_string(),
         (0, 0) => {
             lost(agents.iter().filter(|agent| cell(target, agent).is_some())).unwrap_or_default()
         }
         (0, _) => String::new(),
         (1, 0) if agents.len() == 1 => String::new(),
-        (1, 0) => format!("seen from {} alone", failing[0]),
+        (1, 0) => format!("seen only from {}", failing[0]),
         (_, 0) => "the service itself".to_string(),
-        (failing, count) if failing > count => {
+        _ if failing.len() > healthy.len() => {
             format!("fine from {} only", listed(&healthy, NAMED_MAX))
         }
         _ => format!("the path from {}", listed(&failing, NAMED_MAX)),

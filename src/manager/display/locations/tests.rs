@@ -1,4 +1,4 @@
-//! Fleets as pictures: a line for each target, a letter for what each place gets.
+//! Tests for the matrix. Each case has a line per target, with one character per location.
 
 use std::time::Duration;
 
@@ -115,10 +115,10 @@ fn places_that_see_the_same_share_a_column() {
     let sites = ["x.....", ".x....", "..+...", "...+..", "....+.", ".....+"];
     assert_eq!(
         seen("a b c d e f", &sites),
-        ["a b", "t00: refused, .: seen from a alone", "t01: ., refused: seen from b alone"]
+        ["a b", "t00: refused, .: seen only from a", "t01: ., refused: seen only from b"]
     );
     let sites = ["x.....", ".x....", "..x...", "...x..", "....x.", "....+."];
     let shown = seen("a b c d e f", &sites);
-    assert_eq!(shown[..2], ["5 places", "t00: refused: seen from a alone"], "{shown:?}");
+    assert_eq!(shown[..2], ["5 agents", "t00: refused: seen only from a"], "{shown:?}");
     assert_eq!(shown.len(), 6);
 }

@@ -12,7 +12,12 @@ use crate::model::Wall;
 /// Formats the complete output of `status`. The snapshot must contain all rows.
 ///
 /// Unhealthy targets come last, so that they stay visible when the output scrolls.
-pub fn tables(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow], width: usize) -> String {
+pub fn tables(
+    snapshot: &Snapshot,
+    receivers: &[Receiver],
+    exports: &[ExportRow],
+    width: usize,
+) -> String {
     let (unhealthy, healthy): (Vec<_>, Vec<_>) =
         snapshot.listed().into_iter().partition(|target| target.is_wrong());
     let empty_note = if snapshot.total == 0 { "The fleet has no targets.\n" } else { "" };
@@ -49,7 +54,8 @@ pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns:
 }
 
 fn agents_table(snapshot: &Snapshot) -> String {
-    let mut rows: Vec<_> = snapshot.agents.iter().map(|agent| agent_row(agent, snapshot.now)).collect();
+    let mut rows: Vec<_> =
+        snapshot.agents.iter().map(|agent| agent_row(agent, snapshot.now)).collect();
     for (name, can_join) in &snapshot.invited {
         let state = if *can_join {
             "invited, not joined yet"

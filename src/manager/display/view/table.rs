@@ -22,7 +22,11 @@ const WIDE: usize = 100;
 const STATISTICS_MIN: usize = 140;
 
 /// Builds the title line and one line per target, with as many location columns as fit.
-pub(super) fn lines(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLine> {
+pub(super) fn lines(
+    snapshot: &Snapshot,
+    targets: &[TargetStatus<'_>],
+    columns: usize,
+) -> Vec<StyledLine> {
     let mut lines = vec![StyledLine::new(); targets.len() + 1];
     add_status_columns(&mut lines, targets, columns, snapshot.now);
     if columns >= STATISTICS_MIN {
@@ -34,9 +38,16 @@ pub(super) fn lines(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: 
 }
 
 /// Appends each target's name and state and, on a wide terminal, its address and latency.
-fn add_status_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>], columns: usize, now: Wall) {
+fn add_status_columns(
+    lines: &mut [StyledLine],
+    targets: &[TargetStatus<'_>],
+    columns: usize,
+    now: Wall,
+) {
     let is_wide = columns >= WIDE;
-    add_target_column(lines, "TARGET", targets, |target| shortened(target.name.as_str(), columns / 3));
+    add_target_column(lines, "TARGET", targets, |target| {
+        shortened(target.name.as_str(), columns / 3)
+    });
     if is_wide {
         add_target_column(lines, "ADDRESS", targets, |target| target.address.to_string());
     }
@@ -45,7 +56,9 @@ fn add_status_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>], co
         right_aligned(target.since.map(|at| age_text(now.since(at))), 4)
     });
     if is_wide {
-        add_target_column(lines, " LAST", targets, |target| right_aligned(target.last_us.map(latency_text), 5));
+        add_target_column(lines, " LAST", targets, |target| {
+            right_aligned(target.last_us.map(latency_text), 5)
+        });
         add_target_column(lines, "AGENTS", targets, |target| {
             let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
             format!("{agreeing}/{}", target.rows.len())
@@ -67,13 +80,22 @@ fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Opt
 }
 
 fn add_statistics_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>]) {
-    add_target_column(lines, "  P95", targets, |target| right_aligned(target.latest.p95_us.map(latency_text), 5));
-    add_target_column(lines, "FAIL", targets, |target| right_aligned(target.latest.failed.brief(), 4));
+    add_target_column(lines, "  P95", targets, |target| {
+        right_aligned(target.latest.p95_us.map(latency_text), 5)
+    });
+    add_target_column(lines, "FAIL", targets, |target| {
+        right_aligned(target.latest.failed.brief(), 4)
+    });
     add_target_column(lines, "LOSS", targets, |target| right_aligned(target.loss.brief(), 4));
 }
 
 /// Appends as many location columns as fit, and at least one.
-fn add_location_columns(lines: &mut [StyledLine], snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) {
+fn add_location_columns(
+    lines: &mut [StyledLine],
+    snapshot: &Snapshot,
+    targets: &[TargetStatus<'_>],
+    columns: usize,
+) {
     // The last column doesn't need a trailing gap.
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
@@ -89,7 +111,12 @@ fn add_location_columns(lines: &mut [StyledLine], snapshot: &Snapshot, targets: 
 }
 
 /// Appends each target's notes to its line, if there is space.
-fn add_notes(lines: &mut [StyledLine], snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns: usize) {
+fn add_notes(
+    lines: &mut [StyledLine],
+    snapshot: &Snapshot,
+    targets: &[TargetStatus<'_>],
+    columns: usize,
+) {
     let available = columns.saturating_sub(width(&lines[0]));
     if available >= NOTES_RESERVED {
         lines[0].push(("WHY".to_string(), PLAIN));

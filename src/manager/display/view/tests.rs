@@ -430,7 +430,7 @@ fn without_colours(frame: &str) -> String {
 fn a_narrow_frame_has_a_column_for_a_place_that_differs() {
     let frame = seen(&draw(&troubled(), NOW, Size { columns: 50, rows: 24 }, 0, Colour::Off));
     let titles = frame.lines().nth(2).unwrap();
-    assert!(titles.contains("2 others") && !titles.contains("places"), "{frame}");
+    assert!(titles.contains("2 others") && !titles.contains("agents"), "{frame}");
 }
 
 #[test]

@@ -115,7 +115,11 @@ pub fn format_duration(duration: Duration) -> String {
 
 /// Like [`format_duration`], but without seconds, so that the text doesn't change on every update.
 pub fn format_duration_coarse(duration: Duration) -> String {
-    if duration.as_secs() < 60 { "less than a minute".to_string() } else { format_duration(duration) }
+    if duration.as_secs() < 60 {
+        "less than a minute".to_string()
+    } else {
+        format_duration(duration)
+    }
 }
 
 /// Formats a period of `days`, or the history's `age` if that is shorter: `30 days`, `5 h`,
@@ -239,7 +243,8 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
 
     let failed_count =
         styles.iter().filter(|style| matches!(style, BarStyle::Partial | BarStyle::Down)).count();
-    let failed = if failed_count == 0 { format!("no {unit}s") } else { counted(failed_count, unit) };
+    let failed =
+        if failed_count == 0 { format!("no {unit}s") } else { counted(failed_count, unit) };
     format!("<svg role=\"img\" aria-label=\"{failed} with failures\">{content}</svg>")
 }
 
@@ -321,12 +326,17 @@ impl<'v> Table<'v> {
 
     /// Formats the uptime of the last day and month. The former is empty while the history is short.
     pub fn uptime_cells(&self, summary: &UptimeSummary) -> [String; 2] {
-        let day = if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };
+        let day =
+            if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };
         [day, format_uptime(&summary.month)]
     }
 
     /// Draws the combined strip of several targets, or nothing while the history is short.
-    pub fn combined_strip<'n>(&self, summary: &UptimeSummary, targets: impl Iterator<Item = &'n Name>) -> String {
+    pub fn combined_strip<'n>(
+        &self,
+        summary: &UptimeSummary,
+        targets: impl Iterator<Item = &'n Name>,
+    ) -> String {
         if self.has_short_history() {
             return String::new();
         }
@@ -373,7 +383,12 @@ impl<'v> Table<'v> {
             probe_strip(row.map_or(&[], |row| &row.recent))
         } else {
             let bars = self.bars(status.name, agent);
-            history_strip(&bars, self.bars_before_history(&summary), self.bar_unit, class(status) == Class::Down)
+            history_strip(
+                &bars,
+                self.bars_before_history(&summary),
+                self.bar_unit,
+                class(status) == Class::Down,
+            )
         };
         let current_us = match status.state {
             State::Up | State::Slow => status.last_us,

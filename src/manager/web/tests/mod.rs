@@ -235,5 +235,8 @@ fn the_page_says_which_receiver_nothing_reaches() {
     let well = Receiver::new(rule.clone(), Default::default(), Known::default());
     let gone = Receiver::new(rule, Default::default(), Known { failing, ..Known::default() });
     let shown = "<span class=\"i slow\">alert chat <small>&lt;gone&gt;</small></span>";
-    assert_eq!([status_page::failing_receivers(&[well]), status_page::failing_receivers(&[gone])], ["", shown]);
+    assert_eq!(
+        [status_page::failing_receivers(&[well]), status_page::failing_receivers(&[gone])],
+        ["", shown]
+    );
 }

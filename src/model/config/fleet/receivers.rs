@@ -80,7 +80,8 @@ impl Entry for AlertRule {
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         let ways = ["run", "webhook", "webhook_file"];
         if ways.iter().filter(|way| object.value.get(way).is_some()).count() != 1 {
-            object.problem("an alert needs exactly one of \"run\", \"webhook\" and \"webhook_file\"");
+            object
+                .problem("an alert needs exactly one of \"run\", \"webhook\" and \"webhook_file\"");
         }
         if let Way::Webhook { url, body } = &self.way {
             if let Err(message) = body.check(url) {
@@ -93,7 +94,8 @@ impl Entry for AlertRule {
             object.problem_of("on", "\"up\" is missing: without it, incidents are never closed");
         }
         if self.on.contains(&On::Alive) && self.reminder().is_none() {
-            object.problem_of("on", "\"alive\" requires \"repeat\", which sets how often it is sent");
+            object
+                .problem_of("on", "\"alive\" requires \"repeat\", which sets how often it is sent");
         }
         if self.on.contains(&On::Alive) && self.form() == Some(&Form::PagerDuty) {
             object.problem_of("on", "\"alive\" would open an incident that never ends");

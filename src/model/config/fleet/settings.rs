@@ -50,7 +50,9 @@ impl Settings {
         keys.number("down_after", &mut self.down_after, RESULTS);
         keys.means("consecutive successes before it is up again");
         keys.number("up_after", &mut self.up_after, RESULTS);
-        keys.means("the interval while confirming a state change; by default a quarter of `interval`");
+        keys.means(
+            "the interval while confirming a state change; by default a quarter of `interval`",
+        );
         keys.duration("retry_interval", &mut self.retry_interval, INTERVAL);
         keys.means("how many agents must see the target down; agents without results do not count");
         keys.key("down_when", &mut self.down_when, read_down_when, write_down_when);

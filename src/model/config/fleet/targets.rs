@@ -48,7 +48,9 @@ impl Entry for FleetTarget {
         let name = "a name in quotes";
         keys.means("the target's name");
         keys.name(&mut self.name);
-        keys.means("the host and port. If the host has several addresses, one of them must respond");
+        keys.means(
+            "the host and port. If the host has several addresses, one of them must respond",
+        );
         keys.address(&mut self.address);
         self.settings.visit_probe_keys(keys);
         port_keys(keys, &mut self.family, &mut self.want);
