@@ -1,4 +1,5 @@
-//! The agent's control socket, over which `--status` queries a running agent. See [`control_socket`].
+//! The agent's control socket, over which `--status` queries a running agent. See
+//! [`control_socket`].
 
 use std::path::Path;
 use std::sync::Arc;

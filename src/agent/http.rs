@@ -1,4 +1,5 @@
-//! The agent's HTTP server, which runs probes on demand like the TCP modules of `blackbox_exporter`.
+//! The agent's HTTP server, which runs probes on demand like the TCP modules of
+//! `blackbox_exporter`.
 //!
 //! An address that is not a configured target is only probed if `--allow` permits it. The results
 //! of on-demand probes are not recorded.

@@ -1,7 +1,7 @@
 //! `tcpmon-agent join`, which exchanges an invitation for a permanent key.
 //!
-//! The key and the manager's address are saved in the data directory, so that the agent can later be
-//! started without arguments.
+//! The key and the manager's address are saved in the data directory, so that the agent can later
+//! be started without arguments.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -110,7 +110,8 @@ pub struct Joined {
     pub key_file: PathBuf,
 }
 
-/// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a manager.
+/// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a
+/// manager.
 pub fn joined(dir: &Path) -> Result<Option<Joined>> {
     let path = dir.join(ADDRESS_FILE);
     if !files::exists(&path) {

@@ -1,7 +1,8 @@
 //! Limits the number of concurrent incoming connections.
 //!
-//! [`Slots`] decides which connection gets a slot and which is evicted. This module waits for a free
-//! slot and closes evicted connections. Its logging is rate limited, so a flood can't fill the log.
+//! [`Slots`] decides which connection gets a slot and which is evicted. This module waits for a
+//! free slot and closes evicted connections. Its logging is rate limited, so a flood can't fill the
+//! log.
 
 use std::collections::HashMap;
 use std::fmt;

@@ -1,9 +1,9 @@
 //! Fair allocation of a limited number of connection slots.
 //!
 //! When all slots are taken, the source address with the most idle connections loses its oldest one
-//! to the new connection. An address never loses a slot to an address with more idle connections, so
-//! a flood from one host can't lock out the others. Addresses that have authenticated with a key can
-//! also use a pool of reserved slots.
+//! to the new connection. An address never loses a slot to an address with more idle connections,
+//! so a flood from one host can't lock out the others. Addresses that have authenticated with a key
+//! can also use a pool of reserved slots.
 //!
 //! This module does no I/O.
 
@@ -178,10 +178,10 @@ mod tests {
             ("baaaaa", 'a', 0, 2),
             ("bbaaab", 'c', 1, 1),
             ("bcdefg", 'a', 0, 1),
-            // An address with more idle places never gets that of another.
+            // An address with more idle slots never evicts one with fewer.
             ("bAAaaa", 'a', 0, 4),
             ("baAAAa", 'a', 0, 2),
-            // Busy ones are safe, and do not count.
+            // Busy slots are never evicted and don't count.
             ("AAAAbb", 'c', 5, 5),
             ("AAAAAb", 'a', 0, 6),
             ("AAAAAA", 'b', 0, 0),
@@ -219,9 +219,9 @@ mod tests {
             |letter, now| slots.acquire(address_of(letter), now).map(|given| given.evicted);
         assert_eq!([acquire('x', Mono(0)), acquire('y', Mono(0))], [Some(None); 2]);
         assert_eq!([acquire('a', Mono(0)), acquire('a', Mono(0))], [Some(None); 2]);
-        // Strangers only get places of strangers.
+        // Untrusted addresses can only evict from the open pool.
         assert_eq!([acquire('z', LATER), acquire('x', LATER)], [Some(Some(1)), Some(Some(2))]);
-        // So do trusted ones, when their own are taken and not idle for long.
+        // Trusted addresses are subject to the grace period too.
         assert_eq!(acquire('a', Mono(0)), None);
         assert_eq!(acquire('a', LATER), Some(Some(3)));
     }

@@ -4,8 +4,8 @@
 //! line each, and error responses start with `error: `.
 //!
 //! On Unix it is a Unix domain socket with mode 0600. If the directory can't hold a socket (on FAT,
-//! for example), `control` is a regular file that contains the socket's path. On other systems it is
-//! a file that contains a loopback port and an access token.
+//! for example), `control` is a regular file that contains the socket's path. On other systems it
+//! is a file that contains a loopback port and an access token.
 
 use std::io::{self, Write};
 use std::net::TcpStream;
@@ -39,7 +39,8 @@ const ERROR_PREFIX: &str = "error: ";
 
 /// Serves the control socket of `dir` on `thread_count` background threads.
 ///
-/// The caller must hold the directory's lock. An existing socket is therefore stale, and is replaced.
+/// The caller must hold the directory's lock. An existing socket is therefore stale, and is
+/// replaced.
 pub fn serve(
     dir: &Path,
     thread_count: usize,
@@ -253,7 +254,7 @@ mod tests {
     #[test]
     fn a_directory_that_can_hold_no_socket_says_where_it_is() {
         let dir = tempfile::tempdir().unwrap();
-        // Systems allow a socket about a hundred bytes of path.
+        // Socket paths are limited to about 100 bytes.
         let deep = dir.path().join("x".repeat(200));
         std::fs::create_dir(&deep).unwrap();
         assert_eq!(ASK.on(&deep, b"who"), Ok(None));

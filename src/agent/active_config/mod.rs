@@ -1,8 +1,8 @@
 //! The agent's active configuration, which is saved to disk so that it survives a restart.
 //!
-//! A configuration is always saved before it takes effect. `--allow` and `--deny` are checked when a
-//! manager offers one. A saved configuration is loaded even if those rules have changed since; only
-//! the targets that they now forbid will fail.
+//! A configuration is always saved before it takes effect. `--allow` and `--deny` are checked when
+//! a manager offers one. A saved configuration is loaded even if those rules have changed since;
+//! only the targets that they now forbid will fail.
 
 use std::path::{Path, PathBuf};
 
@@ -18,8 +18,8 @@ use crate::sys::log::{self, LogLimit};
 /// Maximum size of the revision line that precedes the configuration in the file.
 const REVISION_BYTES_MAX: usize = 1024;
 
-/// Returns whether `offered` should replace `current`, which was applied at `since`. Returns `false`
-/// if they have the same content.
+/// Returns whether `offered` should replace `current`, which was applied at `since`. Returns
+/// `false` if they have the same content.
 ///
 /// # Errors
 ///

@@ -1,12 +1,12 @@
 //! The managers that an agent knows, and the records that each has acknowledged.
 //!
 //! The list of managers is saved, but their cursors are not. A manager reports its cursors at the
-//! start of every session, because it may have been restored from a backup. Until it has done so, no
-//! record that it might need is deleted.
+//! start of every session, because it may have been restored from a backup. Until it has done so,
+//! no record that it might need is deleted.
 //!
 //! Each manager has at most one session, identified by a serial number. A new connection from the
-//! same process replaces the old one, while another process with the same ID is refused. A read-only
-//! key can neither use the ID of a manager with full rights nor fill all the slots.
+//! same process replaces the old one, while another process with the same ID is refused. A
+//! read-only key can neither use the ID of a manager with full rights nor fill all the slots.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -65,8 +65,8 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct Managers {
     path: PathBuf,
-    /// The `since_run` of a new manager. This is the current run, or 0 if the list was lost, because
-    /// the manager may have been on it.
+    /// The `since_run` of a new manager. This is the current run, or 0 if the list was lost,
+    /// because the manager may have been on it.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -78,8 +78,8 @@ pub struct Managers {
 impl Managers {
     /// Loads the list from `dir`. `run` is the ordinal number of the current run.
     ///
-    /// A corrupt file is renamed, and managers are added again as they connect. The first run always
-    /// creates the file, so that a later run can tell if it has been lost.
+    /// A corrupt file is renamed, and managers are added again as they connect. The first run
+    /// always creates the file, so that a later run can tell if it has been lost.
     pub fn open(dir: &Path, run: u64) -> Result<Managers> {
         let path = dir.join("managers.json");
         let known = files::load_own::<Vec<KnownManager>>(&path, "a list of managers")?;
@@ -208,8 +208,8 @@ impl Managers {
         }
     }
 
-    /// Handles a manager's `bye`. If the manager is new in this run and never asked for records, it is
-    /// forgotten, so that no records are retained for it.
+    /// Handles a manager's `bye`. If the manager is new in this run and never asked for records, it
+    /// is forgotten, so that no records are retained for it.
     pub fn said_goodbye(&mut self, serial: u64) {
         self.known.retain(|known| {
             let is_new = known.since_run == self.since && known.cursors.is_empty();
@@ -265,8 +265,8 @@ impl Managers {
         self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
 
-    /// Returns the ranges of a run that were sent to managers and are not acknowledged yet. An empty
-    /// range marks each point at which the run was forked.
+    /// Returns the ranges of a run that were sent to managers and are not acknowledged yet. An
+    /// empty range marks each point at which the run was forked.
     pub fn under_way(&self, run: Epoch) -> Vec<UnderWay> {
         let mut ranges = Vec::new();
         for known in &self.known {
@@ -304,8 +304,8 @@ impl Managers {
         self.in_session(serial).map_or(&[], |known| &known.forks)
     }
 
-    /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch starts.
-    /// An epoch that is not a fork of any manager is a run of its own.
+    /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch
+    /// starts. An epoch that is not a fork of any manager is a run of its own.
     pub fn place_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -361,8 +361,8 @@ impl Managers {
         self.known.iter().map(|known| (&known.name, known.session.is_some()))
     }
 
-    /// Returns the manager that sent the most recent message, and when. The time is zero if none has
-    /// connected since the agent started. Managers that have removed this agent are ignored.
+    /// Returns the manager that sent the most recent message, and when. The time is zero if none
+    /// has connected since the agent started. Managers that have removed this agent are ignored.
     pub fn last_heard(&self) -> Option<(Name, Mono)> {
         let all = self.known.iter().filter(|known| !known.has_left);
         let last = all.max_by_key(|known| known.last_contact)?;
@@ -425,7 +425,8 @@ impl KnownManager {
         rollbacks::parts(&self.forks, run)
     }
 
-    /// Returns the sequence number up to which this manager has the whole run, across all its forks.
+    /// Returns the sequence number up to which this manager has the whole run, across all its
+    /// forks.
     fn acknowledged_through(&self, run: Epoch) -> u64 {
         let mut reached = 0;
         for part in self.parts(whole_run(run)) {

@@ -144,8 +144,8 @@ fn poll(
 
 /// Returns whether this host can reach other hosts.
 ///
-/// If the receiver is a webhook on another host, this connects to it. Otherwise it checks whether any
-/// remote target has responded at or after `since`.
+/// If the receiver is a webhook on another host, this connects to it. Otherwise it checks whether
+/// any remote target has responded at or after `since`.
 fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall) -> bool {
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     if let Way::Webhook { url, .. } = way {

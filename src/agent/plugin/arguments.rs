@@ -125,7 +125,8 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// Adds a string that can match anywhere. If the protocol has a single default, this replaces it.
+    /// Adds a string that can match anywhere. If the protocol has a single default, this replaces
+    /// it.
     fn add(&mut self, text: Word) {
         if self.at_start && self.texts.len() < 2 {
             self.texts.clear();
@@ -329,8 +330,8 @@ fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
     time.ok_or("expected seconds such as 10")
 }
 
-/// Parses the longest numeric prefix of `text` as seconds, like `strtod`, or returns zero if there is
-/// none. For a range such as `1:5`, only the first number counts.
+/// Parses the longest numeric prefix of `text` as seconds, like `strtod`, or returns zero if there
+/// is none. For a range such as `1:5`, only the first number counts.
 fn parse_leading_seconds(text: &str) -> Duration {
     let text = text.trim_start();
     (1..=text.len()).rev().find_map(|end| parse_seconds(text.get(..end)?)).unwrap_or_default()
@@ -356,8 +357,8 @@ fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     }
 }
 
-/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. In any other escape sequence, the backslash is dropped
-/// if `is_escaped` (`-E`) is set, and kept otherwise.
+/// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. In any other escape sequence, the backslash is
+/// dropped if `is_escaped` (`-E`) is set, and kept otherwise.
 fn unescape(text: &[u8], is_escaped: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text;

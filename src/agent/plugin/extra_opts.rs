@@ -68,7 +68,8 @@ fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
         .map_err(|error| format!("{file}: {error}"))
 }
 
-/// Converts an INI section to command-line options. Each line is `name=value`, or `name=` for a flag.
+/// Converts an INI section to command-line options. Each line is `name=value`, or `name=` for a
+/// flag.
 fn options(text: &str, section: &str) -> Result<Vec<Word>, String> {
     let mut is_wanted = false;
     let mut words = Vec::<Word>::new();

@@ -1,4 +1,5 @@
-//! An option parser compatible with `getopt_long`: `-p25`, `-4v`, `--port=25` and `--por 25` all work.
+//! An option parser compatible with `getopt_long`: `-p25`, `-4v`, `--port=25` and `--por 25` all
+//! work.
 //!
 //! Parsing stops at the first positional argument after the options. The set of valid options is
 //! taken from the help text.

@@ -272,7 +272,8 @@ fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> 
     Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }
 
-/// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the output.
+/// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the
+/// output.
 pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
     let Some((warning, critical)) = check.days else {
         return (PluginState::Ok, String::new());

@@ -2,8 +2,8 @@
 //!
 //! One idle worker sleeps until the next probe is due, and a second until the probe after that. An
 //! unresponsive target therefore blocks one thread without delaying any other probe. A worker that
-//! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if none
-//! is idle. Workers that stay idle for a while exit.
+//! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if
+//! none is idle. Workers that stay idle for a while exit.
 
 mod unresponsive;
 
@@ -55,7 +55,8 @@ pub struct Prober {
 #[derive(Default)]
 struct PoolState {
     schedule: Schedule,
-    /// Results that got no response, by target index, held until it is known whether the network works.
+    /// Results that got no response, by target index, held until it is known whether the network
+    /// works.
     network: Network<usize, (Job, Sample)>,
     /// The value of `network.changes` when the pending results were last saved.
     saved_changes: u64,
@@ -118,8 +119,8 @@ impl PoolState {
         is_due && self.idle.is_empty() && std::mem::take(&mut self.has_finished)
     }
 
-    /// Returns the first of the next `count` ticks (at most two) for which no idle worker will wake in
-    /// time.
+    /// Returns the first of the next `count` ticks (at most two) for which no idle worker will wake
+    /// in time.
     fn first_uncovered_tick(&mut self, count: usize) -> Option<Mono> {
         for (earlier_ticks, tick) in self.schedule.next_two().take(count).enumerate() {
             // Each earlier tick occupies one of the workers that are awake by then.
@@ -152,8 +153,8 @@ impl Prober {
         Ok(prober)
     }
 
-    /// Replaces the list of targets, and records which were added and removed. `resumed` is set if the
-    /// list was loaded from disk at startup.
+    /// Replaces the list of targets, and records which were added and removed. `resumed` is set if
+    /// the list was loaded from disk at startup.
     pub fn replace(&self, targets: Vec<Target>, resumed: bool) {
         let mut pool = lock(&self.pool);
         let PoolState { schedule, network, .. } = &mut *pool;
@@ -229,8 +230,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Cover the next two ticks, so that one worker is still available while another takes the
-            // first.
+            // Cover the next two ticks, so that one worker is still available while another takes
+            // the first.
             let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -274,7 +275,8 @@ impl Prober {
         }
     }
 
-    /// Records a probe that this host lacked the resources to run. It doesn't count against the target.
+    /// Records a probe that this host lacked the resources to run. It doesn't count against the
+    /// target.
     fn skip(&self, job: &Job, text: &str) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
@@ -287,8 +289,8 @@ impl Prober {
 
     /// Handles the result of a probe.
     ///
-    /// The result is discarded if the target was removed or changed during the probe. That change is
-    /// already recorded, so managers would attribute the result to the new settings.
+    /// The result is discarded if the target was removed or changed during the probe. That change
+    /// is already recorded, so managers would attribute the result to the new settings.
     pub fn done(&self, job: &Job, mut sample: Sample) {
         let mut pool = lock(&self.pool);
         pool.late.add(sample.late_us);

@@ -97,9 +97,11 @@ impl Prober {
         } else {
             None
         };
-        if let (true, Some(distance)) = (has_response, distance) {
-            pool.network.answered(distance, job.started, now);
-            pool.network.answers(&target);
+        if has_response {
+            if let Some(distance) = distance {
+                pool.network.answered(distance, job.started, now);
+                pool.network.answers(&target);
+            }
         }
 
         // A result also waits behind earlier ones of its target, to keep them in order.
@@ -141,7 +143,8 @@ impl Prober {
             sample.network = is_unresponsive.then_some(network_worked);
             if is_unresponsive && !network_worked {
                 if let Some(failure) = &mut sample.failure {
-                    // Older managers ignore `network`, but don't blame the target for a local failure.
+                    // Older managers ignore `network`, but don't blame the target for a local
+                    // failure.
                     failure.why = FailureKind::Local;
                     let text = format!("no network: {}", failure.text);
                     failure.text = cut(&text, TEXT_LEN_MAX).to_string();
@@ -174,8 +177,8 @@ impl Prober {
         self.record_decided(&mut pool, now);
     }
 
-    /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it works,
-    /// and `None` if that is unknown.
+    /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it
+    /// works, and `None` if that is unknown.
     pub fn offline(&self) -> Option<Wall> {
         let network = self.network();
         match network.fails {
@@ -191,8 +194,8 @@ impl Prober {
     }
 }
 
-/// Reports the outcome of the connect to the schedule. If that reveals a connection rate limit, a hint
-/// is added to the failure.
+/// Reports the outcome of the connect to the schedule. If that reveals a connection rate limit, a
+/// hint is added to the failure.
 pub(super) fn record_connect_outcome(
     pool: &mut PoolState,
     job: &Job,
@@ -207,7 +210,10 @@ pub(super) fn record_connect_outcome(
         _ => ConnectOutcome::Accepted,
     };
     let reveals_limit = pool.schedule.record_connect(job, outcome, sample.tries, now);
-    if let (true, Some(failure)) = (reveals_limit, &mut sample.failure) {
+    if !reveals_limit {
+        return;
+    }
+    if let Some(failure) = &mut sample.failure {
         failure.text.push_str("; the server may be rate limiting connections");
     }
 }

@@ -108,8 +108,8 @@ impl OwnRuns {
         run.map(Run::all_in_flight).unwrap_or_default()
     }
 
-    /// Returns the file's path and a snapshot of its content, so that the caller can write it without
-    /// holding a lock.
+    /// Returns the file's path and a snapshot of its content, so that the caller can write it
+    /// without holding a lock.
     pub fn file(&self) -> (PathBuf, Vec<Run>) {
         let runs = self.all.iter().map(|run| Run { left_over: run.all_in_flight(), ..run.clone() });
         (self.path.clone(), runs.collect())

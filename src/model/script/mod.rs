@@ -11,8 +11,8 @@ use crate::base::keyword::words;
 
 /// Default timeout for a probe that has a script.
 ///
-/// Each round trip can lose a packet, which costs up to two seconds. Postfix also delays its greeting
-/// by six seconds to detect spammers (`postscreen_greet_wait`).
+/// Each round trip can lose a packet, which costs up to two seconds. Postfix also delays its
+/// greeting by six seconds to detect spammers (`postscreen_greet_wait`).
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(9);
 pub const STEPS_MAX: usize = 32;
 /// Maximum number of expected patterns in a step, and likewise of rejected patterns.
@@ -59,7 +59,8 @@ words! {
         Warn = "warn",
         /// The probe fails.
         Required = "required",
-        /// Like `Required`, but the certificate must also chain to a CA that the agent's host trusts.
+        /// Like `Required`, but the certificate must also chain to a CA that the agent's host
+        /// trusts.
         Trusted = "trusted",
     }
 }
@@ -110,8 +111,8 @@ fn hex_digit(byte: u8) -> Option<u8> {
     char::from(byte).to_digit(16).map(|digit| digit as u8)
 }
 
-/// Escapes backslashes, invalid UTF-8, and control characters other than CR, LF and tab. This is the
-/// inverse of [`unescape`].
+/// Escapes backslashes, invalid UTF-8, and control characters other than CR, LF and tab. This is
+/// the inverse of [`unescape`].
 pub fn escape(bytes: &[u8]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {

@@ -176,8 +176,8 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
     let reply = Expect {
         // An error such as "Access denied", a switch to another authentication method, or success.
         anywhere: patterns(&[[reply_number, 0xff], [reply_number, 0xfe], [reply_number, 0]]),
-        // The server reports these errors only after the login. Rejected patterns must match from the
-        // first byte, so they include the length of the packet with its English message.
+        // The server reports these errors only after the login. Rejected patterns must match from
+        // the first byte, so they include the length of the packet with its English message.
         reject: patterns(&[
             // 1040: Too many connections
             [29, 0, 0, reply_number, 0xff, 0x10, 0x04],
@@ -192,7 +192,8 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         session: vec![
             send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
-            // An empty password. Only old agents send it; newer ones answer what the reply asks for.
+            // An empty password. Only old agents send it; newer ones answer what the reply asks
+            // for.
             send(&mysql_packet(login_number + 2, &[])),
         ],
     }
@@ -213,16 +214,16 @@ fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
 fn postgres_encryption_query() -> Vec<Step> {
     let reply = Expect {
         start: patterns(&["G", "N"]),
-        // Servers before version 12 and older connection poolers don't know the request. They answer
-        // with the SQLSTATE for "feature not supported" or "protocol violation".
+        // Servers before version 12 and older connection poolers don't know the request. They
+        // answer with the SQLSTATE for "feature not supported" or "protocol violation".
         anywhere: patterns(&["C0A000\0", "C08P01\0"]),
         reject: patterns(&["Ecould not fork"]),
     };
     vec![send(POSTGRES_GSS_REQUEST), Step::Expect(reply)]
 }
 
-/// Starts a login, as `pg_isready` does. Only then does the server say that it is starting, shutting
-/// down or recovering (SQLSTATE 57P03), or out of connections (53300).
+/// Starts a login, as `pg_isready` does. Only then does the server say that it is starting,
+/// shutting down or recovering (SQLSTATE 57P03), or out of connections (53300).
 fn postgres_login(user: &str) -> Vec<Step> {
     let parameters = format!("user\0{user}\0database\0postgres\0application_name\0tcpmon\0\0");
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
@@ -241,7 +242,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
             POSTGRES_READY,
             // A request for SASL, whose length depends on the mechanisms.
             b"\0\0\0\x0a",
-            // The server works, but refuses this account, has no such database, or denies access to it.
+            // The server works, but refuses this account, has no such database, or denies access to
+            // it.
             b"\0C28000\0",
             b"\0C28P01\0",
             b"\0C3D000\0",

@@ -1,11 +1,11 @@
 //! Ends a session the way the server's own clients do.
 //!
-//! Many servers log a client that connects and then just closes, and some eventually block its host.
-//! [`GracefulClose`] watches the traffic of a connection, recognizes the protocol, and works out what to send
-//! before closing.
+//! Many servers log a client that connects and then just closes, and some eventually block its
+//! host. [`GracefulClose`] watches the traffic of a connection, recognizes the protocol, and works
+//! out what to send before closing.
 //!
-//! This module does no I/O. The caller reports everything that it sends and receives, and then follows
-//! the steps from [`GracefulClose::go_on`].
+//! This module does no I/O. The caller reports everything that it sends and receives, and then
+//! follows the steps from [`GracefulClose::go_on`].
 
 use crate::model::script::preset::{
     POSTGRES_GSS_REQUEST, POSTGRES_READY, POSTGRES_SSL_REQUEST, POSTGRES_VERSION, mysql_login,
@@ -180,7 +180,8 @@ impl GracefulClose {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
-    /// Returns why `request` must not be sent, if the server would count it as an error of this host.
+    /// Returns why `request` must not be sent, if the server would count it as an error of this
+    /// host.
     pub fn objection(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
@@ -242,8 +243,8 @@ fn protocol_of(received: &[u8]) -> Protocol {
     }
 }
 
-/// Returns whether a reply has ended. In SMTP and FTP, a first line such as `220-` opens a reply that
-/// lasts until a line has a code without the hyphen.
+/// Returns whether a reply has ended. In SMTP and FTP, a first line such as `220-` opens a reply
+/// that lasts until a line has a code without the hyphen.
 fn is_complete_reply(reply: &[u8]) -> bool {
     if reply.len() >= REPLY_BYTES_MAX {
         return true;
@@ -264,7 +265,8 @@ fn after_reply_code(line: &[u8]) -> Option<&[u8]> {
     code.iter().all(u8::is_ascii_digit).then_some(rest)
 }
 
-/// Returns whether a request is one of the messages with which a PostgreSQL client opens a connection.
+/// Returns whether a request is one of the messages with which a PostgreSQL client opens a
+/// connection.
 fn opens_postgres_session(request: &[u8]) -> bool {
     let Some((len, body)) = request.split_first_chunk() else {
         return false;
@@ -279,8 +281,8 @@ fn is_postgres_ready(reply: &[u8]) -> bool {
     reply.split_last().is_some_and(|(_, rest)| rest.ends_with(POSTGRES_READY))
 }
 
-/// The state of a MySQL login without a password (MySQL client/server protocol, "Connection Phase").
-/// The two sides take turns, one packet at a time.
+/// The state of a MySQL login without a password (MySQL client/server protocol, "Connection
+/// Phase"). The two sides take turns, one packet at a time.
 #[derive(Debug, Default)]
 struct MySql {
     greeting: Vec<u8>,
@@ -315,8 +317,8 @@ impl MySql {
         self.packet_start.clear();
     }
 
-    /// Reads the SSL flag from the greeting. The server's version string is followed by a connection
-    /// ID of 4 bytes, a scramble of 9, and the capabilities.
+    /// Reads the SSL flag from the greeting. The server's version string is followed by a
+    /// connection ID of 4 bytes, a scramble of 9, and the capabilities.
     fn offers_tls(&self) -> bool {
         let Some(version_len) = self.greeting.iter().skip(5).position(|byte| *byte == 0) else {
             return false;

@@ -119,7 +119,8 @@ impl Access {
     }
 }
 
-/// Makes the browser prompt for the token or, once it is authenticated, redirects to the status page.
+/// Makes the browser prompt for the token or, once it is authenticated, redirects to the status
+/// page.
 pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
         Grant::Public => Err(unauthorized(BASIC)),
@@ -162,7 +163,8 @@ fn is_basic_auth(header: &str) -> bool {
     header.split(' ').next().is_some_and(|scheme| scheme.eq_ignore_ascii_case("basic"))
 }
 
-/// Extracts either the bearer token or the Basic password (RFC 7617) from an `Authorization` header.
+/// Extracts either the bearer token or the Basic password (RFC 7617) from an `Authorization`
+/// header.
 fn extract_token(header: &str) -> Option<String> {
     let (_, rest) = header.split_once(' ')?;
     if !is_basic_auth(header) {
@@ -176,8 +178,8 @@ fn extract_token(header: &str) -> Option<String> {
     pair.split_once(':').map(|(_, password)| password.to_string())
 }
 
-/// Returns whether a `Host` header names the loopback interface. An empty header is accepted, because
-/// browsers always send one.
+/// Returns whether a `Host` header names the loopback interface. An empty header is accepted,
+/// because browsers always send one.
 fn is_loopback_host(host: &str) -> bool {
     let whole: Result<HostPort, String> = host.parse().or_else(|_| format!("{host}:80").parse());
     host.is_empty() || whole.is_ok_and(|host| host.is_loopback())

@@ -44,7 +44,8 @@ impl Reply {
         Reply { cause: Some(cause.to_string()), ..Reply::text(status, text) }
     }
 
-    /// Replaces the body with the cause of the error, if any. Use only for fully authorized clients.
+    /// Replaces the body with the cause of the error, if any. Use only for fully authorized
+    /// clients.
     pub fn explained(mut self) -> Reply {
         if let Some(cause) = &self.cause {
             self.body = format!("{cause}\n").into_bytes();

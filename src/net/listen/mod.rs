@@ -125,7 +125,8 @@ pub fn serve_until<H>(
     }
 }
 
-/// Stops the accept loop on `bound` as soon as it has a free thread. Open connections are unaffected.
+/// Stops the accept loop on `bound` as soon as it has a free thread. Open connections are
+/// unaffected.
 pub fn stop(should_stop: &AtomicBool, bound: SocketAddr) {
     should_stop.store(true, Ordering::SeqCst);
     // If this fails, the listener is closed or its backlog is full, so `accept` isn't blocked.

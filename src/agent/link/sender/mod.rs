@@ -1,8 +1,8 @@
 //! Decides what to send to a manager next.
 //!
 //! Replies and keepalives go first, then changed target states (`now` messages), and then records
-//! alternating with the remaining states. [Flow control](protocol::flow_control) keeps the amount of
-//! data in flight small, so that a long backlog of records doesn't delay current states.
+//! alternating with the remaining states. [Flow control](protocol::flow_control) keeps the amount
+//! of data in flight small, so that a long backlog of records doesn't delay current states.
 
 mod states;
 
@@ -214,14 +214,14 @@ impl Sender {
         ranges.iter().any(|range| shared.sent.get(&range.epoch).copied().unwrap_or(0) < range.last)
     }
 
-    /// Appends up to roughly `window` bytes of records from the oldest run that the manager is missing.
-    /// Returns the position of the last record, if any was added.
+    /// Appends up to roughly `window` bytes of records from the oldest run that the manager is
+    /// missing. Returns the position of the last record, if any was added.
     fn push_records(&mut self, window: u64, out: &mut Vec<u8>) -> Option<(Epoch, u64)> {
         let bytes = usize::try_from(window).unwrap_or(usize::MAX).min(BATCH_BYTES);
         self.catching_up = false;
         // Managers store runs in the order of arrival. The current run, which is listed last, must
-        // therefore wait until all earlier runs have been announced and the manager has reported its
-        // position in each.
+        // therefore wait until all earlier runs have been announced and the manager has reported
+        // its position in each.
         let (lacking, mut current_waits) = self.session.agent.lacking(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
@@ -253,8 +253,8 @@ impl Sender {
         None
     }
 
-    /// Reads roughly `bytes` bytes of the records after `sent`. Returns the last sequence number that
-    /// was read, and the serialized records.
+    /// Reads roughly `bytes` bytes of the records after `sent`. Returns the last sequence number
+    /// that was read, and the serialized records.
     fn read(&mut self, range: &EpochRange, sent: u64, bytes: usize) -> (u64, Vec<u8>) {
         let mut batch = Vec::new();
         if sent >= range.last {

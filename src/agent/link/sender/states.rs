@@ -1,7 +1,8 @@
 //! Schedules the sending of each target's latest state.
 //!
-//! All states are sent at the start of a session. After that, records normally keep the manager up to
-//! date. While there is a backlog, states are also sent when they change, and periodically in full.
+//! All states are sent at the start of a session. After that, records normally keep the manager up
+//! to date. While there is a backlog, states are also sent when they change, and periodically in
+//! full.
 
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
@@ -13,8 +14,8 @@ use crate::sys::clock;
 
 /// While there is a backlog, changed states are sent at most this often.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum pause between full rounds of states during a backlog. On a slow link the pause is longer,
-/// so that states use at most a fifth of the bandwidth.
+/// Minimum pause between full rounds of states during a backlog. On a slow link the pause is
+/// longer, so that states use at most a fifth of the bandwidth.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 
 /// The targets whose states are waiting to be sent.
@@ -24,7 +25,8 @@ pub(super) struct StateQueue {
     urgent: VecDeque<Name>,
     /// The targets that remain in the current round.
     round: VecDeque<Name>,
-    /// The sequence number up to which all changes are sent or queued. `None` before the first round.
+    /// The sequence number up to which all changes are sent or queued. `None` before the first
+    /// round.
     queued_through: Option<u64>,
     refreshed_at: Mono,
     /// When the current round started.
@@ -80,8 +82,8 @@ impl StateQueue {
         let mut names: Vec<Name> = self.urgent.drain(..from_urgent).collect();
         names.extend(self.round.drain(..from_round));
 
-        // The message supersedes all records up to its sequence number, so it must account for every
-        // change until then.
+        // The message supersedes all records up to its sequence number, so it must account for
+        // every change until then.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);

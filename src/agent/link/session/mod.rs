@@ -27,7 +27,8 @@ use crate::sys::log;
 
 /// Maximum number of rejected configurations to log per minute.
 const REJECTED_LINES_MAX: usize = 10;
-/// Maximum number of queued replies. A peer that sends requests faster than it reads is disconnected.
+/// Maximum number of queued replies. A peer that sends requests faster than it reads is
+/// disconnected.
 const OUTBOX_MAX: usize = 64;
 
 /// State shared by a session's reader and writer threads.
@@ -70,8 +71,8 @@ impl Drop for Session {
     }
 }
 
-/// Starts a session with an authenticated manager, or refuses it. `peer` is `None` for an in-process
-/// connection.
+/// Starts a session with an authenticated manager, or refuses it. `peer` is `None` for an
+/// in-process connection.
 pub fn admit(
     agent: &Arc<Agent>,
     manager: &Hello,
@@ -150,8 +151,8 @@ impl Session {
 
     /// Handles the manager's report of which records it has.
     ///
-    /// Once the position in an epoch is settled, later cursors for it are ignored, as are cursors for
-    /// unknown epochs.
+    /// Once the position in an epoch is settled, later cursors for it are ignored, as are cursors
+    /// for unknown epochs.
     fn handle_resume(&self, cursors: Vec<Cursor>) -> Result<(), String> {
         for cursor in cursors {
             if !lock(&self.shared).sent.contains_key(&cursor.epoch) {
@@ -168,9 +169,9 @@ impl Session {
 
     /// Determines where to resume sending an epoch.
     ///
-    /// If the manager's records differ from ours, this host was restored from a snapshot. The point of
-    /// divergence is then searched for over several round trips, each of which calls this function
-    /// again, and the records after it are sent under a new epoch.
+    /// If the manager's records differ from ours, this host was restored from a snapshot. The point
+    /// of divergence is then searched for over several round trips, each of which calls this
+    /// function again, and the records after it are sent under a new epoch.
     fn resume_epoch(&self, cursor: Cursor) -> Result<(), String> {
         let epoch = cursor.epoch;
         let parts = self.agent.parts(self.serial);
@@ -179,8 +180,8 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager knows of records that this process never wrote. Fork here, and then compare
-            // the records that the manager has stored.
+            // The manager knows of records that this process never wrote. Fork here, and then
+            // compare the records that the manager has stored.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).asks.push_back((epoch, cursor.seq).into());
             return Ok(());
@@ -199,7 +200,8 @@ impl Session {
             _ => ForkSearch::new(&part.range, cursor.seq, acknowledged, is_current),
         };
         // Older managers send no checksums, in which case there is nothing to compare.
-        if let (Some(record), Some(_)) = (cursor.record, search.next()) {
+        let record_to_compare = if search.next().is_some() { cursor.record } else { None };
+        if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
             search.compare(record, checksum, cursor.c);
             if let Some(seq) = search.next() {
@@ -333,8 +335,9 @@ impl Agent {
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// Returns the runs that the session's manager may be missing records of, oldest first and always
-    /// ending with the current run. The flag is set if some were omitted to fit in a keepalive.
+    /// Returns the runs that the session's manager may be missing records of, oldest first and
+    /// always ending with the current run. The flag is set if some were omitted to fit in a
+    /// keepalive.
     pub(crate) fn lacking(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);

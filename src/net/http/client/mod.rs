@@ -70,8 +70,8 @@ impl Refusals {
 ///
 /// # Errors
 ///
-/// Fails unless the server returns a 2xx status. The message includes neither the URL's path nor any
-/// text from the server, since both may contain secrets.
+/// Fails unless the server returns a 2xx status. The message includes neither the URL's path nor
+/// any text from the server, since both may contain secrets.
 pub fn post(
     resolver: &Resolver,
     url: &HttpUrl,

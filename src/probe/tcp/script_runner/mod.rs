@@ -200,8 +200,8 @@ impl<'s> ScriptRunner<'s> {
         Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(response))))
     }
 
-    /// Builds the failure for a wrong response. An HTTP or PostgreSQL error is described in the terms
-    /// of its protocol, and anything else by `outcome`.
+    /// Builds the failure for a wrong response. An HTTP or PostgreSQL error is described in the
+    /// terms of its protocol, and anything else by `outcome`.
     fn mismatch(&self, expect: &Expect, outcome: &str) -> Failure {
         match http_error(expect, &self.response).or_else(|| postgres_error(&self.response)) {
             Some(text) => Failure { why: FailureKind::Mismatch, text },
@@ -232,7 +232,8 @@ fn http_error(expect: &Expect, response: &[u8]) -> Option<String> {
     Some(format!("{RETURNED} {status}, expected {expected}"))
 }
 
-/// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow AuthenticationOk.
+/// Returns the message and SQLSTATE of a PostgreSQL ErrorResponse, which may follow
+/// AuthenticationOk.
 fn postgres_error(reply: &[u8]) -> Option<String> {
     let reply =
         reply.strip_prefix(crate::net::graceful_close::POSTGRES_AUTHENTICATED).unwrap_or(reply);
@@ -292,8 +293,8 @@ fn describe_patterns(expect: &Expect) -> String {
     cut(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 
-/// Returns the end offset of the earliest match. The first `searched` bytes are known not to contain
-/// one.
+/// Returns the end offset of the earliest match. The first `searched` bytes are known not to
+/// contain one.
 fn find_match_end(response: &[u8], expect: &Expect, searched: usize) -> Option<usize> {
     let start = expect.start.iter().filter(|pattern| response.starts_with(pattern)).map(Vec::len);
     let anywhere = expect.anywhere.iter().filter_map(|pattern| {

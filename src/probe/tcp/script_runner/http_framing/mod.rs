@@ -1,8 +1,8 @@
 //! Removes HTTP/1 framing (RFC 9112) from a server's responses before a script searches them.
 //!
 //! Interim (1xx) responses are skipped and chunked bodies are joined, so that a pattern matches no
-//! matter how the server frames the content. Data that isn't valid HTTP passes through unchanged, as
-//! does an interim response that the script has matched.
+//! matter how the server frames the content. Data that isn't valid HTTP passes through unchanged,
+//! as does an interim response that the script has matched.
 //!
 //! Each byte is processed once, and the amount of buffered data is bounded.
 
@@ -66,8 +66,8 @@ impl ResponseDecoder {
         self.pending_requests.push_back(matches!(method, b"HEAD" | b"CONNECT"));
     }
 
-    /// Decodes `bytes` into `output`, stopping at the end of an interim response. Returns the number
-    /// of bytes consumed.
+    /// Decodes `bytes` into `output`, stopping at the end of an interim response. Returns the
+    /// number of bytes consumed.
     pub fn decode(&mut self, bytes: &[u8], output: &mut Vec<u8>) -> usize {
         for (at, byte) in bytes.iter().enumerate() {
             if self.part == HttpPart::AfterInterim {
@@ -78,7 +78,8 @@ impl ResponseDecoder {
         bytes.len()
     }
 
-    /// Removes an interim response from the end of `output`, unless the script has consumed part of it.
+    /// Removes an interim response from the end of `output`, unless the script has consumed part of
+    /// it.
     ///
     /// Call this only once more data has arrived. Until then, an error message has nothing else to
     /// show.
