@@ -1,4 +1,4 @@
-//! From agents to disk: links, and how much is kept.
+//! Collects records from the agents, stores them, and enforces the retention limit.
 
 pub mod link;
 pub mod retention;

@@ -1,11 +1,14 @@
-//! Keeps all histories together within `--history-limit`, or within three quarters of a smaller disk.
-//! Beyond that, the oldest good results of the agent that takes the most are summarised, until half of what
-//! it takes are summaries. Then it loses its oldest segment. If others fill the disk, what is stored stays,
-//! and what is new waits at the agents.
+//! Retention: keeps the total size of all histories within `--history-limit`, or within three
+//! quarters of the disk if that is less.
 //!
-//! Always: an agent that takes no more than its share, which is the limit divided by the number of
-//! agents, loses nothing to the size of others. Space that some agents do not need is free for
-//! others. Only one history is locked at a time.
+//! Above the limit, the oldest successful results of the agent with the largest history are
+//! compacted into summaries. Once summaries make up half of that history, its oldest segment is
+//! deleted instead. If other programs fill the disk, stored records are kept and new ones wait on
+//! the agents.
+//!
+//! An agent that stays within its share (the limit divided by the number of agents) never loses
+//! records because of another agent. Space that one agent doesn't need is available to the others.
+//! Only one history is locked at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,18 +27,19 @@ use crate::sys::journal::{UnderWay, thin};
 use crate::sys::log;
 use crate::sys::threads::lock;
 
-/// An agent's share has about this many segments, within bounds. Only whole segments are
-/// deleted.
+/// Approximate number of segments in an agent's share. Only whole segments can be deleted.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
-/// Of so many single failures of a target within half an hour, summaries keep when they ended.
+/// Maximum number of isolated failures per target and half hour whose end time a summary preserves.
 const SINGLES_MAX: u32 = 12;
-/// Agents keep all details for some time. If the disk is full for longer than this, older records make room
-/// for newer ones, one segment at a time: others may take it.
-const WAITS_FOR: Duration = Duration::from_secs(24 * 3600);
-const MAKE_WAY_EVERY: Duration = Duration::from_secs(3600);
+/// How long the disk may stay full before old records are removed to make space for new ones.
+/// Until then, the agents can be expected to hold the new records.
+const DISK_FULL_GRACE: Duration = Duration::from_secs(24 * 3600);
+/// Time between removals on a full disk. Other programs may take the freed space, so only one
+/// segment is given up at a time.
+const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// What one agent takes, with all ids that it came with.
+/// The disk usage of one agent, across all IDs that it has connected with.
 #[derive(Default)]
 struct Usage {
     bytes: u64,
@@ -47,7 +51,7 @@ impl Shared {
         Arc::clone(lock(&self.histories).entry(id).or_default())
     }
 
-    /// Opens the history of an agent that has connected. If it was open, it is opened again.
+    /// Opens the history of an agent that has connected. An open history is reopened.
     pub fn open_history(&self, id: Id, name: &Name) -> Result<()> {
         let slot = self.history(id);
         let mut open = lock(&slot);
@@ -59,36 +63,39 @@ impl Shared {
         Ok(())
     }
 
-    /// A segment ends at this size.
+    /// Returns the size in bytes at which a new segment is started.
     fn segment_bytes(&self) -> u64 {
         let share = self.room / self.fleet().agents.len().max(1) as u64;
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
-    /// Saves the ends of runs, one agent after the other, as this takes the disk a while.
+    /// Saves the last sequence number of each run. This is slow, so agents are saved one at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
             self.failed(format!("history: {error}"));
         }
     }
 
-    /// Summarises or deletes what is beyond the limit. Call it whenever a segment was begun.
+    /// Compacts or deletes records until the histories are within the limit. Call this whenever a
+    /// new segment was started.
     pub fn retain(&self) {
-        // The segments that are being written still grow.
-        let room = self.room - self.room / SEGMENTS_PER_SHARE;
-        let failed = loop {
-            match self.make_room(room) {
+        // Leave space for the segments that are still being written.
+        let limit = self.room - self.room / SEGMENTS_PER_SHARE;
+        loop {
+            match self.shrink_largest(limit) {
                 Ok(true) => {}
-                done => break done.err(),
+                Ok(false) => return,
+                Err(error) => return self.failed(format!("history: {error}")),
             }
-        };
-        failed.into_iter().for_each(|error| self.failed(format!("history: {error}")));
+        }
     }
 
-    /// The history of this agent could not be stored. The agent keeps its records meanwhile.
+    /// Reports that the records of `agent` could not be stored, and frees a segment if the disk has
+    /// been full for a long time. The agent keeps its records in the meantime.
     pub fn make_way(&self, agent: &Name, error: &Error) {
-        self.failed(if error.is_of_full_disk() {
-            // Whichever file it was, and whoever's.
+        let is_disk_full = error.is_of_full_disk();
+        self.failed(if is_disk_full {
+            // Omit the file and the agent, so that a full disk is logged only once.
             format!(
                 "no room left in {}: agents keep their records meanwhile",
                 self.data().display()
@@ -97,32 +104,38 @@ impl Shared {
             format!("history of {agent}: {error}; the agent keeps its records meanwhile")
         });
         self.not_stored();
+
         let mut unstored = lock(&self.unstored);
-        let lasting =
-            unstored.as_mut().filter(|(since, _)| clock::mono().since(*since) >= WAITS_FOR);
-        if let Some((since, _)) = lasting.filter(|_| error.is_of_full_disk()) {
-            *since = since.after(MAKE_WAY_EVERY);
-            drop(unstored);
-            let made = self.make_room(0);
-            made.err().into_iter().for_each(|error| self.failed(format!("history: {error}")));
+        let Some((since, _)) = unstored.as_mut() else { return };
+        if !is_disk_full || clock::mono().since(*since) < DISK_FULL_GRACE {
+            return;
+        }
+        *since = since.after(DISK_FULL_EVICTION_INTERVAL);
+        drop(unstored);
+        if let Err(error) = self.shrink_largest(0) {
+            self.failed(format!("history: {error}"));
         }
     }
 
-    /// If all histories take more than `room`, summarises the oldest results of the largest, or deletes them.
-    /// Returns whether there were any.
-    fn make_room(&self, room: u64) -> Result<bool> {
+    /// Compacts or deletes the oldest segment of the largest history if the total size exceeds
+    /// `limit`. Returns whether it did.
+    fn shrink_largest(&self, limit: u64) -> Result<bool> {
         let _one_at_a_time = lock(&self.retaining);
         let usages = self.usages()?;
         let total: u64 = usages.values().map(|usage| usage.bytes).sum();
-        let most = usages.into_iter().max_by_key(|(_, usage)| usage.bytes);
-        let Some((owner, mut usage)) = most.filter(|_| total > room) else { return Ok(false) };
-        if let [_, _, ..] = &*usage.histories {
-            // The machine that had the name first comes first.
+        let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes);
+        let Some((owner, mut usage)) = largest else { return Ok(false) };
+        if total <= limit {
+            return Ok(false);
+        }
+
+        if usage.histories.len() > 1 {
+            // The agent's machine was replaced. Shrink the history of the earliest machine first.
             let all = replay::histories(self.data())?;
             usage.histories.sort_by_key(|id| all.iter().position(|(_, known, _)| known == id));
         }
         for id in &usage.histories {
-            if self.thin_oldest(*id)? {
+            if self.compact_oldest(*id)? {
                 return Ok(true);
             }
         }
@@ -130,28 +143,35 @@ impl Shared {
         let slot = self.history(*id);
         let mut history = lock(&slot);
         let deleted = history.as_mut().map(History::delete_oldest).transpose()?;
-        let (records, total) = (count_text(deleted.unwrap_or(0)), size_text(total));
+        let records = count_text(deleted.unwrap_or(0));
+        let total = size_text(total);
         log::line(format_args!(
             "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
         ));
         Ok(true)
     }
 
-    /// Summarises the oldest segment of a history. Returns false if summaries take half of it already.
-    fn thin_oldest(&self, id: Id) -> Result<bool> {
+    /// Compacts the oldest uncompacted segment of a history. Returns false if summaries already
+    /// make up half of the history.
+    fn compact_oldest(&self, id: Id) -> Result<bool> {
         let slot = self.history(id);
         let found = lock(&slot).as_ref().and_then(History::to_thin);
-        let Some((segment, mut stays)) = found else { return Ok(false) };
-        let (epoch, numbers) = (segment.base.epoch, segment.base.last + 1..segment.last);
-        for places in exported(self.data())? {
-            // This export has a part of the results, and goes on within them.
-            let place = places.get(&(id, epoch)).filter(|place| numbers.contains(place));
-            stays.extend(place.map(|at| UnderWay { acknowledged: *at, sent: segment.last }));
+        let Some((segment, mut boundaries)) = found else { return Ok(false) };
+        let epoch = segment.base.epoch;
+        let sequence_range = segment.base.last + 1..segment.last;
+        for cursors in exported(self.data())? {
+            let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
+            if sequence_range.contains(&cursor) {
+                // This export will resume inside the segment, so no summary may span its cursor.
+                boundaries.push(UnderWay { acknowledged: cursor, sent: segment.last });
+            }
         }
-        // Not under the lock: this takes a while.
-        let text = thin(&segment, &stays, SINGLES_MAX);
-        let mut history = lock(&slot);
-        history.as_mut().map_or(Ok(()), |history| history.thin(&segment, text.as_deref()))?;
+
+        // Compaction is slow, so it runs without the lock.
+        let compacted = thin(&segment, &boundaries, SINGLES_MAX);
+        if let Some(history) = lock(&slot).as_mut() {
+            history.thin(&segment, compacted.as_deref())?;
+        }
         Ok(true)
     }
 
@@ -160,17 +180,19 @@ impl Shared {
         self.each_history(|history| {
             let usage = usages.entry(Arc::clone(&history.owner)).or_default();
             usage.bytes += history.bytes();
-            usage.histories.extend(Some(history.agent).filter(|_| history.bytes() > 0));
+            if history.bytes() > 0 {
+                usage.histories.push(history.agent);
+            }
             Ok(())
         })?;
         Ok(usages)
     }
 
-    /// Calls `look` for every history, one after the other. One that can't be opened is reported.
-    /// Returns the first error.
-    fn each_history(&self, mut look: impl FnMut(&mut History) -> Result<()>) -> Result<()> {
+    /// Calls `visit` on each history in turn, and returns its first error. A history that cannot
+    /// be opened is logged and skipped.
+    fn each_history(&self, mut visit: impl FnMut(&mut History) -> Result<()>) -> Result<()> {
         let ids = run_log::agents(self.data())?;
-        // A link may still use a history that somebody removed.
+        // Keep the slot of a deleted history while a link still uses it.
         lock(&self.histories).retain(|id, slot| ids.contains(id) || Arc::strong_count(slot) > 1);
         let mut outcome = Ok(());
         for id in ids {
@@ -180,7 +202,9 @@ impl Shared {
                 let opened = History::reopen(self.data(), id);
                 *open = opened.map_err(|error| self.failed(format!("history: {error}"))).ok();
             }
-            outcome = outcome.and(open.as_mut().map_or(Ok(()), &mut look));
+            if let Some(history) = open.as_mut() {
+                outcome = outcome.and(visit(history));
+            }
         }
         outcome
     }

@@ -156,7 +156,7 @@ impl Core {
                     |at| clocks.manager_time(epoch, record.seq, at),
                     now,
                 );
-                link.note_judged(epoch, record.seq);
+                link.advance_board_cursor(epoch, record.seq);
             })?;
         }
         let mut board = self.board();

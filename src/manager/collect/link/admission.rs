@@ -1,10 +1,10 @@
-//! Who may connect as an agent: keys, ids and processes.
+//! Decides whether a connection is accepted as this link's agent, based on its key, ID and process.
 
 use super::*;
 
 impl Link {
-    /// The keys of the link as they are now; `None` when it is to have none.
-    pub fn keys_now(&self) -> Option<Vec<Key>> {
+    /// Rereads and returns the link's keys, or `None` if the link is configured without a key.
+    pub fn current_keys(&self) -> Option<Vec<Key>> {
         let (keys, notice) = self.key_file.as_ref()?.reread();
         if let Some(notice) = notice {
             self.manager.notice(format!("agent {}: {notice}", self.name));
@@ -15,19 +15,18 @@ impl Link {
     /// Ends the session if its key was removed from the key file.
     pub fn check_key(&self) {
         let used = lock(&self.inner).session.as_ref().and_then(|live| live.key);
-        let is_gone = |keys: Vec<Key>| used.is_some_and(|id| keys.iter().all(|key| key.id() != id));
-        if self.keys_now().is_some_and(is_gone) {
-            self.cut("its key was removed");
+        let Some(keys) = self.current_keys() else { return };
+        if used.is_some_and(|id| keys.iter().all(|key| key.id() != id)) {
+            self.end_session("its key was removed");
         }
     }
 
     /// Refuses a connection while another process of the same agent is connected.
     pub fn check_instance(&self, theirs: &Hello) -> std::result::Result<(), Refusal> {
-        let is_other = |live: &Live| {
-            let silence = clock::mono().since(live.heard);
-            live.instance != theirs.instance && silence.as_secs() < SILENCE_MAX_S
-        };
-        if lock(&self.inner).session.as_ref().is_some_and(is_other) {
+        let inner = lock(&self.inner);
+        let Some(session) = &inner.session else { return Ok(()) };
+        let idle = clock::mono().since(session.last_keepalive);
+        if session.instance != theirs.instance && idle.as_secs() < SILENCE_MAX_S {
             return Err(Refusal::explained(
                 "another process of that name is connected".to_string(),
             ));
@@ -35,11 +34,11 @@ impl Link {
         Ok(())
     }
 
-    /// The key that an agent uses for its connection.
+    /// Selects the key that the agent's `open` message refers to.
     pub fn pick(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
-        let keys = self.keys_now();
+        let keys = self.current_keys();
         match handshake::pick(keys.as_deref(), theirs) {
-            // The key's id comes from a stranger, so it is not logged.
+            // The key ID comes from an unauthenticated peer, so it is not logged.
             Err(_) if keys.is_some() && theirs.key.is_some() => {
                 Err(Refusal::unauthentic("its key is not known here"))
             }
@@ -47,8 +46,11 @@ impl Link {
         }
     }
 
-    /// Refuses an id that another agent of the fleet has, as one agent under two names would count
-    /// twice. Each new id gets a history of its own, so there is a limit for whoever has stolen a key.
+    /// Refuses an ID that another agent in the fleet already has, because one agent under two names
+    /// would be counted twice.
+    ///
+    /// ID changes are also rate-limited. Each new ID gets its own history, so an attacker with a
+    /// stolen key could otherwise create any number of them.
     pub(super) fn check_id(&self, id: Id, key: Option<&Key>) -> Result<()> {
         let other = self.manager.board().agent_with(id).cloned();
         if let Some(other) = other.filter(|other| *other != self.name) {
@@ -61,7 +63,7 @@ impl Link {
             return Ok(());
         }
         let now = clock::mono();
-        if inner.new_id_at.is_some_and(|at| now.since(at) < NEW_ID_EVERY) {
+        if inner.new_id_at.is_some_and(|at| now.since(at) < ID_CHANGE_INTERVAL_MIN) {
             return Err(Error::new("its id has changed twice within 5m"));
         }
         inner.new_id_at = Some(now);

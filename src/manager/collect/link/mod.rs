@@ -1,9 +1,10 @@
-//! The link to one agent. It connects to the agent or waits for it to connect, sends the
-//! configuration, stores records, and acknowledges them. It reconnects for as long as the agent is
-//! in the fleet file.
+//! The link to one agent.
 //!
-//! One thread reads, a second one sends. The board gets each record at once. It is stored beside that, and
-//! acknowledged after the next sync, so that a slow disk delays nothing else.
+//! A link dials the agent or waits for it to connect, sends it its configuration, and stores and
+//! acknowledges its records. It reconnects for as long as the agent is in the fleet file.
+//!
+//! One thread reads and another writes. Each record reaches the board immediately. It is stored in
+//! the background and acknowledged after the next fsync, so a slow disk delays nothing else.
 
 mod admission;
 mod config_offer;
@@ -36,25 +37,25 @@ use crate::sys::files::KeyFile;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, Lane, STACK_BYTES, lock};
 
-/// Records are made durable and acknowledged within this time, if there are many.
-const SYNC_EVERY: Duration = Duration::from_millis(500);
-/// The same while there is a backlog, so that the agent soon knows how much the link can carry.
-/// Syncs take at most a fifth of the time.
-const SYNC_BEHIND_EVERY: Duration = Duration::from_millis(100);
-/// An agent may come with a new id so often, as each gets a history of its own.
-const NEW_ID_EVERY: Duration = Duration::from_secs(300);
-/// An agent that left the fleet has this long to confirm its empty configuration. Then it is cut.
-const LEAVE_WITHIN: Duration = Duration::from_secs(5);
-/// Most runs of which the link knows what the board has got.
-const JUDGED_MAX: usize = 10_000;
-const FOR_EVER: Mono = Mono(u64::MAX);
-const SILENCE: Duration = Duration::from_secs(SILENCE_MAX_S);
+/// Time between fsyncs while many records are arriving.
+const SYNC_INTERVAL: Duration = Duration::from_millis(500);
+/// Minimum time between fsyncs during a backlog. Frequent acknowledgements let the agent measure
+/// the link's capacity quickly.
+const BACKLOG_SYNC_INTERVAL: Duration = Duration::from_millis(100);
+/// Minimum time between changes of an agent's ID, each of which creates a new history.
+const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(300);
+/// How long a removed agent has to confirm its empty configuration before it is disconnected.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of runs for which the link remembers the board's cursor.
+const BOARD_CURSORS_MAX: usize = 10_000;
+const NEVER: Mono = Mono(u64::MAX);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(SILENCE_MAX_S);
 
-/// What the link's threads share with the core.
+/// The mutable state that a link's threads share with the rest of the manager.
 #[derive(Default)]
 struct Inner {
     state: AgentState,
-    /// What the board shows, without what [`Inner::link_state`] adds.
+    /// The state shown on the board, except for the fields that [`Inner::link_state`] computes.
     shown: board::LinkState,
     /// The agent's configuration. The link does nothing before it is set.
     wanted: Option<AgentConfig>,
@@ -64,43 +65,48 @@ struct Inner {
     listed_capabilities: Option<Capabilities>,
     /// The revision counter of the latest offer.
     offered_counter: u64,
-    /// In force on the agent.
+    /// The revision that is active on the agent.
     applied: Option<Revision>,
     /// The key allows only reading, so the agent gets no configuration.
     reads_only: bool,
     /// The agent left the fleet: the link ends once it has stopped probing, or after a short time.
     is_leaving: bool,
-    /// When to offer the configuration. Once in a session is enough: two managers would replace
-    /// each other's for ever. A refused one is offered again, as the reason may have been a full disk.
+    /// When to offer the configuration next. It is normally offered once per session, or two
+    /// managers would replace each other's forever. A rejected offer is repeated, because the cause
+    /// may have been temporary, such as a full disk.
     offer_at: Mono,
     outbox: VecDeque<Message>,
-    /// The last records of runs that the board got. Those that are not stored come again.
-    judged: HashMap<Epoch, u64>,
-    /// The session ends only to be renewed.
+    /// For each run, the last sequence number passed to the board. The agent resends records that
+    /// were not stored, and the board must not count them twice.
+    board_cursors: HashMap<Epoch, u64>,
+    /// The session is being restarted deliberately, so its end is not reported as a disconnect.
     renews: bool,
-    /// The last sync of its history failed: a later one may succeed although data is lost.
+    /// The last fsync of the history failed, so a later one may succeed even though data was lost.
     distrusts_disk: bool,
     sync_took: Duration,
+    /// `state` has changed since it was last saved.
     unsaved: bool,
+    /// The number of sessions so far, which identifies the current one.
     sessions: u64,
-    session: Option<Live>,
-    /// When the agent last came with another id than before.
+    session: Option<ActiveSession>,
+    /// When the agent's ID last changed.
     new_id_at: Option<Mono>,
-    /// A connection from the agent that the link's thread has not taken yet.
+    /// An incoming connection that the link's thread has not picked up yet.
     arrived: Option<Channel>,
 }
 
-/// The connection of the session, to end it from outside, and why it was ended.
-struct Live {
-    /// `None` in simulations.
-    cutter: Option<TcpStream>,
+/// The current session, with a handle that lets other threads end it.
+struct ActiveSession {
+    /// A clone of the connection's socket, or `None` in simulations.
+    socket: Option<TcpStream>,
     instance: Id,
     key: Option<KeyId>,
-    heard: Mono,
-    cut: Option<String>,
+    last_keepalive: Mono,
+    /// Why the session was ended, if it was.
+    end_reason: Option<String>,
 }
 
-/// See the module text. Its threads end when it is stopped.
+/// The manager's link to one agent. Its threads run until [`Link::stop`] is called.
 pub struct Link {
     pub name: Name,
     pub contact: Contact,
@@ -110,7 +116,7 @@ pub struct Link {
     inner: Mutex<Inner>,
     /// Locked while the state is saved.
     saving: Mutex<()>,
-    /// Does what may have to wait for the disk.
+    /// Runs the link's disk operations in order, off the reading thread.
     lane: Arc<Lane>,
     bell: Notifier,
     stopped: AtomicBool,
@@ -142,48 +148,50 @@ impl Link {
         Ok(link)
     }
 
-    /// Ends the link: its threads are on their way out on return.
+    /// Tells the link's threads to exit, without waiting for them.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::SeqCst);
-        self.cut("the fleet has changed");
+        self.end_session("the fleet has changed");
     }
 
-    /// Ends the session, if there is one. The first reason counts.
-    fn cut(&self, why: &str) {
+    /// Ends the session, if there is one. Only the first reason is kept.
+    fn end_session(&self, why: &str) {
         if let Some(live) = &mut lock(&self.inner).session {
-            live.cut.get_or_insert_with(|| why.to_string());
-            live.cutter.iter().for_each(channel::cut);
+            live.end_reason.get_or_insert_with(|| why.to_string());
+            if let Some(socket) = &live.socket {
+                channel::cut(socket);
+            }
         }
         self.bell.ring();
     }
 
-    /// Whether there is no session, or it has to end.
-    fn is_cut(&self) -> bool {
-        lock(&self.inner).session.as_ref().is_none_or(|live| live.cut.is_some())
+    /// Returns whether there is no session, or it has been told to end.
+    fn is_session_over(&self) -> bool {
+        lock(&self.inner).session.as_ref().is_none_or(|live| live.end_reason.is_some())
     }
 
-    /// Takes a connection from the agent. It replaces an older one.
+    /// Hands an incoming connection to the link, replacing any previous connection.
     pub fn arrive(&self, channel: Channel) {
-        self.cut("replaced by a newer connection");
+        self.end_session("replaced by a newer connection");
         if let Some(older) = lock(&self.inner).arrived.replace(channel) {
             channel::cut(&older.writer.stream);
         }
         self.bell.ring();
     }
 
-    /// Notes that the board gets a record. Returns whether it is new there.
-    pub fn note_judged(&self, epoch: Epoch, seq: u64) -> bool {
-        let judged = &mut lock(&self.inner).judged;
-        if judged.len() > JUDGED_MAX {
-            judged.clear();
+    /// Records that the board is given record `seq`. Returns false if it has already seen it.
+    pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
+        let cursors = &mut lock(&self.inner).board_cursors;
+        if cursors.len() > BOARD_CURSORS_MAX {
+            cursors.clear();
         }
-        let last = judged.entry(epoch).or_default();
+        let last = cursors.entry(epoch).or_default();
         let is_new = seq > *last;
         *last = seq.max(*last);
         is_new
     }
 
-    /// Works on what its threads share. Meanwhile nothing may wait.
+    /// Runs `work` with the shared state locked. `work` must not block.
     fn with<T>(&self, work: impl FnOnce(&mut Inner) -> T) -> T {
         work(&mut lock(&self.inner))
     }
@@ -192,93 +200,101 @@ impl Link {
         self.stopped.load(Ordering::SeqCst)
     }
 
-    /// Whether the link has ended, or is about to. Then nothing more is stored.
+    /// Returns whether the link has stopped or is about to, in which case nothing more is stored.
     pub fn is_leaving(&self) -> bool {
         self.is_stopped() || lock(&self.inner).is_leaving
     }
 
+    /// Connects, runs a session and reconnects with backoff until the link is stopped.
     fn run(self: Arc<Link>) {
-        let (mut failures, mut turn) = (0, 0);
+        let mut failures = 0;
+        let mut key_index = 0;
         let mut reported = String::new();
-        self.wait_for(FOR_EVER, |inner| inner.wanted.is_some().then_some(()));
+        self.wait_for(NEVER, |inner| inner.wanted.is_some().then_some(()));
         if self.contact == Contact::DialsIn && self.manager.options.listen.is_none() {
             let why = "it dials in, and this manager does not listen: start it with --listen";
-            self.away(why);
+            self.record_disconnect(why);
             self.manager.notice(format!("agent {}: {why}", self.name));
         }
         while !self.is_stopped() {
-            let (turn_before, renewed) = (turn, std::mem::take(&mut lock(&self.inner).renews));
+            let previous_key_index = key_index;
+            let renewed = std::mem::take(&mut lock(&self.inner).renews);
             let channel = match &self.contact {
                 Contact::Dial(address) => {
-                    let (resolver, me) = (&self.manager.resolver, self.manager.me());
-                    channel::dial(resolver, address, self.keys_now(), &mut turn, &me)
+                    let resolver = &self.manager.resolver;
+                    let me = self.manager.me();
+                    channel::dial(resolver, address, self.current_keys(), &mut key_index, &me)
                 }
                 Contact::DialsIn => {
-                    // It may not come back although it only has to renew its session.
-                    let until = if renewed { clock::mono().after(SILENCE) } else { FOR_EVER };
+                    // After a deliberate restart of the session, the agent only counts as
+                    // disconnected if it fails to reconnect in time.
+                    let until = if renewed { clock::mono().after(IDLE_TIMEOUT) } else { NEVER };
                     let arrived = self.wait_for(until, |inner| inner.arrived.take());
                     if arrived.is_none() && self.is_stopped() {
                         return;
                     }
-                    arrived.ok_or_else(|| Error::new("it has not come back"))
+                    arrived.ok_or_else(|| Error::new("it has not reconnected"))
                 }
                 Contact::BuiltIn => self.manager.greet_built_in(&self.name),
             };
             // `dial` moves on to another key when the agent was reached, but refused this one.
-            let is_reached = channel.is_ok() || turn != turn_before;
+            let is_reached = channel.is_ok() || key_index != previous_key_index;
             let Err(ended) = channel.and_then(|channel| self.session(channel));
             if lock(&self.inner).renews {
                 lock(&self.inner).session = None;
                 continue;
             }
-            let (served, text) = self.away(&ended.to_string());
-            if served {
+            let (was_connected, text) = self.record_disconnect(&ended.to_string());
+            if was_connected {
                 self.manager.recovered(&format!("agent {}: ", self.name));
             }
-            if served || reported.is_empty() {
-                // The board makes an event of it.
+            if was_connected || reported.is_empty() {
+                // The board reports this disconnect as an event.
                 reported = text;
             } else if is_reached && text != reported && !self.is_stopped() {
-                // Further failed tries are not reported, unless the agent can be reached and its
-                // key does not fit.
+                // Repeated failures are only logged if the agent was reached, which usually means
+                // that the key is wrong.
                 self.manager.failed(format!("agent {}: {text}", self.name));
             }
-            // An agent that dials in makes its own pauses. This short one is for those that don't.
-            let is_short = served || self.contact == Contact::DialsIn;
+            // An agent that dials in applies its own backoff. The short delay here only guards
+            // against one that doesn't.
+            let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
             let until = clock::mono().after(back_off(failures, clock::random()));
             self.wait_for(until, |_| None::<()>);
         }
     }
 
-    /// Waits until `look` finds something. `None` at `until`, or when the link is stopped.
-    fn wait_for<T>(&self, until: Mono, look: impl Fn(&mut Inner) -> Option<T>) -> Option<T> {
+    /// Waits until `poll` returns a value. Returns `None` at `until`, or when the link is stopped.
+    fn wait_for<T>(&self, until: Mono, poll: impl Fn(&mut Inner) -> Option<T>) -> Option<T> {
         loop {
-            let heard = self.bell.heard();
+            let generation = self.bell.heard();
             if self.is_stopped() || clock::mono() >= until {
                 return None;
             }
-            let found = look(&mut lock(&self.inner));
+            let found = poll(&mut lock(&self.inner));
             if found.is_some() {
                 return found;
             }
-            self.bell.wait(heard, until);
+            self.bell.wait(generation, until);
         }
     }
 
-    /// Notes the end of a session. Returns whether the agent had been served, and the reason.
-    fn away(&self, text: &str) -> (bool, String) {
+    /// Records the end of a session or a failed attempt to start one. Returns whether the agent had
+    /// been connected, and the reason.
+    fn record_disconnect(&self, text: &str) -> (bool, String) {
         let mut inner = lock(&self.inner);
-        let served = std::mem::take(&mut inner.shown.connected);
-        if served {
+        let was_connected = std::mem::take(&mut inner.shown.connected);
+        if was_connected {
             inner.shown.since = self.manager.now();
         }
         let is_leaving = std::mem::take(&mut inner.is_leaving);
         let live = inner.session.take();
-        let text = live.and_then(|live| live.cut).unwrap_or(text.to_string());
-        if served {
-            let (now, heard) = (self.manager.now(), inner.shown.last_seen);
-            inner.state.left(heard.unwrap_or(now), now, &text);
+        let text = live.and_then(|live| live.end_reason).unwrap_or(text.to_string());
+        if was_connected {
+            let now = self.manager.now();
+            let last_seen = inner.shown.last_seen.unwrap_or(now);
+            inner.state.left(last_seen, now, &text);
         }
         inner.shown.text.clone_from(&text);
         inner.offer_at = Mono(0);
@@ -288,16 +304,19 @@ impl Link {
             self.end_after_leaving("it may go on probing");
         }
         self.publish();
-        (served, text)
+        (was_connected, text)
     }
 
-    /// Takes the agent's `hello`: checks its id, and compares the clocks. `at` is this manager's time when it was asked for, and when it came; `cutter` is the connection.
-    fn take_hello(
+    /// Starts a session from the agent's `hello`, after checking its ID.
+    ///
+    /// `at` holds the manager's time when the hello was requested and when it arrived, from which the
+    /// clock skew is estimated.
+    fn begin_session(
         &self,
         hello: &Hello,
         key: Option<&Key>,
         at: [Wall; 2],
-        cutter: Option<TcpStream>,
+        socket: Option<TcpStream>,
     ) -> Result<()> {
         self.check_id(hello.id, key)?;
         let mut inner = lock(&self.inner);
@@ -306,12 +325,12 @@ impl Link {
         if inner.reads_only {
             inner.shown.rejected = None;
         }
-        inner.session = Some(Live {
-            cutter,
+        inner.session = Some(ActiveSession {
+            socket,
             instance: hello.instance,
             key: key.map(Key::id),
-            heard: clock::mono(),
-            cut: None,
+            last_keepalive: clock::mono(),
+            end_reason: None,
         });
         inner.sessions += 1;
         inner.outbox.clear();
@@ -320,44 +339,47 @@ impl Link {
         Ok(())
     }
 
-    /// One session, and why it ended.
+    /// Runs one session, and returns the reason for its end as an error.
     fn session(self: &Arc<Link>, mut channel: Channel) -> Result<Infallible> {
         let at = [channel.asked, channel.heard].map(|mono| lock(&self.manager.time).at(mono));
-        let cutter =
+        let socket =
             channel.writer.stream.try_clone().context(|| format!("serve {}", self.name))?;
-        if let Err(error) = self.take_hello(&channel.peer, channel.key.as_ref(), at, Some(cutter)) {
+        if let Err(error) =
+            self.begin_session(&channel.peer, channel.key.as_ref(), at, Some(socket))
+        {
             channel.refuse(&error.to_string());
             return Err(error);
         }
         lock(&self.inner).listed_capabilities = channel.capabilities.take();
-        // `stop` may have come before there was this session to cut.
+        // `stop` may have been called before this session existed.
         if self.is_stopped() {
-            self.cut("the fleet has changed");
+            self.end_session("the fleet has changed");
         }
         let Channel { mut reader, writer, .. } = channel;
-        // The connection may have waited until the last session ended. That is no silence of the agent.
+        // The connection may have been queued behind the previous session. That wait must not count
+        // towards the idle timeout.
         reader.stream().heard = clock::mono();
         let link = Arc::clone(self);
         let sender = threads::start("send", STACK_BYTES, move || link.send(writer))?;
         let mut intake = Intake::new(self);
         let Err(ended) = intake.read(&mut reader);
         intake.finish();
-        self.cut(&ended.to_string());
+        self.end_session(&ended.to_string());
         sender.join();
         Err(ended)
     }
 
-    /// Sends beats, acknowledgements and configurations until the session is over.
+    /// Sends keepalives, acknowledgements and configurations until the session is over.
     fn send(&self, mut writer: ChannelWriter) {
-        let mut beat_at = next_beat();
+        let mut keepalive_at = next_keepalive();
         loop {
-            let heard = self.bell.heard();
-            if self.is_cut() {
+            let generation = self.bell.heard();
+            if self.is_session_over() {
                 break;
             }
-            let out = self.to_say(&mut beat_at);
+            let out = self.take_outgoing(&mut keepalive_at);
             if out.is_empty() {
-                self.bell.wait(heard, beat_at);
+                self.bell.wait(generation, keepalive_at);
             } else if writer.write(out.as_bytes()).is_err() {
                 break;
             }
@@ -365,7 +387,7 @@ impl Link {
         channel::cut(&writer.stream);
     }
 
-    /// Passes the state of the link to the board, unless another link has taken its place.
+    /// Passes the state of the link to the board, unless another link has replaced this one.
     fn publish(&self) {
         if self.is_stopped() {
             return;
@@ -375,7 +397,7 @@ impl Link {
         self.manager.bell.ring();
     }
 
-    /// The manager's clock was set by so many milliseconds.
+    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&self, by_ms: i64) {
         self.with(|inner| {
             inner.state.move_times(by_ms);
@@ -390,13 +412,13 @@ impl Link {
         lock(&self.inner).state.clone()
     }
 
-    /// The link as the board shows it.
+    /// Returns the state of the link as the board shows it.
     #[cfg(test)]
     pub fn shown(&self) -> board::LinkState {
         lock(&self.inner).link_state()
     }
 
-    /// Writes the state to disk when it has changed.
+    /// Writes the state to disk if it has changed.
     pub fn save_if_changed(&self) -> Result<()> {
         let _one_at_a_time = lock(&self.saving);
         let mut inner = lock(&self.inner);
@@ -406,7 +428,7 @@ impl Link {
         inner.state.states = self.manager.board().known(&self.name);
         inner.state.saved = self.manager.now();
         let state = inner.state.clone();
-        // New results need the lock, and a disk may take seconds.
+        // Saving can take seconds, and incoming results need the lock.
         drop(inner);
         let saved = state.save(self.manager.data(), &self.name);
         saved.inspect_err(|_| lock(&self.inner).unsaved = true)
@@ -414,7 +436,7 @@ impl Link {
 }
 
 impl Inner {
-    /// The link as the board shows it.
+    /// Returns the state of the link as the board shows it.
     fn link_state(&self) -> board::LinkState {
         let applied = self.applied.as_ref();
         let limitations = match &self.wanted {
@@ -433,11 +455,11 @@ impl Inner {
     }
 }
 
-fn next_beat() -> Mono {
+fn next_keepalive() -> Mono {
     clock::mono().after(Duration::from_secs(protocol::BEAT_EVERY_S))
 }
 
-/// Whether a key lets its manager do no more than receive results.
+/// Returns whether `key` only allows the manager to receive results.
 fn only_reads(key: Option<&Key>) -> bool {
     key.is_some_and(|key| key.rights < Rights::Own)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::intake::Intake;
-use super::{Link, lock, next_beat};
+use super::{Link, lock, next_keepalive};
 use crate::base::error::{Error, Result};
 use crate::model::Mono;
 use crate::model::config::Capabilities;
@@ -15,7 +15,7 @@ use crate::sys::files::simulated as disk;
 pub struct SimLink {
     pub(super) link: Arc<Link>,
     intake: Intake,
-    beat_at: Mono,
+    keepalive_at: Mono,
     /// Rings heard when it last had nothing to say.
     bell: u64,
 }
@@ -23,12 +23,12 @@ pub struct SimLink {
 impl SimLink {
     /// Begins a session with an agent that has said `hello`.
     pub fn begin(link: &Arc<Link>, hello: &Hello) -> Result<SimLink> {
-        link.take_hello(hello, None, [link.manager.now(); 2], None)?;
+        link.begin_session(hello, None, [link.manager.now(); 2], None)?;
         lock(&link.inner).listed_capabilities = Some(Capabilities::default());
         Ok(SimLink {
             link: Arc::clone(link),
             intake: Intake::new(link),
-            beat_at: next_beat(),
+            keepalive_at: next_keepalive(),
             bell: 0,
         })
     }
@@ -57,16 +57,16 @@ impl SimLink {
     /// When something is next to be done without a line.
     pub fn next_at(&self) -> Mono {
         let now = clock::mono();
-        let say = if self.link.bell.heard() == self.bell { self.beat_at } else { now };
+        let say = if self.link.bell.heard() == self.bell { self.keepalive_at } else { now };
         self.intake.next_at().min(say)
     }
 
     /// What is to be said; nothing when all is said for now.
     pub fn say(&mut self) -> String {
-        let heard = self.link.bell.heard();
-        let out = self.link.to_say(&mut self.beat_at);
+        let generation = self.link.bell.heard();
+        let out = self.link.take_outgoing(&mut self.keepalive_at);
         if out.is_empty() {
-            self.bell = heard;
+            self.bell = generation;
         }
         out
     }
@@ -74,12 +74,12 @@ impl SimLink {
     /// Why it was cut from inside the manager, if it was.
     pub fn why_over(&self) -> Option<String> {
         let inner = lock(&self.link.inner);
-        inner.session.as_ref().map_or(Some("over".into()), |live| live.cut.clone())
+        inner.session.as_ref().map_or(Some("over".into()), |live| live.end_reason.clone())
     }
 
     /// Ends it, as the link does when its connection is gone.
     pub fn end(mut self, why: &str) {
         self.intake.finish();
-        self.link.away(why);
+        self.link.record_disconnect(why);
     }
 }

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{FOR_EVER, Inner, LEAVE_WITHIN, Link, STACK_BYTES, lock, next_beat, only_reads};
+use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::model::config::{self, Capabilities, Limitations};
 use crate::model::{ContentHash, Mono, Revision, Target};
 use crate::net::link::protocol::{self, Message, Offer};
@@ -39,7 +39,7 @@ impl AgentConfig {
 impl Link {
     /// Sets the agent's targets. If they have changed, they are offered once the agent is connected.
     pub fn want(&self, targets: Vec<Target>) {
-        let reads_only = self.keys_now().is_some_and(|keys| only_reads(keys.first()));
+        let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Hashing a large configuration takes a while, so it is done without the lock.
         let capabilities = lock(&self.inner).capabilities.clone();
         let mut config = AgentConfig::new(targets.into(), &capabilities);
@@ -78,13 +78,13 @@ impl Link {
 
         // The link's own threads may be blocked on an agent that neither reads nor sends.
         let link = Arc::clone(self);
-        let deadline = clock::mono().after(LEAVE_WITHIN);
+        let deadline = clock::mono().after(LEAVE_TIMEOUT);
         let started = threads::start("leave", STACK_BYTES, move || {
             link.wait_for(deadline, |_| None::<()>);
-            link.cut("it left the fleet");
+            link.end_session("it left the fleet");
         });
         if started.is_err() {
-            self.cut("it left the fleet");
+            self.end_session("it left the fleet");
         }
     }
 
@@ -98,10 +98,10 @@ impl Link {
     }
 
     /// Returns the lines to send now: queued messages, and a keepalive and an offer if they are due.
-    pub(super) fn to_say(&self, beat_at: &mut Mono) -> String {
+    pub(super) fn take_outgoing(&self, keepalive_at: &mut Mono) -> String {
         let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
-        if clock::mono() >= *beat_at {
-            *beat_at = next_beat();
+        if clock::mono() >= *keepalive_at {
+            *keepalive_at = next_keepalive();
             messages.push(Message::Beat { at: self.manager.now(), status: None });
         }
         messages.extend(self.take_due_offer());
@@ -129,7 +129,7 @@ impl Link {
             hash: config.hash,
         };
         inner.offered_counter = revision.counter;
-        inner.offer_at = FOR_EVER;
+        inner.offer_at = NEVER;
         let is_leaving = inner.is_leaving;
         drop(inner);
 

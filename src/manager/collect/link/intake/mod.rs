@@ -1,13 +1,15 @@
-//! The receiving side of one session. It passes records to the board, and keeps the agent's status. It
-//! never waits for the disk: what is to be stored is the task of [`Store`].
+//! The receiving side of a session: passes records to the board and tracks the agent's status.
+//!
+//! This code never waits for the disk. It hands all disk work to [`Store`].
 
 use std::collections::{HashSet, VecDeque};
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::store::Store;
-use super::{FOR_EVER, Inner, Link, SYNC_BEHIND_EVERY, SYNC_EVERY, lock};
+use super::{BACKLOG_SYNC_INTERVAL, Inner, Link, NEVER, SYNC_INTERVAL, lock};
 use crate::base::error::{Error, Result};
 use crate::base::text::cut;
 use crate::base::units::count_text;
@@ -19,32 +21,35 @@ use crate::net::link::channel::ChannelReader;
 use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::clock;
 
-/// Most beats and answers that an agent may send within [`BEATS_WITHIN`]. If its disk fails now and
-/// then, it sends a beat for each change, at most every 50 ms.
-const BEATS_MAX: usize = 200;
-const BEATS_WITHIN: Duration = Duration::from_secs(10);
-/// Most runs that an agent may list in one session, about as many as fit its spool.
+/// Maximum number of keepalives and replies that an agent may send within [`RATE_WINDOW`]. An agent
+/// whose disk fails intermittently sends a keepalive for each change, up to one every 50 ms.
+const CONTROL_MESSAGES_MAX: usize = 200;
+const RATE_WINDOW: Duration = Duration::from_secs(10);
+/// Maximum number of runs that an agent may list in one session, which is about as many as fit in
+/// its spool.
 const RUNS_MAX: usize = 16_384;
-/// Most lines that are passed on together, and most bytes.
+/// Maximum size of a batch of records, in lines and in bytes.
 const BATCH_LINES: usize = 256;
 const BATCH_BYTES: usize = 256 * 1024;
-/// With so many bytes since the last sync, the next one is due: an agent sends only 12 KiB ahead if the
-/// last acknowledgements came late.
+/// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
+/// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
 
 pub(super) struct Intake {
     link: Arc<Link>,
     store: Arc<Store>,
-    /// What the records that come are of.
+    /// The epoch of the incoming records.
     epoch: Option<Epoch>,
+    /// The epochs that the agent has listed in this session.
     listed: HashSet<Epoch>,
-    /// Records that were not passed on yet, and their lines.
-    fresh: Vec<Record>,
+    /// The current batch of records, and their serialized lines.
+    batch: Vec<Record>,
     lines: String,
-    /// When to make durable what was written.
+    /// When the next fsync is due.
     sync_at: Option<Mono>,
+    /// Bytes received since the last fsync.
     unsynced: usize,
-    /// When the latest beats and answers came.
+    /// Arrival times of recent keepalives and replies, for rate limiting.
     beats: VecDeque<Mono>,
     names: NamesSeen,
 }
@@ -56,7 +61,7 @@ impl Intake {
             store: Store::open(link),
             epoch: None,
             listed: HashSet::new(),
-            fresh: Vec::new(),
+            batch: Vec::new(),
             lines: String::new(),
             sync_at: None,
             unsynced: 0,
@@ -65,7 +70,7 @@ impl Intake {
         }
     }
 
-    /// Reads until something ends the session.
+    /// Processes incoming lines until the session ends, and returns the reason as an error.
     pub(super) fn read(&mut self, reader: &mut ChannelReader) -> Result<Infallible> {
         loop {
             if reader.wait(self.next_at(), "agent")? {
@@ -78,25 +83,28 @@ impl Intake {
         }
     }
 
-    /// When something is to be done although no line comes.
+    /// Returns the time of the next fsync or disk retry.
     pub(super) fn next_at(&self) -> Mono {
-        self.sync_at.into_iter().chain(self.store.try_at()).min().unwrap_or(FOR_EVER)
+        self.sync_at.into_iter().chain(self.store.retry_at()).min().unwrap_or(NEVER)
     }
 
+    /// Handles one line from the agent. An error ends the session.
     pub(super) fn line(&mut self, line: &[u8]) -> Result<()> {
-        // Bytes that keep coming can still be read after the connection was cut.
-        if self.link.is_cut() {
+        // A socket that was shut down can still deliver data if the peer keeps sending.
+        if self.link.is_session_over() {
             return Err(Error::new("ended"));
         }
         if self.link.is_leaving() {
-            // Only the answer to its last configuration counts.
-            let answer = Message::parse(line).ok().filter(|m| matches!(m, Message::Applied(_)));
-            return answer.map_or(Ok(()), |answer| self.message(answer));
+            // Ignore everything but the confirmation of the agent's final, empty configuration.
+            return match Message::parse(line) {
+                Ok(reply @ Message::Applied(_)) => self.message(reply),
+                _ => Ok(()),
+            };
         }
         self.unsynced += line.len();
         if line.starts_with(b"{\"seq\":") {
             self.record(line)?;
-            if self.fresh.len() >= BATCH_LINES || self.lines.len() >= BATCH_BYTES {
+            if self.batch.len() >= BATCH_LINES || self.lines.len() >= BATCH_BYTES {
                 self.flush();
             }
             return Ok(());
@@ -106,21 +114,21 @@ impl Intake {
     }
 
     fn message(&mut self, message: Message) -> Result<()> {
-        // Only beats and answers to configurations are limited.
+        // The rate limit applies only to keepalives and replies to configurations.
         if !matches!(message, Message::Now { .. } | Message::Epoch(_)) {
             let now = clock::mono();
-            self.beats.retain(|at| now.since(*at) < BEATS_WITHIN);
+            self.beats.retain(|at| now.since(*at) < RATE_WINDOW);
             self.beats.push_back(now);
-            if self.beats.len() > BEATS_MAX {
+            if self.beats.len() > CONTROL_MESSAGES_MAX {
                 return Err(Error::new("the agent sends too many beats or answers"));
             }
         }
         let link = &self.link;
         match message {
-            Message::Beat { at, status } => return self.beat(at, status),
+            Message::Beat { at, status } => return self.handle_keepalive(at, status),
             Message::Epoch(epoch) => self.epoch = Some(epoch),
             Message::Now { epoch, seq, targets } => {
-                if self.store.try_at().is_some() {
+                if self.store.retry_at().is_some() {
                     link.rewind(epoch, seq);
                 }
                 let now = link.manager.now();
@@ -142,7 +150,6 @@ impl Intake {
     }
 
     fn record(&mut self, line: &[u8]) -> Result<()> {
-        let damaged = |damage| Error::new(format!("record: {damage}"));
         let epoch = self.epoch.ok_or_else(|| Error::new("a record came before its epoch"))?;
         let span = record::span(line).map_err(damaged)?;
         let record = Record::parse_checked(line, &mut self.names).map_err(damaged)?;
@@ -152,31 +159,46 @@ impl Intake {
                 span.seq
             )));
         }
-        self.fresh.push(record);
+        self.batch.push(record);
         self.lines.push_str(&String::from_utf8_lossy(line));
         self.lines.push('\n');
         Ok(())
     }
 
-    /// Passes the records that came to the board, and has them stored.
+    /// Passes the current batch of records to the board, and queues it for storage.
     pub(super) fn flush(&mut self) {
-        // After the link was stopped, another one may write to the history. What is not acknowledged comes again.
-        let is_due = !self.fresh.is_empty() && !self.link.is_stopped();
-        let (true, Some(epoch)) = (is_due, self.epoch) else { return };
-        let (records, lines) = (std::mem::take(&mut self.fresh), std::mem::take(&mut self.lines));
+        // Once this link is stopped, another link may be writing to the history. Dropping the batch
+        // is safe, because the agent resends unacknowledged records.
+        if self.batch.is_empty() || self.link.is_stopped() {
+            return;
+        }
+        let Some(epoch) = self.epoch else { return };
+        let records = std::mem::take(&mut self.batch);
+        let lines = std::mem::take(&mut self.lines);
+
         let mut was_clock_set = false;
         let clocks = self.link.with(|inner| {
-            records.iter().for_each(|record| was_clock_set |= inner.state.note(epoch, record));
+            for record in &records {
+                was_clock_set |= inner.state.note(epoch, record);
+            }
             inner.unsaved |= was_clock_set;
             Clocks::new(&inner.state, inner.state.id.unwrap_or(Id(0)))
         });
         let now = self.link.manager.now();
-        // The board may have had those that come again.
-        for record in records.iter().filter(|record| self.link.note_judged(epoch, record.seq)) {
-            let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
-            // One at a time: others wait for the board.
+        for record in &records {
+            // The board may already have seen a record that was resent.
+            if !self.link.advance_board_cursor(epoch, record.seq) {
+                continue;
+            }
+            // Lock the board for one record at a time, so that other links are not starved.
             let mut board = self.link.manager.board();
-            board.record(&self.link.name, epoch, record, manager_time, now);
+            board.record(
+                &self.link.name,
+                epoch,
+                record,
+                |at| clocks.manager_time(epoch, record.seq, at),
+                now,
+            );
         }
         lock(&self.link.inner).shown.last_seen = Some(now);
         self.store.run(move |store| store.write(epoch, &records, &lines, was_clock_set));
@@ -184,74 +206,84 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Has what came made durable soon: a little by `--flush`, much of it sooner, and a backlog as often as the disk
-    /// does that in a fifth of its time.
+    /// Schedules the next fsync. A few records can wait for `--flush`, and many are synced sooner.
+    /// A backlog is synced as often as possible without spending over a fifth of the time on it.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
-        let rest = match (inner.shown.to_fetch, self.unsynced) {
+        let delay = match (inner.shown.to_fetch, self.unsynced) {
             (0, ..UNSYNCED_MAX) => self.link.manager.options.flush,
-            (0, _) => SYNC_EVERY,
-            _ => SYNC_BEHIND_EVERY.max(inner.sync_took * 4).min(SYNC_EVERY),
+            (0, _) => SYNC_INTERVAL,
+            _ => BACKLOG_SYNC_INTERVAL.max(inner.sync_took * 4).min(SYNC_INTERVAL),
         };
-        let at = clock::mono().after(rest);
+        let at = clock::mono().after(delay);
         self.sync_at = Some(self.sync_at.map_or(at, |known| known.min(at)));
     }
 
-    /// Has what came before the end of the session stored.
+    /// Queues the remaining records for storage at the end of the session.
     pub(super) fn finish(&mut self) {
         self.flush();
         self.store.run(|store| store.finish());
     }
 
-    /// Has what was written made durable and acknowledged, if it is time.
+    /// Starts an fsync, followed by acknowledgements, if one is due.
     pub(super) fn sync_if_due(&mut self) {
         let now = clock::mono();
-        self.store.try_if_due(now);
+        self.store.retry_disk_if_due(now);
         if self.sync_at.is_none_or(|at| now < at) {
             return;
         }
-        // What still waits would hold back the acknowledgement of what does not.
+        // Include the pending batch, or its acknowledgement would wait for the next fsync.
         self.flush();
         if self.store.try_begin_sync() {
-            (self.sync_at, self.unsynced) = (None, 0);
+            self.sync_at = None;
+            self.unsynced = 0;
             self.store.run(|store| store.sync());
         } else {
-            self.sync_at = Some(now.after(SYNC_EVERY));
+            self.sync_at = Some(now.after(SYNC_INTERVAL));
         }
     }
 
-    fn beat(&mut self, at: Wall, status: Option<Status>) -> Result<()> {
+    /// Handles a keepalive, which carries the agent's clock and status.
+    fn handle_keepalive(&mut self, at: Wall, status: Option<Status>) -> Result<()> {
         let Some(status) = status else {
             return Err(Error::new("the agent sent a beat without its status"));
         };
         let now = self.link.manager.now();
         let is_replaced = self.link.is_replaced(status.revision.as_ref());
         let is_first = self.link.with(|inner| {
-            let is_first = inner.take_status(&status, is_replaced, now);
+            let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // If the agent was put back, there may be later records than it knows of.
-                let judged = inner.judged.get(&current.epoch).copied().unwrap_or(0);
-                let current = EpochRange { last: current.last.max(judged), ..*current };
+                // An agent that was restored from a snapshot may have sent later records than
+                // it now knows of.
+                let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
+                let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
             }
-            status.forks.iter().for_each(|fork| inner.state.note_fork(fork));
+            for fork in &status.forks {
+                inner.state.note_fork(fork);
+            }
             is_first
         });
-        // The agent goes on with this run. Told of a gap too late, it would give its numbers again.
+        // Once the agent has been told where to resume its current run, no gap may be written for
+        // that run: the agent would not learn of it, and would reuse the sequence numbers.
         let current = status.epochs.last().map(|range| range.epoch);
-        let goes_on = current.filter(|epoch| self.listed.contains(epoch));
+        let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
         let mut new = status.epochs.clone();
         new.retain(|range| self.listed.insert(range.epoch) || asked == Some(range.epoch));
         if self.listed.len() > RUNS_MAX {
-            let most = count_text(RUNS_MAX as u64);
-            return Err(Error::new(format!("the agent lists more than {most} runs")));
+            let limit = count_text(RUNS_MAX as u64);
+            return Err(Error::new(format!("the agent lists more than {limit} runs")));
         }
-        self.store.run(move |store| store.compare(&status, &new, goes_on, is_first));
+        self.store.run(move |store| store.compare(&status, &new, continuing, is_first));
         self.link.bell.ring();
         self.link.publish();
         Ok(())
     }
+}
+
+fn damaged(damage: impl Display) -> Error {
+    Error::new(format!("record: {damage}"))
 }
 
 impl Link {
@@ -261,26 +293,26 @@ impl Link {
     /// to a new epoch, but that takes a comparison with the history. While the manager's disk
     /// fails, there is none, and the board would ignore the new results as duplicates.
     fn rewind(&self, epoch: Epoch, seq: u64) {
-        if let Some(last) = lock(&self.inner).judged.get_mut(&epoch) {
+        if let Some(last) = lock(&self.inner).board_cursors.get_mut(&epoch) {
             *last = seq.min(*last);
         }
         self.manager.board().rewind(&self.name, epoch, seq);
     }
 
-    /// Whether another manager has replaced the agent's configuration. Two that both take over would go
-    /// on for ever.
+    /// Returns whether another manager has replaced the agent's configuration. This is always false
+    /// with `--take-over`, or two such managers would replace each other's configuration forever.
     pub(super) fn is_replaced(&self, applied: Option<&Revision>) -> bool {
-        let is_foreign = |applied: &Revision| applied.owner != self.manager.identity.id;
-        !self.manager.options.take_over && applied.is_some_and(is_foreign)
+        !self.manager.options.take_over
+            && applied.is_some_and(|revision| revision.owner != self.manager.identity.id)
     }
 }
 
 impl Inner {
-    /// Takes a status, except for the records that the agent holds. Returns whether it is the first of a
-    /// session.
-    pub(super) fn take_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
+    /// Applies the agent's status, apart from its list of epochs. Returns whether this is the first
+    /// status of the session.
+    pub(super) fn apply_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
         if let Some(live) = &mut self.session {
-            live.heard = clock::mono();
+            live.last_keepalive = clock::mono();
         }
         let first = !std::mem::replace(&mut self.shown.connected, true);
         if first {
@@ -288,8 +320,8 @@ impl Inner {
             self.shown.text.clear();
             self.state.came(now);
         }
-        // If ours was refused, the reason may be gone. If another manager has replaced it, the refusal
-        // will name that manager.
+        // Offer the configuration again if it was rejected, because the cause may be gone. If another
+        // manager has replaced it, the resulting rejection will name that manager.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {
             self.offer_at = Mono(0);
@@ -303,7 +335,8 @@ impl Inner {
         let listed = self.listed_capabilities.clone();
         self.set_capabilities(listed.unwrap_or(Capabilities::of_older_agent(status.verifies)));
         let version = status.version.as_deref().unwrap_or("0.1");
-        self.shown.version = Some(version.to_string()).filter(|of| of != env!("CARGO_PKG_VERSION"));
+        self.shown.version =
+            if version == env!("CARGO_PKG_VERSION") { None } else { Some(version.to_string()) };
         self.unsaved = true;
         first
     }

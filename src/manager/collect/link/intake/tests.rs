@@ -121,7 +121,7 @@ fn an_agent_can_change_its_id_only_every_five_minutes() {
         [(0, 1, true), (0, 2, true), (0, 2, true), (4, 3, false), (4, 2, true), (5, 3, true)]
     {
         time::set_mono(Mono(minute * 60_000_000));
-        let admitted = link.take_hello(&hello("greedy", id), Some(&key), [Wall(0); 2], None);
+        let admitted = link.begin_session(&hello("greedy", id), Some(&key), [Wall(0); 2], None);
         assert_eq!(admitted.is_ok(), is_accepted, "{id} after {minute} minutes");
     }
 }
@@ -133,7 +133,7 @@ fn an_agent_that_sends_too_many_answers_is_disconnected() {
     let mut session = begin(&manager, "greedy", 7);
     let answer = Message::Rejected { hash: ContentHash(1), problems: Vec::new(), current: None };
     let answers = (0..1_000).take_while(|_| say(&mut session, &answer).is_ok()).count();
-    assert_eq!(answers, BEATS_MAX);
+    assert_eq!(answers, CONTROL_MESSAGES_MAX);
 }
 
 #[test]
@@ -295,7 +295,7 @@ fn on_a_small_disk_the_oldest_records_go_but_none_for_other_programs() {
         now = now.after(Duration::from_secs(20));
         time::set_mono(now);
         session.settle().unwrap();
-        assert_eq!(session.link.is_cut(), !is_full);
+        assert_eq!(session.link.is_session_over(), !is_full);
         assert!(session.link.shown().unstored.is_some());
         // What was not durable comes again.
         assert!(before - on_disk().min(before) <= 32 * 1024, "{before} {}", on_disk());
@@ -382,7 +382,7 @@ fn nothing_is_taken_after_the_session_was_cut() {
     let mut session = begin(&manager, "greedy", 7);
     say(&mut session, &Message::Epoch(Epoch(1))).unwrap();
     send(&mut session, 1);
-    session.link.cut("its key was removed");
+    session.link.end_session("its key was removed");
     assert!(session.hear(line(2).as_bytes()).is_err());
 }
 

@@ -1,9 +1,9 @@
-//! The storing side of one session. It writes records to the history, has them acknowledged when they are
-//! durable, and tells the agent from where on to send.
+//! The storage side of a session: writes records to the history, acknowledges them once they are
+//! durable, and tells the agent where to resume.
 //!
-//! All of this may have to wait for the disk. So it is done beside the link's thread, one thing after the
-//! other. If the disk fails, nothing more is stored until it works again. Then the session is renewed, and the
-//! agent sends what is not stored.
+//! Any of this can block on the disk, so it runs in order on a queue separate from the link's
+//! thread. After a disk error, nothing more is stored until a test write succeeds. The session is
+//! then restarted, and the agent resends everything that was not stored.
 
 pub(super) mod resume;
 
@@ -23,26 +23,30 @@ use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::SyncJob;
 
-/// How often to try whether a disk that has failed takes so many bytes again.
-const TRY_EVERY: Duration = Duration::from_secs(5);
-const TRY_BYTES: usize = 64 * 1024;
+/// Interval and size of the test writes that detect when a failed disk has recovered.
+const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
+const TEST_WRITE_BYTES: usize = 64 * 1024;
 
-/// Which records an agent holds or has lost, and how many are still to fetch.
-type Account = (Vec<EpochRange>, u64);
+/// The records that an agent is known to hold.
+pub(super) struct Account {
+    ranges: Vec<EpochRange>,
+    /// The number of those records that are not stored yet.
+    to_fetch: u64,
+}
 
 pub(super) struct Store {
     link: Arc<Link>,
     session: u64,
     id: Id,
     history: HistorySlot,
-    /// How the disk has failed, and when to try it again. Until then, nothing is stored.
+    /// The disk error and the time of the next test write. Nothing is stored while this is set.
     trouble: Mutex<Option<(Error, Mono)>>,
-    /// A sync is wanted, or under way.
+    /// An fsync is queued or running.
     is_syncing: AtomicBool,
 }
 
 impl Store {
-    /// Begins to open the history for a session that begins.
+    /// Creates the store for a new session, and queues the opening of its history.
     pub fn open(link: &Arc<Link>) -> Arc<Store> {
         let (session, id) = link.with(|inner| (inner.sessions, inner.state.id.unwrap_or(Id(0))));
         let store = Arc::new(Store {
@@ -55,68 +59,72 @@ impl Store {
         });
         store.run(|store| {
             let opened = store.link.manager.open_history(store.id, &store.link.name);
-            opened.unwrap_or_else(|error| store.in_trouble(&error));
+            if let Err(error) = opened {
+                store.handle_disk_error(&error);
+            }
             Ok(())
         });
         store
     }
 
-    /// Has this done after everything before. An error ends the session.
+    /// Queues `work` behind all earlier operations. An error ends the session.
     pub fn run(self: &Arc<Store>, work: impl FnOnce(&Arc<Store>) -> Result<()> + Send + 'static) {
         let store = Arc::clone(self);
         let work = move || work(&store).unwrap_or_else(|error| store.end(&error));
         #[cfg(test)]
         let work = move || crate::sys::files::simulated::beside(work);
-        let begun = self.link.lane.run(work).context(|| "store records".to_string());
-        begun.unwrap_or_else(|error| self.end(&error));
+        let queued = self.link.lane.run(work).context(|| "store records".to_string());
+        if let Err(error) = queued {
+            self.end(&error);
+        }
     }
 
     fn end(&self, why: &Error) {
         if self.is_current() {
-            self.link.cut(&why.to_string());
+            self.link.end_session(&why.to_string());
         }
     }
 
-    /// Whether no other session has begun.
+    /// Returns whether this is still the link's latest session.
     fn is_current(&self) -> bool {
         lock(&self.link.inner).sessions == self.session
     }
 
-    /// When to try the disk again, if it has failed.
-    pub fn try_at(&self) -> Option<Mono> {
+    /// Returns the time of the next test write, or `None` if the disk is working.
+    pub fn retry_at(&self) -> Option<Mono> {
         lock(&self.trouble).as_ref().map(|(_, at)| *at)
     }
 
-    /// After a failure, tries now and then whether the disk has room again. If so, renews the session: then the
-    /// agent sends what is not stored.
-    pub fn try_if_due(self: &Arc<Store>, now: Mono) {
+    /// Makes a test write if the disk has failed and a retry is due. If the write succeeds, the
+    /// session is restarted so that the agent resends the records that were not stored.
+    pub fn retry_disk_if_due(self: &Arc<Store>, now: Mono) {
         let error = match &mut *lock(&self.trouble) {
             Some((error, at)) if now >= *at => {
-                *at = now.after(TRY_EVERY);
+                *at = now.after(TEST_WRITE_INTERVAL);
                 error.clone()
             }
             _ => return,
         };
         self.run(move |store| {
             let file = store.link.manager.data().join(format!(".{}.tmp", store.link.name));
-            let tried = files::jot(&file, &[0; TRY_BYTES]);
+            let tried = files::jot(&file, &[0; TEST_WRITE_BYTES]);
             if files::remove(&file).and(tried).is_err() {
                 store.link.manager.make_way(&store.link.name, &error);
                 return Ok(());
             }
             let is_current = store.is_current();
             lock(&store.link.inner).renews = is_current;
-            Err(Error::new("renewed, as the disk had failed"))
+            Err(Error::new("restarted after a disk error"))
         });
     }
 
-    /// The disk has failed: stores nothing more in this session.
-    fn in_trouble(&self, error: &Error) {
+    /// Reports a disk error, and stops storing records for the rest of the session.
+    fn handle_disk_error(&self, error: &Error) {
         let mut trouble = lock(&self.trouble);
         if trouble.is_some() {
             return;
         }
-        *trouble = Some((error.clone(), clock::mono().after(TRY_EVERY)));
+        *trouble = Some((error.clone(), clock::mono().after(TEST_WRITE_INTERVAL)));
         drop(trouble);
         self.link.manager.make_way(&self.link.name, error);
         let since = timestamp(self.link.manager.now());
@@ -124,9 +132,11 @@ impl Store {
             let unstored = &mut inner.shown.unstored;
             unstored.get_or_insert_with(|| format!("since {since}: {error}"));
         });
-        // What can still be stored is.
+        // Save as much as the disk still accepts.
         let history = lock(&self.history).take();
-        let _ = history.map_or(Ok(()), |mut history| history.store().and(history.save_runs()));
+        if let Some(mut history) = history {
+            let _ = history.store().and(history.save_runs());
+        }
     }
 
     fn with_history<T>(&self, work: impl FnOnce(&mut History) -> Result<T>) -> Result<T> {
@@ -135,8 +145,10 @@ impl Store {
         work(history.ok_or_else(|| Error::new("no history is open"))?)
     }
 
-    /// Writes records of `epoch`, with their lines. If they say that the agent's clock was set, that is saved
-    /// first: readers of the history have to know it in advance.
+    /// Appends records of `epoch` and their serialized lines to the history.
+    ///
+    /// If the records show that the agent's clock was set, the agent's state is saved first, because
+    /// readers of the history need it to correct the timestamps.
     pub fn write(
         &self,
         epoch: Epoch,
@@ -144,19 +156,21 @@ impl Store {
         lines: &str,
         was_clock_set: bool,
     ) -> Result<()> {
-        if self.try_at().is_some() || self.link.is_stopped() {
+        if self.retry_at().is_some() || self.link.is_stopped() {
             return Ok(());
         }
         self.with_history(|history| {
-            let mut all = records.iter().zip(lines.split_inclusive('\n'));
-            all.try_for_each(|(record, line)| history.take(epoch, record, line).map(drop))
+            for (record, line) in records.iter().zip(lines.split_inclusive('\n')) {
+                history.take(epoch, record, line)?;
+            }
+            Ok(())
         })?;
         let saved = if was_clock_set { self.link.save_if_changed() } else { Ok(()) };
         let written = saved.and_then(|()| self.with_history(History::write));
         match written {
             Ok(true) => self.link.manager.retain(),
             Ok(false) => {}
-            Err(error) => self.in_trouble(&error),
+            Err(error) => self.handle_disk_error(&error),
         }
         let held = self.link.state().announced_epochs;
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&held)));
@@ -170,38 +184,43 @@ impl Store {
         Ok(())
     }
 
-    /// Whether to begin a sync: the last one may still be under way.
+    /// Marks an fsync as started. Returns false if the previous one is still running.
     pub fn try_begin_sync(&self) -> bool {
         !self.is_syncing.swap(true, Ordering::Relaxed)
     }
 
-    /// Has another thread make durable what was written, and acknowledge it. More is written meanwhile.
+    /// Fsyncs and acknowledges the written records on another thread, so that writing can continue.
     pub fn sync(self: &Arc<Store>) -> Result<()> {
-        if self.try_at().is_some() {
+        if self.retry_at().is_some() {
             return Ok(());
         }
         let job = self.with_history(|history| Ok(history.begin_sync()))?;
         let store = Arc::clone(self);
-        let work = move || {
+        let started = self.link.manager.syncers.run(move || {
             let synced = store.acknowledge(job);
             store.is_syncing.store(false, Ordering::Relaxed);
-            synced.unwrap_or_else(|error| store.end(&error));
-        };
-        self.link.manager.syncers.run(work).context(|| "sync the history".to_string())
+            if let Err(error) = synced {
+                store.end(&error);
+            }
+        });
+        started.context(|| "sync the history".to_string())
     }
 
     fn acknowledge(&self, job: Option<Arc<SyncJob>>) -> Result<()> {
         if let Some(job) = &job {
             let began = clock::mono();
-            // Not under the lock: this may take seconds. The history takes the result below.
+            // An fsync can take seconds, so it runs without the lock. `end_sync` checks its result.
             let _ = job.run();
             lock(&self.link.inner).sync_took = clock::mono().since(began);
         }
         let mut history = lock(&self.history);
-        let Some(history) = history.as_mut().filter(|_| self.is_current()) else {
+        let Some(history) = history.as_mut() else { return Ok(()) };
+        if !self.is_current() {
             return Ok(());
-        };
-        job.map_or(Ok(()), |job| history.end_sync(&job))?;
+        }
+        if let Some(job) = job {
+            history.end_sync(&job)?;
+        }
         lock(&self.link.inner).shown.unstored = None;
         for (epoch, seq) in history.take_durable() {
             self.post(Message::Ack { epoch, seq });
@@ -209,7 +228,7 @@ impl Store {
         Ok(())
     }
 
-    /// Has this sent in its session.
+    /// Queues a message for the agent, unless a newer session has started.
     fn post(&self, message: Message) {
         let mut inner = lock(&self.link.inner);
         if inner.sessions == self.session {
@@ -219,42 +238,46 @@ impl Store {
         self.link.bell.ring();
     }
 
-    /// Stores what came before the end of the session, and how far the run has come: the agent may not come
-    /// back.
+    /// Stores the remaining records and the run's last sequence number at the end of the session,
+    /// since the agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
-        if self.try_at().is_none() {
-            // Also takes the result of a sync that is under way: it may have failed.
+        if self.retry_at().is_none() {
+            // This also collects the result of a running fsync, which may have failed.
             let stored = self.with_history(|history| history.store().and(history.save_runs()));
-            stored.unwrap_or_else(|error| self.in_trouble(&error));
+            if let Err(error) = stored {
+                self.handle_disk_error(&error);
+            }
         }
         Ok(())
     }
 
-    /// Compares what the agent says that it holds with what is stored. Tells it how much that is of these
-    /// `new` runs, which it has listed for the first time, or asks about.
+    /// Compares the agent's spool with the history, and sends resume points for the `new` runs,
+    /// which the agent has just listed for the first time or has asked about.
     pub fn compare(
         &self,
         status: &Status,
         new: &[EpochRange],
-        goes_on: Option<Epoch>,
+        continuing: Option<Epoch>,
         is_first: bool,
     ) -> Result<()> {
-        let account = self.account_for(status, goes_on).unwrap_or_else(|error| {
-            self.in_trouble(&error);
+        let account = self.account_for(status, continuing).unwrap_or_else(|error| {
+            self.handle_disk_error(&error);
             self.link.with(|inner| inner.last_account(status))
         });
         self.link.with(|inner| {
             if inner.state.id == Some(self.id) {
-                (inner.state.announced_epochs, inner.shown.to_fetch) = account;
+                inner.state.announced_epochs = account.ranges;
+                inner.shown.to_fetch = account.to_fetch;
             }
         });
         if !new.is_empty() {
             self.resume(status, new);
         }
         if is_first {
-            // An audit reads there what is still to fetch.
-            let saved = self.link.save_if_changed();
-            saved.unwrap_or_else(|error| self.in_trouble(&error));
+            // `audit` reads the saved state to learn which records are still to be fetched.
+            if let Err(error) = self.link.save_if_changed() {
+                self.handle_disk_error(&error);
+            }
         }
         self.link.publish();
         Ok(())
@@ -262,7 +285,8 @@ impl Store {
 }
 
 impl Inner {
-    /// What the agent held before counts until it is stored, or known to be lost.
+    /// Merges the agent's status into its earlier announcements without reading the history. An
+    /// announced record stays in the account until it is stored or known to be lost.
     fn last_account(&self, status: &Status) -> Account {
         let mut held = self.state.announced_epochs.clone();
         let mut listed = status.epochs.clone();
@@ -272,6 +296,6 @@ impl Inner {
             range.last = range.last.max(before);
         }
         held.extend(listed);
-        (held, self.shown.to_fetch)
+        Account { ranges: held, to_fetch: self.shown.to_fetch }
     }
 }
