@@ -86,7 +86,7 @@ impl LinkState {
     }
 
     /// Describes why the agent's results for `target` fall short, to complete "agent NAME ...".
-    pub fn caveat_for(&self, target: &Name) -> Option<String> {
+    pub(crate) fn caveat_for(&self, target: &Name) -> Option<String> {
         if self.connected && self.stale.contains(target) {
             return Some("cannot resolve the name, and probes its last known address".to_string());
         }

@@ -68,7 +68,7 @@ impl Dialled {
     /// An error such as `EPERM` makes a target unreachable, but the attempt may never have left
     /// this host. Such a failure becomes [`FailureKind::Local`], so that the check neither passes nor
     /// fails.
-    pub fn require_proof_of_closed_port(&mut self) {
+    pub(crate) fn require_proof_of_closed_port(&mut self) {
         if !self.inconclusive {
             return;
         }

@@ -129,14 +129,14 @@ impl Resolver {
 
     /// Returns whether `address` resolves to cached addresses that lookups have long failed to
     /// confirm.
-    pub fn is_stale(&self, address: &HostPort) -> bool {
+    pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
         let Host::Name(host) = &address.host else { return false };
         let state = lock(&self.0.state);
         state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
     }
 
     /// Stops the lookups of `address` that have failed so far from making it stale.
-    pub fn excuse_failures(&self, address: &HostPort) {
+    pub(crate) fn excuse_failures(&self, address: &HostPort) {
         if let Host::Name(host) = &address.host {
             lock(&self.0.state).entry(host).excuse_failures(clock::mono());
         }

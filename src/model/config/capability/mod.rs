@@ -135,12 +135,12 @@ pub struct Limitations(BTreeMap<Name, Limitation>);
 
 impl Limitations {
     /// Returns whether the agent does not check `target` at all.
-    pub fn withholds(&self, target: &Name) -> bool {
+    pub(crate) fn withholds(&self, target: &Name) -> bool {
         self.0.get(target) == Some(&Limitation::Withheld)
     }
 
     /// Describes all limitations and their remedy, to complete "agent NAME ...".
-    pub fn describe(&self) -> Option<String> {
+    pub(crate) fn describe(&self) -> Option<String> {
         let mut withheld = Vec::new();
         let mut problems = Vec::new();
         for (target, limitation) in &self.0 {
@@ -162,7 +162,7 @@ impl Limitations {
     }
 
     /// Describes the limitation for one target and its remedy, to complete "agent NAME ...".
-    pub fn describe_target(&self, target: &Name) -> Option<String> {
+    pub(crate) fn describe_target(&self, target: &Name) -> Option<String> {
         Some(with_remedy(match self.0.get(target)? {
             Limitation::Withheld => "can't check this target",
             Limitation::Downgraded(caveat) => caveat,

@@ -43,7 +43,7 @@ pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
 /// Maximum number of target states in one `now` message, so that it fits in a line.
 pub const NOW_TARGETS_MAX: usize = 50;
 /// Maximum number of targets in [`Status::stale`], so that a status fits in one line.
-pub const STALE_TARGETS_MAX: usize = 50;
+pub(crate) const STALE_TARGETS_MAX: usize = 50;
 
 /// Time limit for the handshake, in seconds.
 pub const HELLO_WITHIN_S: u64 = 5;

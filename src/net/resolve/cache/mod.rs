@@ -109,7 +109,7 @@ impl CachedName {
     }
 
     /// Returns whether a lookup is queued or running.
-    pub fn is_pending(&self) -> bool {
+    pub(crate) fn is_pending(&self) -> bool {
         self.pending_since.is_some()
     }
 
@@ -153,7 +153,7 @@ impl CachedName {
     }
 
     /// Records that a lookup has been requested.
-    pub fn begin_lookup(&mut self, now: Mono) {
+    pub(crate) fn begin_lookup(&mut self, now: Mono) {
         self.pending_since = Some(now);
         self.unanswered_since.get_or_insert(now);
     }
