@@ -1,4 +1,4 @@
-//! The manager's own time when the host's clock is wrong, and failures that repeat.
+//! Tests how the manager handles a wrong system clock and repeated failures.
 
 use super::*;
 use crate::agent::simulated::sample;

@@ -1,5 +1,5 @@
-//! An hour of faults, and what each place says of it: the report, the API, the metrics, the badge and the
-//! page, beside what really was down.
+//! Simulates faults, and checks that the report, the API, the metrics, the badge and the page all
+//! agree with the actual downtime.
 
 use super::*;
 use crate::base::units::timestamp;

@@ -1,4 +1,4 @@
-//! What is shown of a fleet that takes two pages, to whom everything is shown and to everyone.
+//! Tests the private and public views of a fleet that spans two pages.
 
 use super::simulated::ask;
 use super::*;

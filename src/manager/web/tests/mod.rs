@@ -1,4 +1,4 @@
-//! What the pages say of a fleet whose records the tests write.
+//! Tests the rendered pages against synthetic records.
 
 mod agree;
 mod many;
