@@ -1,5 +1,5 @@
-//! What all workers of a manager share: its identity, data directory and time, the fleet in force,
-//! the board, and events. [`crate::manager::runtime`] starts the workers.
+//! The state that all of a manager's threads share: its identity, data directory and clock, the
+//! active fleet, the board and the event log. [`crate::manager::runtime`] starts the threads.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -17,8 +17,8 @@ use crate::manager::store::agent_state;
 use crate::manager::store::history::History;
 use crate::model::config::{self, Edits, Fleet, KeyRule};
 use crate::model::key::Identity;
-use crate::model::maintenance::Pattern;
-use crate::model::{Id, Mono, Name, Revision, Wall};
+
+use crate::model::{Id, Mono, Name, Wall};
 use crate::net::link::channel::{self, Channel, Me};
 use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
@@ -29,19 +29,20 @@ use crate::sys::files;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES};
 
-/// Least room for all histories together. Less would delete nearly everything: somebody has forgotten
-/// the unit.
+/// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
+/// means that the unit was left out.
 pub const HISTORY_LIMIT_MIN: u64 = 1024 * 1024;
 /// A repeated failure is reported again if it has not occurred for this long.
 const FAILING_FOR: Duration = Duration::from_secs(300);
-/// What can't be stored is tried again much sooner than this.
+/// Storage counts as working again after this long without an error. Failed writes are retried far
+/// more often.
 const STORES_AFTER: Duration = Duration::from_secs(30);
-/// Most repeated failures that are remembered, among them agents that ask to join.
+/// Maximum number of distinct failures remembered for deduplication, including refused agents.
 const FAILING_MAX: usize = 100;
 
-/// An agent says at once what it does.
+/// How long to wait for an agent's first keepalive, which it sends right after the handshake.
 const FIRST_BEAT_WITHIN: Duration = Duration::from_secs(2);
-/// Most histories that are synced at once.
+/// Maximum number of concurrent history fsyncs.
 const SYNCS_MAX: usize = 1000;
 const EVENTS: &str = "events.json";
 
@@ -51,57 +52,57 @@ pub struct ManagerOptions {
     pub name: Name,
     /// Replace configurations that belong to other managers.
     pub take_over: bool,
-    /// Results are made durable within this time. Agents keep them until then.
+    /// Maximum time before results are fsynced. Agents keep their copies until then.
     pub flush: Duration,
-    /// All histories together take no more, in bytes.
+    /// Maximum total size of all histories, in bytes.
     pub history_limit: u64,
     /// Whether links that leave this machine must have keys.
     pub key_rule: KeyRule,
     pub listen: Option<SocketAddr>,
 }
 
-/// The place of one history in memory; empty while it is not open.
+/// Holds one agent's history, or `None` while it is not open.
 pub type HistorySlot = Arc<Mutex<Option<History>>>;
 
 pub struct Shared {
     pub options: ManagerOptions,
     pub identity: Identity,
-    /// Different for every process.
+    /// A random value that identifies this process.
     instance: Id,
     pub resolver: Resolver,
     pub time: Mutex<Steady>,
     board: Mutex<Board>,
-    /// Rings when the board has changed.
+    /// Notified whenever the board changes.
     pub bell: Notifier,
     fleet: Mutex<Arc<Fleet>>,
-    /// What [`Board::last_noted`] was when that was saved.
+    /// The value of [`Board::last_noted`] when the events were last saved.
     events_saved: Mutex<(u64, u64)>,
-    /// The number of the last event that [`Shared::take_notices`] has looked at.
+    /// The number of the last event that [`Shared::take_notices`] has processed.
     noticed: Mutex<u64>,
     /// Repeated failures, and when each last occurred.
     failing: Mutex<HashMap<String, Mono>>,
-    /// Since when something could not be stored, and when that was so last.
+    /// The times of the first and the latest error in the current series of storage errors.
     pub unstored: Mutex<Option<(Mono, Mono)>>,
     silences: Mutex<Arc<Silences>>,
     /// Locked while silences change.
     muting: Mutex<()>,
-    /// All histories, also those of agents that left the fleet.
+    /// All histories, including those of agents that left the fleet.
     pub histories: Mutex<BTreeMap<Id, HistorySlot>>,
     pub syncers: Arc<Pool>,
     /// Locked while history is deleted.
     pub retaining: Mutex<()>,
-    /// What all histories together may take, in bytes.
+    /// The history limit in bytes, capped according to the size of the disk.
     pub room: u64,
-    /// Where agents can connect, once that is bound.
+    /// The address on which agents are accepted, once the listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
-    /// How often older records got their times only after they were stored.
+    /// Counts the clock corrections that changed the times of records that were already stored.
     pub retold: AtomicUsize,
-    /// The agent within this process, once it is needed.
+    /// The embedded agent, which is started on first use.
     built_in: Mutex<Option<BuiltIn>>,
 }
 
 impl Shared {
-    /// Goes on from what is in the data directory.
+    /// Restores the state that is saved in the data directory.
     pub fn load(options: ManagerOptions) -> Result<Shared> {
         let data = &options.data;
         let announced = files::load_surely(&data.join(EVENTS), "a list of events")?;
@@ -148,36 +149,41 @@ impl Shared {
         }
     }
 
-    /// Connects to the agent within this process, which starts with the first connection.
+    /// Connects to the embedded agent, starting it if necessary.
     pub fn greet_built_in(&self, name: &Name) -> Result<Channel> {
         let mut built_in = self.built_in.lock().expect("the built-in agent");
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
-                // Its results are durable in the history before that.
-                let (sync_plain_every, dir) =
-                    (self.options.flush * 4, self.data().join(name.as_str()));
+                // The agent's own fsyncs can be rare, because the history is synced first.
+                let sync_plain_every = self.options.flush * 4;
+                let dir = self.data().join(name.as_str());
                 built_in.insert(BuiltIn::start(&dir, name, sync_plain_every)?).connect()?
             }
         };
         channel::greet(TimedStream::new(wire, clock::mono()), &self.me(), None)
     }
 
-    /// The line that adds the agent which listens on this address, if no other manager has it.
+    /// Returns the menu command that adds the agent at `address`, or `None` if there is no agent or
+    /// another manager has given it targets.
     pub fn free_agent(&self, address: HostPort) -> Option<String> {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
         let _ = channel.reader.wait(clock::mono().after(FIRST_BEAT_WITHIN), "agent");
-        channel.refuse("it has only looked for an agent without a manager");
+        channel.refuse("only checking whether this agent is unassigned");
         let beat = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = beat else { return None };
-        let nothing = protocol::content_hash(&config::agent_config_json(&[]));
-        let is_free = |is: Revision| is.owner == self.identity.id || is.hash == nothing;
-        let is_free = status.revision.is_none_or(is_free);
-        is_free.then(|| format!("agent {} {address}", channel.peer.name))
+        let empty = protocol::content_hash(&config::agent_config_json(&[]));
+        if status
+            .revision
+            .is_some_and(|active| active.owner != self.identity.id && active.hash != empty)
+        {
+            return None;
+        }
+        Some(format!("agent {} {address}", channel.peer.name))
     }
 
-    /// The manager's time. It does not jump with the host's clock.
+    /// Returns the manager's time, which does not jump when the host's clock is stepped.
     pub fn now(&self) -> Wall {
         self.time.lock().expect("time").now(clock::mono())
     }
@@ -190,23 +196,30 @@ impl Shared {
         *self.fleet.lock().expect("fleet") = Arc::new(fleet);
     }
 
-    /// The silences, also those that are over.
+    /// Returns all silences, including expired ones.
     pub fn silences(&self) -> Arc<Silences> {
         Arc::clone(&self.silences.lock().expect("silences"))
     }
 
-    /// Carries out a command about silences. Returns a line that says what was done. The event also
-    /// says who did it. A silence is on disk before it is in force. Errors: as
-    /// [`Silences::change`], a target is up that is to be silenced until then, or the file can't be
-    /// written. Then nothing has changed.
+    /// Applies a request to add or lift silences, and returns a line that describes the result.
+    ///
+    /// The line is also logged as an event, followed by `who`. A silence is saved before it takes
+    /// effect.
+    ///
+    /// # Errors
+    ///
+    /// Fails without changing anything if [`Silences::change`] fails, if a target that should be
+    /// silenced until it is up is already up, or if the file cannot be written.
     pub fn mute(&self, ask: &Ask, who: &str) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
-        let (mut silences, fleet) = (Silences::clone(&self.silences()), self.fleet());
+        let mut silences = Silences::clone(&self.silences());
+        let fleet = self.fleet();
         let done = silences.change(ask, &fleet, self.now())?;
         if let Ask::Silence { targets, from: None, until_up: true, .. } = ask {
             let board = self.board();
-            let is_up = |pattern: &&Pattern| all_up(pattern, &fleet, |name| board.is_up(name));
-            if let Some(up) = targets.iter().find(is_up) {
+            let up =
+                targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
+            if let Some(up) = up {
                 return Err(Error::new(format!("{up} is up: say for how long to silence it")));
             }
         }
@@ -216,19 +229,23 @@ impl Shared {
         Ok(done)
     }
 
-    /// Has silences go on for targets that have got other names.
+    /// Updates the silences of renamed targets to their new names.
     pub fn follow_names(&self, edits: &Edits) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         if silences.follow(edits) {
-            silences.save(self.data()).err().into_iter().for_each(|e| self.failed(e.to_string()));
+            let saved = silences.save(self.data());
+            if let Err(error) = saved {
+                self.failed(error.to_string());
+            }
         }
         *self.silences.lock().expect("silences") = Arc::new(silences);
     }
 
-    /// Ends the silences that last until their targets are up, if these are.
+    /// Lifts the `--until-up` silences whose targets have recovered.
     pub fn end_silences(&self) {
-        let (fleet, now) = (self.fleet(), self.now());
+        let fleet = self.fleet();
+        let now = self.now();
         let answered = {
             let board = self.board();
             self.silences().answered(&fleet, now, |name| board.is_up(name))
@@ -240,7 +257,7 @@ impl Shared {
         }
     }
 
-    /// Notices since the last call.
+    /// Returns the notices that were logged since the last call.
     pub fn take_notices(&self) -> Vec<String> {
         let mut noticed = self.noticed.lock().expect("notices");
         let board = self.board();
@@ -249,26 +266,27 @@ impl Shared {
         notes.map(|event| event.text.clone()).collect()
     }
 
-    /// Reports something that is no change of a state, as one event of the board: a text from
-    /// outside can't look like two.
+    /// Logs a message that is not a state change. It always becomes exactly one event, so untrusted
+    /// text cannot forge a second one.
     pub fn notice(&self, text: String) {
         self.board().note(text, self.now());
         self.bell.ring();
     }
 
-    /// Reports something that failed and is tried again: once, for as long as it goes on.
+    /// Logs a failure that will be retried. Repeats of the same text are suppressed while they last.
     pub fn failed(&self, text: String) {
         let now = clock::mono();
         let mut failing = self.failing.lock().expect("failing");
         failing.retain(|_, last| now.since(*last) < FAILING_FOR);
-        let has_room = failing.len() < FAILING_MAX || failing.contains_key(&text);
-        let is_new = has_room && failing.insert(text.clone(), now).is_none();
+        let has_capacity = failing.len() < FAILING_MAX || failing.contains_key(&text);
+        let is_new = has_capacity && failing.insert(text.clone(), now).is_none();
         drop(failing);
         if is_new {
             self.notice(text);
         }
     }
 
+    /// Records that a write to the data directory has just failed.
     pub fn not_stored(&self) {
         let now = clock::mono();
         let mut unstored = self.unstored.lock().expect("storing");
@@ -281,27 +299,29 @@ impl Shared {
         failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORES_AFTER)
     }
 
-    /// Failures whose text begins like this are over. The next one is reported again.
-    pub fn recovered(&self, beginning: &str) {
-        self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(beginning));
+    /// Forgets the failures whose text starts with `prefix`, so that the next one is logged again.
+    pub fn recovered(&self, prefix: &str) {
+        self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
     }
 
-    /// Removes files of alerts or exports (`kind`) that left the fleet, also while no manager ran.
+    /// Deletes the state files of alerts or exports (`kind`) that are no longer in the fleet, even if
+    /// they were removed while the manager was stopped. Returns the messages to log.
     pub fn forget_removed(&self, kind: &str, has: impl Fn(&str) -> bool) -> Result<Vec<String>> {
         let dir = self.data().join(format!("{kind}s"));
         let mut notices = Vec::new();
         for file in files::names_in(&dir)? {
             if let Some(name) = file.strip_suffix(".json").filter(|name| !has(name)) {
-                let gone = files::remove(&dir.join(&file));
-                let removed = || format!("{kind} {name} was removed from the fleet");
-                notices.push(gone.map_or_else(|error| error.to_string(), |()| removed()));
+                notices.push(match files::remove(&dir.join(&file)) {
+                    Ok(()) => format!("{kind} {name} was removed from the fleet"),
+                    Err(error) => error.to_string(),
+                });
             }
         }
         Ok(notices)
     }
 
-    /// Saves what was announced, if something new was noted. On return it is on disk, unless the write
-    /// has failed.
+    /// Saves the announced events if any are new. They are durable on return, unless the write
+    /// failed, in which case the error is logged.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();
@@ -322,9 +342,10 @@ impl Shared {
     }
 }
 
-/// The host's clocks now.
+/// Reads the host's wall and monotonic clocks, and the time that it has spent suspended.
 pub fn reading() -> Reading {
-    let (wall, mono) = (clock::wall(), clock::mono());
+    let wall = clock::wall();
+    let mono = clock::mono();
     let slept_ms = files::up_ms().map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
     Reading { wall, mono, slept_ms }
 }

@@ -1,4 +1,4 @@
-//! The conditions of a target, its certificate, an agent or a manager that people can be notified of.
+//! The conditions of targets, certificates, agents and managers that alerts report.
 
 use super::{On, Subject};
 use crate::base::json::{Field, Value};
@@ -6,7 +6,7 @@ use crate::base::keyword::words;
 use crate::model::Wall;
 
 words! {
-    /// In the order of how much it matters.
+    /// A condition, ordered from most to least severe.
     pub enum Condition {
         Down = "down",
         /// An agent or a manager cannot be reached.
@@ -17,20 +17,20 @@ words! {
         Trouble = "trouble",
         Flapping = "flapping",
         Slow = "slow",
-        /// A certificate ends soon, or can't be used.
+        /// A certificate expires soon or is invalid.
         Certificate = "certificate",
         Partly = "partly up",
-        /// A manager probes, judges and stores.
+        /// A manager is receiving, evaluating and storing results.
         Alive = "alive",
         /// Up, or connected.
         Fine = "fine",
-        /// It is not in the fleet file any more.
+        /// The subject was removed from the fleet file.
         Gone = "gone",
     }
 }
 
 impl Condition {
-    /// The word for people: `up` or `connected` instead of `fine`.
+    /// Returns the name shown to users, such as `up` or `connected` instead of `fine`.
     pub fn word(self, subject: &Subject) -> &'static str {
         match (self, subject) {
             (Condition::Fine, Subject::Target(_) | Subject::Places(_)) => "up",
@@ -46,7 +46,7 @@ impl Condition {
         Fact { condition: self, since }
     }
 
-    /// The value of a receiver's `on` that an event with this condition belongs to.
+    /// Returns the kind of event that reports this condition of `subject`.
     pub fn on(self, subject: &Subject) -> On {
         match (subject, self) {
             (Subject::Agent(_) | Subject::Coverage(_) | Subject::Receiver(_), _) => On::Agent,
@@ -60,6 +60,7 @@ impl Condition {
     }
 }
 
+/// A condition and the time at which it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fact {
     pub condition: Condition,
@@ -71,7 +72,8 @@ impl Fact {
         self.condition == Condition::Fine
     }
 
-    /// Whether it is another condition than the one before, or the end of a certificate is nearer by a step.
+    /// Returns whether the condition has changed, or a certificate has crossed its next expiry
+    /// warning threshold.
     pub fn differs_from(self, was: Fact) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

@@ -1,6 +1,6 @@
-//! Receivers of alerts as the fleet file has them, and the messages that they get.
+//! Alert receivers as configured in the fleet file, and the notifications that are sent to them.
 //!
-//! Only types and their text. The manager decides when to send a message, and sends it.
+//! This module holds only the types and their serialization. The manager decides when to send.
 
 use std::fmt;
 use std::ops::Deref;
@@ -18,8 +18,8 @@ mod message;
 
 pub use condition::{Condition, Fact};
 
-/// The placeholders of a webhook's template, without `{{` and `}}`. Those about an event are of the
-/// message's first one.
+/// The placeholder names that a webhook template may use. Those that describe an event refer to the
+/// first event in the message.
 pub const PLACEHOLDERS: [&str; 13] = [
     "id", "alert", "manager", "subject", "text", "count", "kind", "target", "state", "was", "why",
     "since", "json",
@@ -29,41 +29,43 @@ const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
 
 words! {
-    /// Kinds of events that a receiver can choose, in the order in which they are written.
+    /// The kinds of event that a receiver can subscribe to, in the order in which they are saved.
     pub enum On {
         /// A target is down, or flapping.
         Down = "down",
         Up = "up",
         Slow = "slow",
-        /// A certificate ends soon, can't be used, or is good again.
+        /// A certificate expires soon, is invalid, or is valid again.
         Certificate = "certificate",
-        /// An agent is away, has a problem, or works again.
+        /// An agent is disconnected, has a problem, or has recovered.
         Agent = "agent",
-        /// A target is up, but not from all places.
+        /// A target is up, but not from all locations.
         Partly = "partly",
-        /// The manager works, or an agent can't find it.
+        /// The manager's periodic watchdog message, or an agent's report that its manager is gone.
         Alive = "alive",
     }
 }
 
+/// How a receiver's messages are delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Way {
-    /// A program and its arguments, never through a shell.
+    /// A program and its arguments, run without a shell.
     Run(Vec<String>),
     Webhook {
         url: HttpUrl,
         body: Form,
     },
-    /// The same with the URL in a file of its own, as written in the fleet file.
+    /// A webhook whose URL is kept in a separate file. `file` is the path as configured.
     WebhookFile {
         file: String,
         body: Form,
     },
 }
 
+/// The format of a webhook's payload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Form {
-    /// The message as it is written: see [`Notification`].
+    /// The JSON form of [`Notification`].
     #[default]
     Json,
     /// For Slack and compatible services (Mattermost, Rocket.Chat).
@@ -76,7 +78,7 @@ pub enum Form {
     Telegram,
     PagerDuty,
     Alertmanager,
-    /// A text with `{{placeholders}}`: the message's values are put in their place.
+    /// A template whose `{{placeholders}}` are replaced with values from the message.
     Template(String),
 }
 
@@ -94,7 +96,7 @@ static FORMS: [(&str, Form); 8] = [
 const TEAMS_HOSTS: [&str; 2] = [".logic.azure.com", ".environment.api.powerplatform.com"];
 
 impl Form {
-    /// What the service behind a URL understands, if its host's name tells.
+    /// Guesses the format from the URL's host name, falling back to JSON.
     pub fn of(url: &HttpUrl) -> Form {
         let host = url.address.host.to_string();
         if TEAMS_HOSTS.iter().any(|end| host.ends_with(end)) {
@@ -104,9 +106,10 @@ impl Form {
         form.map(|(_, form)| form.clone()).unwrap_or_default()
     }
 
-    /// Checks that a URL has what the service wants. Errors: what is missing, and a right URL.
+    /// Checks that `url` has the path and parameters that the service requires. The error names the
+    /// missing part and gives an example.
     pub fn check(&self, url: &HttpUrl) -> Result<(), String> {
-        let (parts, right) = match self {
+        let (parts, example) = match self {
             Form::Telegram => (
                 ["/sendMessage", "chat_id="],
                 "https://api.telegram.org/bot<token>/sendMessage?chat_id=<id>",
@@ -119,7 +122,7 @@ impl Form {
             _ => return Ok(()),
         };
         match parts.iter().find(|part| !url.target.contains(**part)) {
-            Some(part) => Err(format!("{part} is missing: expected a URL such as {right}")),
+            Some(part) => Err(format!("{part} is missing: expected a URL such as {example}")),
             None => Ok(()),
         }
     }
@@ -128,7 +131,7 @@ impl Form {
 impl FromStr for Form {
     type Err = String;
 
-    /// The word of a ready form, or a template, which is known by its first placeholder.
+    /// Parses the name of a built-in format. Text that contains a placeholder is a template.
     fn from_str(text: &str) -> Result<Form, String> {
         if let Some((_, form)) = FORMS.iter().find(|(word, _)| *word == text) {
             return Ok(form.clone());
@@ -143,14 +146,16 @@ impl FromStr for Form {
 
 impl fmt::Display for Form {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ready = FORMS.iter().find(|(_, form)| form == self).map(|(word, _)| *word);
-        let template = if let Form::Template(text) = self { text } else { "" };
-        f.write_str(ready.unwrap_or(template))
+        if let Form::Template(text) = self {
+            return f.write_str(text);
+        }
+        let built_in = FORMS.iter().find(|(_, form)| form == self);
+        f.write_str(built_in.map_or("", |(name, _)| name))
     }
 }
 
-/// Checks that each `{{` of a template begins one of the [`PLACEHOLDERS`] and is closed. A `}}`
-/// elsewhere is text. Errors: what is wrong with the first one that is not.
+/// Checks that each `{{` in a template starts one of the [`PLACEHOLDERS`] and is closed. An
+/// unmatched `}}` is literal text.
 fn check_template(template: &str) -> Result<(), String> {
     for part in template.split("{{").skip(1) {
         let (name, _) = part.split_once("}}").ok_or("expected }} after {{")?;
@@ -161,24 +166,25 @@ fn check_template(template: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// The configuration of one alert receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertRule {
     pub comment: Option<String>,
     pub name: Name,
-    /// Each at most once, in order; never empty.
+    /// The subscribed kinds of event: sorted, without duplicates and never empty.
     pub on: Vec<On>,
-    /// Only events of these targets. Events of agents are not filtered.
+    /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
     pub way: Way,
     pub timeout: Duration,
-    /// How often to send a reminder while it lasts.
+    /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
     /// Events within this time after the first one share a message.
     pub group_wait: Duration,
 }
 
 impl AlertRule {
-    /// What its webhook gets; `None` if it is a program.
+    /// Returns the webhook's payload format, or `None` if the receiver is a program.
     pub fn form(&self) -> Option<&Form> {
         match &self.way {
             Way::Run(_) => None,
@@ -186,41 +192,44 @@ impl AlertRule {
         }
     }
 
-    /// How often to repeat what lasts. Alertmanager keeps alerts only in memory, and wants them again
-    /// and again ("Alerts API"). People see them once.
+    /// Returns how often an ongoing problem is sent again.
+    ///
+    /// Alertmanager keeps alerts only in memory and expects clients to resend them (see its "Alerts
+    /// API" documentation). It deduplicates them, so users see each alert once.
     pub fn reminder(&self) -> Option<Duration> {
         let is_alertmanager = self.form() == Some(&Form::Alertmanager);
         if is_alertmanager { Some(ALERTMANAGER_REPEAT) } else { self.repeat }
     }
 
-    /// Whether it opens incidents that only the end of the problem closes.
+    /// Returns whether the service opens incidents that stay open until a recovery is sent.
     pub fn has_incidents(&self) -> bool {
         matches!(self.form(), Some(Form::PagerDuty | Form::Alertmanager))
     }
 
-    /// For how long to repeat that a problem is over. Alertmanager forgets alerts when it starts, but not whom it has
-    /// notified.
+    /// Returns how long a recovery keeps being resent. After a restart, Alertmanager forgets its
+    /// alerts but remembers whom it has notified, so a single recovery message could be lost.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&Form::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
     }
 
-    /// Most problems in one message. PagerDuty gets each in a request of its own, and a delivery that
-    /// fails begins anew.
+    /// Returns the maximum number of events per message. PagerDuty needs one request per event, and
+    /// a failed delivery restarts from the first.
     pub fn events_max(&self) -> usize {
         if self.form() == Some(&Form::PagerDuty) { PAGERDUTY_EVENTS_MAX } else { usize::MAX }
     }
 }
 
+/// The thing that an event is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Target(Name),
     Certificate(Name),
     Agent(Name),
-    /// Whether a target that is up is so from all places.
+    /// Whether a target that is up is reachable from all locations.
     Places(Name),
     Manager(Name),
-    /// Whether a receiver of alerts takes any.
+    /// Whether an alert receiver accepts messages.
     Receiver(Name),
     /// Whether an agent can check the targets that no other agent can.
     Coverage(Name),
@@ -239,29 +248,32 @@ impl Subject {
         }
     }
 
-    pub fn renamed(self, called: impl Fn(&Name) -> Name) -> Subject {
+    /// Applies `rename` to the name if it is the name of a target.
+    pub fn renamed(self, rename: impl Fn(&Name) -> Name) -> Subject {
         match self {
-            Subject::Target(name) => Subject::Target(called(&name)),
-            Subject::Certificate(name) => Subject::Certificate(called(&name)),
-            Subject::Places(name) => Subject::Places(called(&name)),
-            of => of,
+            Subject::Target(name) => Subject::Target(rename(&name)),
+            Subject::Certificate(name) => Subject::Certificate(rename(&name)),
+            Subject::Places(name) => Subject::Places(rename(&name)),
+            other => other,
         }
     }
 }
 
+/// The state of a target as one agent sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
     pub name: Name,
-    /// `up`, `down`, `unknown`, …
+    /// The name of the state, such as `up`, `down` or `unknown`.
     pub state: String,
     pub why: Option<FailureKind>,
 }
 
+/// A transition of a subject from one condition to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     pub on: On,
     pub subject: Subject,
-    /// What people were notified of before. In a reminder it is the same.
+    /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: Fact,
     pub is: Fact,
     /// How much of the earlier condition was not measured, or is excluded from reports.
@@ -275,21 +287,22 @@ pub struct AlertEvent {
     pub change: Change,
     pub address: Option<HostPort>,
     pub why: Option<FailureKind>,
-    /// The event in one line. It may contain text from outside: escape it.
+    /// A one-line description. It can contain untrusted text, and must be escaped for display.
     pub text: String,
-    /// Each agent's view; empty for events of agents.
+    /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,
 }
 
+/// One message to one receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notification {
-    /// The same for every attempt to deliver it.
+    /// Identifies the message, and stays the same across retries.
     pub id: String,
     pub at: Wall,
     pub alert: Name,
     pub manager: Name,
     pub test: bool,
-    /// At least one, most important first; outages that are over come last.
+    /// The events, most important first and past outages last. Never empty.
     pub events: Vec<AlertEvent>,
 }
 
@@ -306,19 +319,21 @@ impl Change {
         Change { on: is.condition.on(&subject), subject, was, is, uncounted_ms: 0 }
     }
 
-    /// An outage that is over, and of which people were not notified.
+    /// Creates the event for an outage that ended before it could be reported.
     pub fn outage(target: Name, from: Wall, until: Wall) -> Change {
-        let (subject, was, is) =
-            (Subject::Target(target), Condition::Down.since(from), Condition::Fine.since(until));
+        let subject = Subject::Target(target);
+        let was = Condition::Down.since(from);
+        let is = Condition::Fine.since(until);
         Change { on: On::Down, subject, was, is, uncounted_ms: 0 }
     }
 
-    /// How long the earlier condition lasted, if that was a problem and is over.
+    /// Returns how long the previous condition lasted, if it was a problem and has ended.
     pub fn lasted(&self) -> Option<Duration> {
-        let (was, is) = (self.was, self.is);
-        let is_over = !matches!(was.condition, Condition::Fine | Condition::Gone)
-            && is.condition != was.condition;
-        is_over.then(|| self.counted())
+        let previous = self.was.condition;
+        if matches!(previous, Condition::Fine | Condition::Gone) || previous == self.is.condition {
+            return None;
+        }
+        Some(self.counted())
     }
 
     /// Returns the time between the two conditions, as a report counts it.
@@ -327,7 +342,7 @@ impl Change {
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))
     }
 
-    /// Whether it is an outage that is over, and not the state now.
+    /// Returns whether this reports a past outage rather than the current state.
     pub fn is_past(&self) -> bool {
         self.on == On::Down && self.is_well()
     }
@@ -339,7 +354,7 @@ impl Change {
         }
     }
 
-    /// Whether the problem is over, or its subject is not in the fleet file any more.
+    /// Returns whether the subject has recovered or was removed from the fleet file.
     pub fn is_well(&self) -> bool {
         matches!(self.is.condition, Condition::Fine | Condition::Gone | Condition::Alive)
     }

@@ -1,8 +1,8 @@
-//! A message as text and as a line of JSON. The line is what receivers get, and what is kept on
-//! disk until it is delivered.
+//! Renders a notification as text and as a line of JSON.
 //!
-//! Always: `read` reads back what `write` wrote. Control characters and those that change the
-//! reading direction are escaped: in text by [`text::escape`], in JSON as `\u`.
+//! The JSON line is both sent to receivers and saved until it is delivered, so it must survive a
+//! round trip. Control characters and bidirectional overrides are escaped: in text by
+//! [`text::escape`], and in JSON as `\u` sequences.
 
 use std::time::Duration;
 
@@ -11,30 +11,30 @@ use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
 use crate::model::{Name, Wall, millis};
 
-/// Most names of a state in a subject.
+/// Maximum number of names listed per state in a subject line.
 const NAMES_MAX: usize = 5;
 
 impl Subject {
-    /// The key that its name has in JSON.
+    /// Returns the JSON key under which the subject's name is stored.
     pub fn key(&self) -> &'static str {
-        let is_own = |(_, kind): &&(&str, SubjectOf)| kind(self.name().clone()) == *self;
-        KINDS.iter().find(is_own).map_or("", |(key, _)| *key)
+        let found = KINDS.iter().find(|(_, construct)| construct(self.name().clone()) == *self);
+        found.map_or("", |(key, _)| *key)
     }
 }
 
-type SubjectOf = fn(Name) -> Subject;
-const KINDS: [(&str, SubjectOf); 7] = [
+type Constructor = fn(Name) -> Subject;
+const KINDS: [(&str, Constructor); 7] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Places),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
-    // Its events have `agent` as well, so this key must be tried first.
+    // Coverage events have `agent` as well, so this key must be tried first.
     ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
 ];
 
-/// In an event, its key stands among the others.
+/// A subject is one key of the enclosing event's object.
 impl Field for Subject {
     fn read(value: &Value<'_>) -> Result<Subject, String> {
         let found = KINDS.iter().find(|(key, _)| value.get(key).is_some());
@@ -50,7 +50,7 @@ impl Field for Subject {
 }
 
 impl Notification {
-    /// One line, the most important first: `db, web down; cache up`.
+    /// Returns a one-line summary, most important state first: `db, web down; cache up`.
     pub fn subject(&self) -> String {
         if self.test {
             return format!("test of alert {} by {}", self.alert, self.manager);
@@ -70,10 +70,11 @@ impl Notification {
                 None => states.push((state, vec![name])),
             }
         }
-        let part = |(state, names): &(&str, Vec<&str>)| {
-            format!("{} {state}", text::listed(names, NAMES_MAX))
-        };
-        text::escape(&states.iter().map(part).collect::<Vec<_>>().join("; ")).into_owned()
+        let mut parts = Vec::new();
+        for (state, names) in &states {
+            parts.push(format!("{} {state}", text::listed(names, NAMES_MAX)));
+        }
+        text::escape(&parts.join("; ")).into_owned()
     }
 
     pub fn text(&self) -> String {
@@ -113,13 +114,16 @@ impl Field for Notification {
     }
 }
 
+/// Reads a condition as written by [`Condition::word`], which has several synonyms for `fine`.
+fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
+    let word: String = event.field(key)?;
+    Ok(Condition::from_word(&word).unwrap_or(Condition::Fine))
+}
+
 impl Field for AlertEvent {
     fn read(value: &Value<'_>) -> Result<AlertEvent, String> {
-        // `fine` has other words for people.
-        let of_word = |word: String| Condition::from_word(&word).unwrap_or(Condition::Fine);
-        let condition = |key| value.field(key).map(of_word);
-        let (since, lasted): (Wall, Option<u64>) =
-            (value.field("since")?, value.field("lasted_ms")?);
+        let since: Wall = value.field("since")?;
+        let lasted: Option<u64> = value.field("lasted_ms")?;
         let uncounted_ms = value.field::<Option<u64>>("uncounted_ms")?.unwrap_or_default();
         let elapsed_ms = lasted.unwrap_or_default().saturating_add(uncounted_ms);
         let began = since.before(Duration::from_millis(elapsed_ms));
@@ -131,8 +135,8 @@ impl Field for AlertEvent {
                     On::Partly => Subject::Places(value.field("target")?),
                     _ => Subject::read(value)?,
                 },
-                was: condition("was")?.since(began),
-                is: condition("state")?.since(since),
+                was: read_condition(value, "was")?.since(began),
+                is: read_condition(value, "state")?.since(since),
                 uncounted_ms,
             },
             address: value.field("address")?,
@@ -147,8 +151,10 @@ impl Field for AlertEvent {
             Subject::Certificate(_) | Subject::Places(_) => "target",
             subject => subject.key(),
         };
-        let agent =
-            matches!(self.subject, Subject::Coverage(_)).then(|| self.subject.name().clone());
+        let agent = match &self.subject {
+            Subject::Coverage(name) => Some(name.clone()),
+            _ => None,
+        };
         object(out, |o| {
             o.field("kind", &self.on)
                 .field("agent", &agent)
