@@ -23,6 +23,8 @@ pub struct SimAgent {
     agent: Arc<Agent>,
     /// Probes under way, and when each ends, with what.
     probes: Vec<(Mono, Job, Sample)>,
+    /// Its host lacks the resources for any probe.
+    pub is_exhausted: bool,
 }
 
 /// How a probe goes: how long it takes, and why it fails, if it does.
@@ -37,7 +39,7 @@ impl SimAgent {
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
-        Ok(SimAgent { agent, probes })
+        Ok(SimAgent { agent, probes, is_exhausted: false })
     }
 
     /// What it holds, the current epoch last.
@@ -114,6 +116,10 @@ impl SimAgent {
             recorded.extend(Some(sample).filter(|s| states.iter().any(|now| now.at == s.at)));
         }
         while let Some(job) = self.agent.prober.take() {
+            if self.is_exhausted {
+                self.agent.prober.skip_for_lack_of_resources(&job);
+                continue;
+            }
             let (takes, why) = probe(&job.target);
             let late = job.started.since(job.due);
             let sample = sample(&job.target.name, takes, why, late);
@@ -139,12 +145,14 @@ impl SimAgent {
 
 /// The result of a probe that starts now, `late` after its tick.
 pub fn sample(target: &Name, takes: Duration, why: Option<FailureKind>, late: Duration) -> Sample {
+    // A simulated probe fails locally only if its name can't be resolved.
+    let operation = if why == Some(FailureKind::Local) { "resolve" } else { "connect" };
     Sample {
         target: target.clone(),
         at: clock::wall(),
         us: micros(takes),
         phases: Phases::default(),
-        failure: why.map(|why| Failure { why, text: format!("connect: {why}") }),
+        failure: why.map(|why| Failure { why, text: format!("{operation}: {why}") }),
         tries: 1,
         late_us: micros(late),
         network: None,

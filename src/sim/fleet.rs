@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::Run;
+use super::blinded::Handicap;
 use super::check::{Fate, Truth, Violation};
 use super::extremes::{self, HOSTILE};
 use super::fault::Crashes;
@@ -279,10 +280,13 @@ impl Fleet {
             let (dice, up) = (&mut self.dice, &self.truth.up);
             let (times, boot, epoch) = (&mut self.truth.times, host.boot.0, agent.epoch());
             let (silent_until, nameless_until) = (host.silent_until, host.nameless_until);
+            agent.is_exhausted = host.handicap == Some(Handicap::Exhausted);
+            let is_forbidden = host.handicap == Some(Handicap::Forbidden);
             let results = agent.turn(|target| {
                 times.probed(epoch, boot, &target.name);
                 let found = finding(&target.name, up, dice);
                 match target.address.literal() {
+                    _ if is_forbidden => (Duration::ZERO, Some(FailureKind::Unsupported)),
                     None if now < nameless_until => {
                         (Duration::from_secs(3), Some(FailureKind::Local))
                     }
@@ -503,6 +507,10 @@ impl Fleet {
             if said.is_empty() {
                 break;
             }
+            let has_results = || String::from_utf8_lossy(&said).contains("\"target\":");
+            if self.agents[a].handicap == Some(Handicap::BlackHole) && has_results() {
+                wire.to_manager.close();
+            }
             // On a dead connection, an agent that was put back may send what it should not.
             if wire.to_manager.is_open() {
                 self.truth.agent_says(a, m, &said, &mut wire.epoch)?;
@@ -590,7 +598,7 @@ impl Fleet {
     }
 
     /// Writes the right fleet file, also over one that a fault has damaged.
-    fn mend_fleet(&mut self) {
+    pub fn mend_fleet(&mut self) {
         let text = self.truth.fleet.clone();
         self.write_fleet(text.as_bytes());
         self.truth.publish(&fleet_path(0), &self.agents);

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::blinded::Handicap;
 use crate::model::{Mono, Name};
 use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, Dice};
@@ -29,6 +30,8 @@ pub struct Host<P> {
     pub silent_until: Mono,
     /// Until when no name server answers it.
     pub nameless_until: Mono,
+    /// What keeps its agent from checking targets, if anything.
+    pub handicap: Option<Handicap>,
     /// How often it has started, and when it did last.
     pub boot: (u64, Mono),
     /// When it starts again with the right time, if it has no clock now.
@@ -52,6 +55,7 @@ impl<P> Host<P> {
             disk_mended_at: Mono(0),
             silent_until: Mono(0),
             nameless_until: Mono(0),
+            handicap: None,
             boot: (0, Mono(0)),
             clock_back_at: None,
             corrected_at: None,

@@ -6,6 +6,7 @@
 //! states are right. [`check`] has what must hold in a calm, and what must hold all the time. To
 //! learn how it works, begin with the main loop in [`fleet`].
 
+mod blinded;
 mod check;
 mod extremes;
 mod fault;

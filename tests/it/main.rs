@@ -25,4 +25,5 @@ mod target;
 mod tidy;
 mod torture;
 mod trust;
+mod unchecked;
 mod web;

@@ -15,6 +15,10 @@ impl Prober {
         lock(&self.pool).schedule.next_at()
     }
 
+    pub fn skip_for_lack_of_resources(&self, job: &Job) {
+        self.missed(job, "connect: too many open files");
+    }
+
     /// Takes the next probe, if it is due.
     pub fn take(&self) -> Option<Job> {
         let mut pool = lock(&self.pool);
