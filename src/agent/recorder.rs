@@ -12,6 +12,7 @@ use crate::model::{Failure, Mono, Name, Sample, Target, Tls, Wall, micros, milli
 use crate::net::link::protocol::{STALE_TARGETS_MAX, TargetNow, Up};
 use crate::sys::clock;
 use crate::sys::files;
+use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
 /// A wall clock that moves by more than this against the monotonic one has been set.
@@ -25,6 +26,9 @@ const TLS_AGAIN: Duration = Duration::from_secs(1800);
 
 /// A resolver that gives no answers for so long is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
+
+/// Maximum number of lines per minute about targets that this agent can't check.
+const UNCHECKED_LINES_MAX: usize = 3;
 
 struct LatestResult {
     target: Arc<Target>,
@@ -51,11 +55,29 @@ struct LatestResults {
     stale: BTreeSet<Name>,
     /// Wall minus monotonic time, as last recorded, in microseconds.
     wall_offset: Option<i128>,
+    unchecked_log: LogLimit,
 }
 
 pub struct Recorder {
     pub spool: Arc<Spool>,
     table: Mutex<LatestResults>,
+}
+
+impl LatestResults {
+    /// Logs the first of a run of results that say nothing about their target.
+    fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
+        let Some(failure) = sample.failure.as_ref().filter(|_| sample.is_unknown()) else {
+            return;
+        };
+        let previous = self.rows.get(&sample.target).and_then(|row| row.failure.as_deref());
+        if previous.is_some_and(|previous| previous.why == failure.why) {
+            return;
+        }
+        let line = format!("{}: cannot check: {}", sample.target, failure.text);
+        if let Some(line) = self.unchecked_log.allow(line, UNCHECKED_LINES_MAX, now) {
+            log::line(line);
+        }
+    }
 }
 
 impl Recorder {
@@ -83,6 +105,7 @@ impl Recorder {
         } else if !table.unresolved.is_empty() {
             table.unresolved.remove(&target.name);
         }
+        table.log_if_newly_unchecked(&sample, started);
         let mut row = table.rows.get_mut(&target.name);
         let known = row.as_ref().and_then(|latest| latest.tls.as_ref());
         let is_known = |tls: &mut Box<Tls>| {

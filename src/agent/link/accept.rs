@@ -2,6 +2,7 @@
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::sender::Sender;
 use super::session::{Session, admit};
@@ -12,8 +13,12 @@ use crate::net::connection_limiter::ConnectionLimiter;
 use crate::net::link::channel::{self, Channel, ChannelReader, ChannelWriter, NoChannel};
 use crate::net::link::protocol::handshake;
 use crate::net::link::protocol::{Hello, Open};
+use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
+
+/// A manager acknowledges records sooner than this, if they reach it.
+const UNDELIVERED_AFTER: Duration = Duration::from_secs(20);
 
 /// Serves a manager that has connected, until its session ends. Logs the beginning and the end.
 pub fn serve(
@@ -51,9 +56,23 @@ pub fn attend(session: Arc<Session>, channel: Channel, whence: &str) -> bool {
     let ended = run(&session, channel.reader, channel.writer);
     let ended = ended.unwrap_or_else(|error| error.to_string());
     let has_resumed = lock(&session.shared).resumed;
+    let is_undelivered = has_delivered_nothing(&session);
     drop(session);
     agent.say(format_args!("manager {name} {whence}: {ended}"));
+    if is_undelivered {
+        log::line(format_args!(
+            "manager {name} acknowledged none of the results sent to it; if this repeats, check \
+             whether the path drops large packets (MTU)"
+        ));
+    }
     has_resumed
+}
+
+/// Returns whether a session had long enough to deliver records, and delivered none.
+fn has_delivered_nothing(session: &Session) -> bool {
+    let flow = &lock(&session.shared).flow;
+    let waited = flow.unacknowledged_for(clock::mono());
+    !flow.has_delivered() && waited.is_some_and(|waited| waited >= UNDELIVERED_AFTER)
 }
 
 /// Reads until the session ends; the text says why.

@@ -13,7 +13,7 @@ use crate::model::{FailureKind, Name, Wall};
 use crate::probe::schedule::FIRST_WITHIN;
 
 /// How the agent's own error texts begin if a lookup failed, or if its network is down.
-const UNRESOLVED_PREFIX: &str = "resolve ";
+const UNRESOLVED_PREFIX: &str = "resolve";
 const NO_NETWORK_PREFIX: &str = "no network";
 
 /// One agent's reason for giving no state to an unmuted target that no other agent can decide either.
@@ -90,7 +90,7 @@ impl Board {
             since,
             due,
             fine_at: row.usable_at.max(row.started_at).max(unmuted_at),
-            is_explained: self.agents[self.plan.agents[index]].explains(cause),
+            is_explained: self.agents[self.plan.agents[index]].explains(cause, &row.target.name),
         }
     }
 
@@ -242,8 +242,8 @@ impl LiveAgent {
         self.announced.is_some_and(|is| is.condition == condition)
     }
 
-    /// Returns whether a message about this agent's own condition explains a cause.
-    fn explains(&self, cause: Blindness) -> bool {
+    /// Returns whether a message about this agent's own condition explains why it can't check a target.
+    fn explains(&self, cause: Blindness, target: &Name) -> bool {
         let (Some(announced), Some(link), None) = (self.announced, &self.link, self.muted) else {
             return false;
         };
@@ -253,7 +253,9 @@ impl LiveAgent {
             // A message names only the worst trouble, which is one with storage if there is any.
             Condition::Trouble if !link.spool.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
-            Condition::Trouble => link.unresolved > 0 && cause == Blindness::NoNameServer,
+            Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
+            // An older agent is not given the targets that it can't probe.
+            Condition::Trouble => cause == Blindness::NoResults && link.caveat_for(target).is_some(),
             _ => false,
         }
     }

@@ -65,6 +65,16 @@ impl Flow {
         if in_flight > self.window * 3 / 4 { 0 } else { self.window - in_flight }
     }
 
+    /// Returns how long the oldest unacknowledged record has been waiting, if there is one.
+    pub(crate) fn unacknowledged_for(&self, now: Mono) -> Option<Duration> {
+        self.batches.front().map(|oldest| now.since(oldest.at))
+    }
+
+    /// Returns whether anything that was sent is known to have arrived.
+    pub(crate) fn has_delivered(&self) -> bool {
+        self.arrived > 0
+    }
+
     /// Returns the number of unacknowledged bytes, or 0 if no acknowledgement is expected.
     fn in_flight(&self) -> u64 {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
