@@ -7,14 +7,15 @@ use crate::base::error::{Error, Result};
 use crate::base::text::table::below;
 use crate::base::units::{age_text, counted, utc_text};
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{Ended, Snapshot, State, TargetStatus};
+use crate::manager::board::{Board, Ended, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control_client;
 use crate::manager::display::json;
 use crate::manager::display::view::{tables, targets_table};
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
-use crate::model::Wall;
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
 use crate::model::alert::Subject;
 use crate::model::config::{Fleet, settings};
 use crate::sys::cli::{Args, Fail, Program};
@@ -181,8 +182,7 @@ fn target_details(
         failures.push([row.agent.to_string(), duration, row.text.to_string()]);
     }
 
-    let outages =
-        core.board().ended(target.name).iter().rev().take(OUTAGES_MAX).map(outage_row).collect();
+    let outages = outage_rows(&core.board(), target.name);
 
     let fleet = core.fleet();
     let subject = Subject::Target(target.name.clone());
@@ -206,8 +206,15 @@ fn target_details(
         + &below(["SETTING", "VALUE", "MEANING"], effective_settings)
 }
 
-fn outage_row(outage: &Ended) -> [String; 3] {
-    [utc_text(outage.from), utc_text(outage.until), age_text(outage.until.since(outage.from))]
+/// Returns the start, end and length of a target's latest outages, the newest first.
+fn outage_rows(board: &Board, target: &Name) -> Vec<[String; 3]> {
+    let mut rows = Vec::new();
+    for &Ended { from, until, .. } in board.ended(target).iter().rev().take(OUTAGES_MAX) {
+        let uncounted = Duration::from_millis(board.uncounted_ms(target, Span { from, until }));
+        let lasted = until.since(from).saturating_sub(uncounted);
+        rows.push([utc_text(from), utc_text(until), age_text(lasted)]);
+    }
+    rows
 }
 
 /// Returns a receiver's name, its last notification about `target`, and the reason why the next
