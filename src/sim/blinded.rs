@@ -10,14 +10,14 @@ use std::time::Duration;
 use super::fleet::{AGENTS, Fleet, fleet_path};
 use super::operator::number;
 use super::wire::Quality;
+use crate::manager::alerts::rehearse;
+use crate::manager::evaluate::health::State;
+use crate::manager::fleet_file;
 use crate::model::alert::{Condition, Notification, Subject};
+use crate::model::maintenance::Span;
+use crate::model::{Mono, Wall};
 use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
-use crate::manager::alerts::rehearse;
-use crate::manager::fleet_file;
-use crate::manager::evaluate::health::State;
-use crate::model::{Mono, Wall};
-use crate::model::maintenance::Span;
 
 /// The bound for intervals of up to 20 s and a `group_wait` of 10 s.
 const TOLD_WITHIN: Duration = Duration::from_secs(180);
@@ -102,7 +102,8 @@ fn open_problems(messages: &[Notification]) -> BTreeMap<Subject, Condition> {
 }
 
 fn log(fleet: &Fleet) -> String {
-    let lines = fleet.delivered[0].iter().map(|message| format!("{:?} {}\n", message.at, message.text()));
+    let lines =
+        fleet.delivered[0].iter().map(|message| format!("{:?} {}\n", message.at, message.text()));
     lines.collect()
 }
 

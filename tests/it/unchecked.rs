@@ -25,7 +25,10 @@ fn targets_that_the_agent_may_not_probe_are_reported_once_and_again_when_they_wo
     assert_eq!(subjects(&site, 1), ["a cannot check targets"]);
     let message = fs::read_to_string(site.path("got")).unwrap();
     assert!(message.contains(r#""kind":"agent","agent":"a""#), "{message}");
-    assert!(message.contains("agent a cannot check db, web: 127.0.0.1 is within --deny"), "{message}");
+    assert!(
+        message.contains("agent a cannot check db, web: 127.0.0.1 is within --deny"),
+        "{message}"
+    );
     let status = site.reading(&["status"]);
     assert!(status.contains("cannot check 2 targets: 127.0.0.1 is within --deny"), "{status}");
     agent.stderr.text(": cannot check: ");

@@ -255,7 +255,9 @@ impl LiveAgent {
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
             // An older agent is not given the targets that it can't probe.
-            Condition::Trouble => cause == Blindness::NoResults && link.caveat_for(target).is_some(),
+            Condition::Trouble => {
+                cause == Blindness::NoResults && link.caveat_for(target).is_some()
+            }
             _ => false,
         }
     }

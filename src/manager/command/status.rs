@@ -14,10 +14,10 @@ use crate::manager::display::json;
 use crate::manager::display::view::{tables, targets_table};
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
-use crate::model::maintenance::Span;
-use crate::model::{Name, Wall};
 use crate::model::alert::Subject;
 use crate::model::config::{Fleet, settings};
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, Fail, Program};
 use crate::sys::terminal;
 
