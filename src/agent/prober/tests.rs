@@ -16,7 +16,7 @@ impl Prober {
     }
 
     pub fn skip_for_lack_of_resources(&self, job: &Job) {
-        self.missed(job, "connect: too many open files");
+        self.skip(job, "connect: too many open files");
     }
 
     /// Takes the next probe, if it is due.
