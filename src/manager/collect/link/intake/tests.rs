@@ -558,7 +558,9 @@ fn the_board_follows_a_restored_agent_while_the_disk_fails() {
     let epoch = Epoch(0xf);
     let send_results = |seqs: std::ops::RangeInclusive<u64>, at: Wall| {
         let mut session = begin(&manager, "attic", 7);
-        let now = Message::Now { epoch, seq: seqs.start() - 1, targets: Vec::new() };
+        let last = seqs.start() - 1;
+        say(&mut session, &beat(vec![EpochRange { epoch, first: 1, last }], false)).unwrap();
+        let now = Message::Now { epoch, seq: last, targets: Vec::new() };
         say(&mut session, &now).unwrap();
         say(&mut session, &Message::Epoch(epoch)).unwrap();
         for seq in seqs {
