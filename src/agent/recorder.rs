@@ -1,5 +1,7 @@
-//! Takes the results of probes: puts them into the spool and into the table of latest states. Both
-//! change under one lock, so the table always matches a record's number.
+//! Writes probe results to the spool, and maintains a table of each target's latest result.
+//!
+//! Both are updated under one lock, so the table is always consistent with the spool's last
+//! sequence number.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -15,16 +17,16 @@ use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
-/// A wall clock that moves by more than this against the monotonic one has been set.
+/// If the wall clock shifts by more than this relative to the monotonic clock, it has been stepped.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
-/// This many results after a change are notable, too, as they may decide whether the target is up
-/// or down.
-const UNSETTLED: u8 = 8;
-/// What a server says about itself inside TLS is recorded when it changes, and this often: a manager
-/// that starts reads the last hour.
-const TLS_AGAIN: Duration = Duration::from_secs(1800);
+/// Number of results after a change that also count as notable, because they may decide whether the
+/// target is up or down.
+const UNSETTLED_RESULTS: u8 = 8;
+/// Interval at which unchanged TLS details are recorded again. It must be less than the one hour of
+/// history that a manager reads at startup.
+const TLS_REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
-/// A resolver that gives no answers for so long is reported.
+/// How long name resolution must keep failing before it is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
 
 /// Maximum number of lines per minute about targets that this agent can't check.
@@ -34,22 +36,23 @@ struct LatestResult {
     target: Arc<Target>,
     at: Wall,
     us: u64,
+    /// When the current streak of successes or failures began.
     since: Wall,
-    /// The number of the last notable result: the first one, one that made it answer
-    /// or fail, or one of the few that follow and may decide that it is up or down.
+    /// The sequence number of the last notable result. A result is notable if it is the target's
+    /// first, changes between success and failure, or closely follows such a change.
     notable: u64,
-    /// `None` if it answered.
+    /// `None` if the probe succeeded.
     failure: Option<Box<Failure>>,
-    /// How many more results are notable after the last change.
+    /// How many more results will count as notable because of the last change.
     unsettled: u8,
-    /// What it last said about itself inside TLS, and when that was recorded.
+    /// The TLS details that were last recorded, and when.
     tls: Option<(Box<Tls>, Mono)>,
 }
 
 #[derive(Default)]
 struct LatestResults {
     rows: HashMap<Name, LatestResult>,
-    /// The targets that can't be probed as no name server says where they are, and since when.
+    /// The targets that can't be probed because no name server responds, and since when.
     unresolved: HashMap<Name, Mono>,
     /// The targets that are probed at cached addresses because lookups keep failing.
     stale: BTreeSet<Name>,
@@ -58,17 +61,21 @@ struct LatestResults {
     unchecked_log: LogLimit,
 }
 
+/// The destination of all results and events that the agent produces.
 pub struct Recorder {
     pub spool: Arc<Spool>,
     table: Mutex<LatestResults>,
 }
 
 impl LatestResults {
-    /// Logs the first of a run of results that say nothing about their target.
+    /// Logs that a target can't be checked, unless its previous result failed in the same way.
     fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
-        let Some(failure) = sample.failure.as_ref().filter(|_| sample.is_unknown()) else {
+        let Some(failure) = &sample.failure else {
             return;
         };
+        if !sample.is_unknown() {
+            return;
+        }
         let previous = self.rows.get(&sample.target).and_then(|row| row.failure.as_deref());
         if previous.is_some_and(|previous| previous.why == failure.why) {
             return;
@@ -85,7 +92,7 @@ impl Recorder {
         Recorder { spool, table: Mutex::default() }
     }
 
-    /// Records something that is no result.
+    /// Records an event other than a probe result.
     pub fn event(&self, at: Wall, body: &Body) {
         if let Body::Ended { target, .. } = body {
             let mut table = lock(&self.table);
@@ -99,44 +106,59 @@ impl Recorder {
     /// Records a result. `started` is the probe's start on the monotonic clock.
     pub fn result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
-        self.watch_clock(&mut table, sample.at, started);
+        self.record_clock_if_stepped(&mut table, sample.at, started);
         if sample.is_unresolved() && target.address.literal().is_none() {
             table.unresolved.entry(target.name.clone()).or_insert(started);
         } else if !table.unresolved.is_empty() {
             table.unresolved.remove(&target.name);
         }
         table.log_if_newly_unchecked(&sample, started);
+
+        // Omit TLS details that are unchanged and were recorded recently.
         let mut row = table.rows.get_mut(&target.name);
-        let known = row.as_ref().and_then(|latest| latest.tls.as_ref());
-        let is_known = |tls: &mut Box<Tls>| {
-            known.is_some_and(|(same, at)| same == tls && started.since(*at) < TLS_AGAIN)
-        };
-        sample.tls.take_if(is_known);
-        let (at, us) = (sample.at, sample.us);
+        if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_ref()) {
+            sample.tls.take_if(|tls| {
+                tls == recorded && started.since(*recorded_at) < TLS_REPEAT_INTERVAL
+            });
+        }
+
+        let at = sample.at;
         let body = Body::Result(sample);
         let seq = self.spool.push(at, &body);
         let Body::Result(sample) = body else {
             return;
         };
+
+        let previous_tls = row.as_mut().and_then(|previous| previous.tls.take());
         let fails = sample.failure.is_some();
-        let (since, notable, unsettled) = match row.as_deref() {
-            None => (at, seq, if fails { UNSETTLED } else { 0 }),
-            Some(latest) if latest.failure.is_some() != fails => (at, seq, UNSETTLED),
-            Some(LatestResult { since, unsettled: more @ 1.., .. }) => (*since, seq, more - 1),
-            Some(latest) => (latest.since, latest.notable, 0),
+        let mut latest = LatestResult {
+            target: Arc::clone(target),
+            at,
+            us: sample.us,
+            since: at,
+            notable: seq,
+            failure: sample.failure.map(Box::new),
+            unsettled: if fails { UNSETTLED_RESULTS } else { 0 },
+            tls: sample.tls.map(|tls| (tls, started)).or(previous_tls),
         };
-        let known = row.as_mut().and_then(|latest| latest.tls.take());
-        let tls = sample.tls.map(|tls| (tls, started)).or(known);
-        let (target, failure) = (Arc::clone(target), sample.failure.map(Box::new));
-        let latest = LatestResult { target, at, us, since, notable, failure, unsettled, tls };
-        match row {
-            Some(row) => *row = latest,
-            None => drop(table.rows.insert(latest.target.name.clone(), latest)),
+        let Some(previous) = row else {
+            table.rows.insert(target.name.clone(), latest);
+            return;
+        };
+        if previous.failure.is_some() != fails {
+            latest.unsettled = UNSETTLED_RESULTS;
+        } else {
+            latest.since = previous.since;
+            latest.unsettled = previous.unsettled.saturating_sub(1);
+            if previous.unsettled == 0 {
+                latest.notable = previous.notable;
+            }
         }
+        *previous = latest;
     }
 
-    /// Records the wall clock's offset, at start and whenever the clock was set.
-    fn watch_clock(&self, table: &mut LatestResults, wall: Wall, mono: Mono) {
+    /// Writes a clock record if none has been written yet, or if the wall clock has been stepped.
+    fn record_clock_if_stepped(&self, table: &mut LatestResults, wall: Wall, mono: Mono) {
         let offset = i128::from(wall.0) * 1000 - i128::from(mono.0);
         let step = i128::from(micros(CLOCK_STEP_MIN));
         if table.wall_offset.is_none_or(|known| (offset - known).abs() > step) {
@@ -147,14 +169,14 @@ impl Recorder {
         }
     }
 
-    /// The same for a new run, without a result.
+    /// Writes a clock record unconditionally, as is needed at the start of an epoch.
     pub fn clock(&self, wall: Wall, mono: Mono) {
         let mut table = lock(&self.table);
         table.wall_offset = None;
-        self.watch_clock(&mut table, wall, mono);
+        self.record_clock_if_stepped(&mut table, wall, mono);
     }
 
-    /// All targets with results, failing ones first.
+    /// Returns the names of all targets that have a result, failing ones first.
     pub fn targets(&self) -> Vec<Name> {
         let table = lock(&self.table);
         let rows = table.rows.iter();
@@ -163,14 +185,18 @@ impl Recorder {
         names.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
-    /// The latest record's number, the states of these targets, and the other targets with a notable
-    /// result since number `mark`: true if it is not decided yet.
-    pub fn states(&self, of: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
+    /// Takes a consistent snapshot of the table.
+    ///
+    /// Returns the last sequence number, the states of the targets in `names`, and all other
+    /// targets with a notable result after sequence number `mark`. Each of those is paired with
+    /// `true` if further results may still decide its state.
+    pub fn states(&self, names: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
         let table = lock(&self.table);
         let seq = self.spool.last();
-        let states = of.iter().filter_map(|name| table.rows.get(name)).map(now).collect();
-        let others = table.rows.iter();
-        let others = others.filter(|(name, row)| row.notable > mark && !of.contains(name));
+        let states =
+            names.iter().filter_map(|name| table.rows.get(name)).map(target_state).collect();
+        let others =
+            table.rows.iter().filter(|(name, row)| row.notable > mark && !names.contains(name));
         let mut others: Vec<_> =
             others.map(|(name, row)| (name.clone(), row.unsettled > 0)).collect();
         others.sort_unstable();
@@ -200,26 +226,27 @@ impl Recorder {
     /// Returns the number of targets whose names don't resolve. Brief failures are not counted.
     pub fn unresolved(&self, now: Mono) -> u64 {
         let table = lock(&self.table);
-        let lasts = table.unresolved.values().any(|since| now.since(*since) >= UNRESOLVED_AFTER);
-        let without_address = if lasts { table.unresolved.len() } else { 0 };
+        let is_persistent =
+            table.unresolved.values().any(|since| now.since(*since) >= UNRESOLVED_AFTER);
+        let without_address = if is_persistent { table.unresolved.len() } else { 0 };
         (without_address + table.stale.len()) as u64
     }
 
-    /// Whether a target with this address is probed.
+    /// Returns whether any target that has been probed has this address.
     pub fn probes(&self, address: &HostPort) -> bool {
         let table = lock(&self.table);
         table.rows.values().any(|latest| latest.target.address == *address)
     }
 }
 
-/// How long this host was up at the time `at`.
+/// Returns this host's boot ID and its uptime at the time `at`.
 pub fn up(at: Mono) -> Up {
     let since = millis(clock::mono().since(at));
     let up_ms = files::up_ms().map_or(at.0 / 1000, |now| now.saturating_sub(since));
     Up { boot: files::boot_id(), up_ms }
 }
 
-fn now(latest: &LatestResult) -> TargetNow {
+fn target_state(latest: &LatestResult) -> TargetNow {
     let failure = latest.failure.as_ref();
     TargetNow {
         target: latest.target.name.clone(),

@@ -1,5 +1,5 @@
-//! An agent without threads and sockets: the real schedule, recorder, spool, managers
-//! and sessions, taken a step at a time by whoever simulates a fleet.
+//! A simulated agent without threads or sockets. It uses the real schedule, recorder, spool,
+//! manager list and sessions, which the fleet simulation advances one step at a time.
 
 use std::path::Path;
 use std::sync::Arc;

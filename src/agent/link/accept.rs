@@ -1,4 +1,4 @@
-//! Attends to a manager that has connected. One thread reads its messages, a second one sends.
+//! Accepts connections from managers and runs sessions, with one thread to read and one to send.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -17,48 +17,54 @@ use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-/// A manager acknowledges records sooner than this, if they reach it.
+/// Records that are still unacknowledged after this long have probably not reached the manager.
 const UNDELIVERED_AFTER: Duration = Duration::from_secs(20);
 
-/// Serves a manager that has connected, until its session ends. Logs the beginning and the end.
+/// Authenticates an incoming connection and runs its session to the end.
 pub fn serve(
     agent: &Arc<Agent>,
-    door: &Arc<ConnectionLimiter>,
+    limiter: &Arc<ConnectionLimiter>,
     stream: TcpStream,
     peer: SocketAddr,
 ) {
     let stream = Arc::new(stream);
-    let Some(pass) = door.admit(&stream, peer) else {
+    let Some(permit) = limiter.admit(&stream, peer) else {
         return;
     };
-    let pick = |open: &Open| handshake::pick(agent.keys.as_deref(), open);
-    let admit = |hello: &Hello, key: Option<&Key>, _: &_| admit(agent, hello, key, Some(peer.ip()));
-    match channel::answer(stream, &agent.me(), pick, admit) {
+    let handshake = channel::answer(
+        stream,
+        &agent.me(),
+        |open: &Open| handshake::pick(agent.keys.as_deref(), open),
+        |hello: &Hello, key: Option<&Key>, _: &_| admit(agent, hello, key, Some(peer.ip())),
+    );
+    match handshake {
         Ok((channel, session)) => {
-            pass.proved(channel.key.is_some());
-            drop(pass);
+            permit.proved(channel.key.is_some());
+            drop(permit);
             attend(session, channel, &format!("from {peer}"));
         }
         Err(NoChannel::Left) => {}
-        Err(NoChannel::Failed(error)) => pass.failed(&error),
+        Err(NoChannel::Failed(error)) => permit.failed(&error),
         Err(NoChannel::Refused(error)) => {
             log::line(format_args!("connection from {peer}: {error}"));
         }
     }
 }
 
-/// Runs a session until it ends. Returns whether the manager began to work, and did not refuse the
-/// agent. `whence` is the manager's address for the log.
-pub fn attend(session: Arc<Session>, channel: Channel, whence: &str) -> bool {
+/// Runs a session until it ends, and logs its start and end. `origin` describes the manager's
+/// address.
+///
+/// Returns whether the manager resumed the transfer of records, as opposed to refusing the agent.
+pub fn attend(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
     let name = &channel.peer.name;
     let agent = Arc::clone(&session.agent);
-    agent.say(format_args!("manager {name} connected {whence}"));
-    let ended = run(&session, channel.reader, channel.writer);
-    let ended = ended.unwrap_or_else(|error| error.to_string());
+    agent.say(format_args!("manager {name} connected {origin}"));
+    let reason =
+        run(&session, channel.reader, channel.writer).unwrap_or_else(|error| error.to_string());
     let has_resumed = lock(&session.shared).resumed;
     let is_undelivered = has_delivered_nothing(&session);
     drop(session);
-    agent.say(format_args!("manager {name} {whence}: {ended}"));
+    agent.say(format_args!("manager {name} {origin}: {reason}"));
     if is_undelivered {
         log::line(format_args!(
             "manager {name} acknowledged none of the results sent to it; if this repeats, check \
@@ -75,7 +81,7 @@ fn has_delivered_nothing(session: &Session) -> bool {
     !flow.has_delivered() && waited.is_some_and(|waited| waited >= UNDELIVERED_AFTER)
 }
 
-/// Reads until the session ends; the text says why.
+/// Spawns the sending thread, and reads on this one. Returns the reason that the session ended.
 fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter) -> Result<String> {
     let closer = writer.stream.try_clone().context(|| "set up the connection".to_string())?;
     let sending = Arc::clone(session);
@@ -88,17 +94,17 @@ fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter)
     Ok(ended)
 }
 
-/// Sends until the session ends, then closes the connection.
+/// Sends messages until the session ends, then closes the connection.
 fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
     let mut sender = Sender::new(Arc::clone(session));
     while !session.over() {
-        let heard = session.agent.bell.heard();
+        let generation = session.agent.bell.heard();
         let mut out = Vec::new();
         sender.fill(&mut out);
         if out.is_empty() {
-            session.agent.bell.wait(heard, sender.wake_at());
+            session.agent.bell.wait(generation, sender.wake_at());
         } else if let Err(error) = writer.write(&out) {
-            // If the session was ended from here, the reason was logged.
+            // If we ended the session ourselves, the reason is logged elsewhere.
             if !session.over() {
                 log::line(format_args!("send to manager {}: {error}", session.manager.name));
             }

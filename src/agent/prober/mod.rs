@@ -164,7 +164,7 @@ impl Prober {
         for (job, sample) in network.forget(|index| schedule.is_new(*index)) {
             self.recorder.result(&job.target, sample, job.started);
         }
-        self.record(&mut pool);
+        self.record_events(&mut pool);
         self.wake.notify_all();
     }
 
@@ -223,7 +223,7 @@ impl Prober {
                 continue;
             }
             let job = pool.schedule.take(now.after(EARLY_MAX), skip_reason);
-            self.record(&mut pool);
+            self.record_events(&mut pool);
             if let Some(mut job) = job {
                 job.started = now;
                 self.hand_over(pool, now);
@@ -283,7 +283,7 @@ impl Prober {
         if pool.schedule.wanted(job) {
             pool.schedule.missed(job, now);
         }
-        self.record(&mut pool);
+        self.record_events(&mut pool);
         pool.log_error(format!("{text}: not probed"), now);
     }
 
@@ -301,7 +301,7 @@ impl Prober {
             self.record_or_defer(&mut pool, job, sample, now);
             self.update_staleness(&pool, &job.target);
         }
-        self.record(&mut pool);
+        self.record_events(&mut pool);
         self.save_pending(pool);
     }
 
@@ -319,7 +319,7 @@ impl Prober {
     }
 
     /// Records the schedule's pending events, such as added or removed targets and skipped probes.
-    fn record(&self, pool: &mut PoolState) {
+    fn record_events(&self, pool: &mut PoolState) {
         for event in pool.schedule.events() {
             if let Body::Skip { count, .. } = event {
                 pool.skipped += count;

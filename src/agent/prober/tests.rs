@@ -1,4 +1,4 @@
-//! Waking a worker that sleeps until a later probe.
+//! Tests that a worker sleeping until a later probe is woken for an earlier one.
 
 use std::io;
 use std::path::Path;
@@ -23,7 +23,7 @@ impl Prober {
     pub fn take(&self) -> Option<Job> {
         let mut pool = lock(&self.pool);
         let job = pool.schedule.take(clock::mono(), SkipReason::Workers);
-        self.record(&mut pool);
+        self.record_events(&mut pool);
         job
     }
 }
