@@ -89,8 +89,8 @@ pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> 
         }
     }
     for spots in groups.into_values() {
-        let due = |spot: &&BlindSpot<'_>| spot.due.max(spot.since.after(observer.group_wait));
-        let first_due = spots.iter().map(due).min().unwrap_or(Wall::LAST);
+        let due = spots.iter().map(|spot| spot.due.max(spot.since.after(observer.group_wait)));
+        let first_due = due.min().unwrap_or(Wall::LAST);
         if first_due <= observer.now {
             let incident = Incident::open(&spots, observer.now);
             review.agents.entry(incident.agent.clone()).or_default().opened.push(incident);
@@ -108,7 +108,7 @@ pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> 
     review
 }
 
-/// Returns whether there were any.
+/// Removes the targets that the receiver no longer covers. Returns whether there were any.
 fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> bool {
     let mut has_dropped = false;
     for incident in incidents.iter_mut() {
@@ -133,13 +133,12 @@ fn unreported<'s, 'a>(
 }
 
 impl Incident {
-    /// Opens an incident for blind spots that share their agent and reason. There must be one.
+    /// Opens an incident for blind spots that share their agent and reason. `spots` must not be empty.
     fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
         let first = spots[0];
         // A new target without a result yet may be perfectly fine.
-        let is_certain =
-            |spot: &&&BlindSpot<'_>| spot.cause != Blindness::NoResults || spot.due <= now;
-        let spots = spots.iter().filter(is_certain);
+        let spots =
+            spots.iter().filter(|spot| spot.cause != Blindness::NoResults || spot.due <= now);
         Incident {
             agent: first.agent.clone(),
             cause: first.cause,
@@ -158,7 +157,7 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns when its last unmuted target got a state again, or `None` if it is still open.
+    /// Returns when the last unmuted target got a state again, or `None` if it is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -199,7 +198,8 @@ impl AgentReview {
             return Some(Condition::Fine.since(ended_at.unwrap_or(observer.now)));
         };
         let mut targets = self.open().flat_map(|incident| &incident.targets);
-        let is_audible = self.has_news() || targets.any(|of| (observer.sight)(of) != Sight::Muted);
+        let is_audible =
+            self.has_news() || targets.any(|target| (observer.sight)(target) != Sight::Muted);
         is_audible.then_some(Condition::Trouble.since(since))
     }
 
@@ -218,7 +218,9 @@ impl AgentReview {
         for (incident, at) in &self.ended {
             let lasted = latency_text(micros(at.since(incident.since)));
             let targets = incident.names(observer, |sight| sight != Sight::Muted);
-            parts.extend(targets.map(|of| format!("monitoring of {of} resumed after {lasted}")));
+            parts.extend(
+                targets.map(|names| format!("monitoring of {names} resumed after {lasted}")),
+            );
         }
         parts
             .extend(self.ongoing.iter().filter_map(|old| describe_open(old, "still cannot check")));

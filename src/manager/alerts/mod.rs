@@ -1,7 +1,7 @@
-//! Who is notified of what: the receivers of a running manager, and a rehearsal of them with results of the past.
+//! Alerting: decides what each receiver is sent, both live and in a rehearsal over past results.
 //!
 //! ```text
-//! the board ─► what differs from the last message (receiver) ─► saved, then delivered (running)
+//! board ─► difference from the last message (receiver) ─► save, then deliver (dispatcher)
 //! ```
 
 mod coverage;

@@ -1,9 +1,7 @@
-//! The receivers of a running manager. Each compares the board with what it was notified of. The
-//! difference becomes a message. A thread delivers it, and a file keeps it.
+//! Runs the alert receivers of a live manager, each with a delivery thread and a state file.
 //!
-//! Always: a message is on disk before it is first sent, so that a restart may repeat it but never
-//! loses it. No lock is held while a message is sent or a file written, so a slow receiver or disk
-//! holds up nobody.
+//! A message is saved before it is first sent, so a restart may repeat it but never loses it. No
+//! shared lock is held while sending or saving, so a slow receiver or disk delays nothing else.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,8 +22,8 @@ use crate::sys::files;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
-/// Longest pause of a thread that has nothing to deliver.
-const REST: Duration = Duration::from_secs(60);
+/// Maximum time that an idle delivery thread waits before it checks for work.
+const IDLE_WAIT_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
@@ -35,21 +33,22 @@ struct Running {
     path: PathBuf,
     receiver: Mutex<Receiver>,
     bell: Notifier,
-    /// Locked while the file is written or removed.
+    /// Whether the receiver was removed. The lock is held while the state file is written.
     stopped: Mutex<bool>,
 }
 
 impl Receivers {
-    /// Follows a new fleet file. Receivers that stay keep what they know. Returns lines for the log.
+    /// Starts, updates and stops receivers to match `fleet`. Those that remain keep their state.
+    /// Returns the messages to log.
     pub fn set_rules(&self, manager: &Arc<Shared>, fleet: &Fleet) -> Result<Vec<String>> {
         let known = self.running();
-        let has = |name: &str| fleet.alerts.iter().any(|rule| rule.name.as_str() == name);
-        for (name, gone) in known.iter().filter(|(name, _)| !has(name.as_str())) {
+        let is_configured = |name: &str| fleet.alerts.iter().any(|rule| rule.name.as_str() == name);
+        for (name, gone) in known.iter().filter(|(name, _)| !is_configured(name.as_str())) {
             lock(&self.0).remove(name);
             *lock(&gone.stopped) = true;
             gone.bell.ring();
         }
-        let notices = manager.forget_removed("alert", has)?;
+        let notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
             let part = fleet.part(&rule.targets);
             if let Some(running) = known.get(&rule.name) {
@@ -63,7 +62,7 @@ impl Receivers {
         Ok(notices)
     }
 
-    /// Lock it for a moment only.
+    /// Returns a copy of the map, so that its lock is held only briefly.
     fn running(&self) -> BTreeMap<Name, Arc<Running>> {
         lock(&self.0).clone()
     }
@@ -72,13 +71,13 @@ impl Receivers {
         self.running().values().map(|running| lock(&running.receiver).clone()).collect()
     }
 
-    /// What [`Receiver::fact`] says of each.
+    /// Returns the delivery status of each receiver, as [`Receiver::fact`] reports it.
     pub fn facts(&self) -> BTreeMap<Name, (Option<Fact>, String)> {
         let all = self.running().into_iter();
         all.map(|(name, running)| (name, lock(&running.receiver).fact())).collect()
     }
 
-    /// Moves all times by as much as the manager's clock was set.
+    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&self, by_ms: i64) {
         for running in self.running().values() {
             lock(&running.receiver).move_times(by_ms);
@@ -86,14 +85,13 @@ impl Receivers {
         }
     }
 
-    /// Has every receiver look at the current state. Returns when to do so again, even if nothing
-    /// happens.
+    /// Compares every receiver with the current state. Returns when this must be called again even
+    /// if nothing changes.
     pub fn observe(&self, manager: &Name, look: &Look<'_>) -> Option<Wall> {
         let all = self.running();
         let next_at = all.values().filter_map(|running| {
             let mut receiver = lock(&running.receiver);
-            let fresh_id = || format!("{:016x}", clock::random());
-            receiver.observe(look, manager, look.now, fresh_id);
+            receiver.observe(look, manager, look.now, || format!("{:016x}", clock::random()));
             if receiver.next_at(look.now).is_some_and(|at| at <= look.now) {
                 running.bell.ring();
             }
@@ -110,26 +108,27 @@ impl Running {
         let kept = files::load_surely(&path, "a receiver's state")?.unwrap_or_default();
         let receiver = Mutex::new(Receiver::new(rule, part, kept));
         let running = Arc::new(Running { path, receiver, ..Running::default() });
-        let (started, manager) = (Arc::clone(&running), Arc::clone(manager));
+        let started = Arc::clone(&running);
+        let manager = Arc::clone(manager);
         threads::start(&format!("alert-{name}"), STACK_BYTES, move || started.run(&manager))?;
         Ok(running)
     }
 
-    /// The thread of a receiver. It ends when the fleet file does not have it any more.
+    /// Runs the delivery thread until the receiver is removed from the fleet file.
     fn run(&self, manager: &Shared) {
         let send = |rule: &AlertRule, message: &Notification| {
             deliver(&manager.resolver, rule, message, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
-            let heard = self.bell.heard();
+            let generation = self.bell.heard();
             if let Some(until) = self.turn(manager, send) {
-                self.bell.wait(heard, until);
+                self.bell.wait(generation, until);
             }
         }
     }
 
-    /// Writes the file if it has changed, or else sends the message that is due. If there is nothing
-    /// to do, returns when to look again.
+    /// Saves the state if it has changed, or else sends the message that is due. If there is nothing
+    /// to do, returns when to check again.
     fn turn(
         &self,
         manager: &Shared,
@@ -139,21 +138,24 @@ impl Running {
         let mut receiver = lock(&self.receiver);
         if let Some(kept) = receiver.to_save(now) {
             drop(receiver);
-            // First the board's file: a restart that has forgotten a past outage would give its number to
-            // another, and notify the receiver of this one again.
+            // Save the board first. If a restart forgot a past outage, its number would be reused
+            // and the receiver would be notified of the outage again.
             manager.save_announced();
             self.save(manager, &kept);
             return None;
         }
-        let (rule, next_at) = (receiver.rule.clone(), receiver.next_at(now));
+        let rule = receiver.rule.clone();
+        let next_at = receiver.next_at(now);
         let Some(message) = receiver.due(now) else {
-            let rest = next_at.map_or(REST, |at| at.since(now).min(REST));
-            return Some(clock::mono().after(rest));
+            let wait = next_at.map_or(IDLE_WAIT_MAX, |at| at.since(now).min(IDLE_WAIT_MAX));
+            return Some(clock::mono().after(wait));
         };
         drop(receiver);
         let result = send(&rule, &message);
         let notice = lock(&self.receiver).tried(result, manager.now());
-        notice.into_iter().for_each(|notice| manager.notice(notice));
+        if let Some(notice) = notice {
+            manager.notice(notice);
+        }
         None
     }
 
@@ -162,12 +164,14 @@ impl Running {
         if *stopped {
             return;
         }
-        let kept = files::keep_surely(&self.path, kept);
-        if kept != Ok(true) {
+        let saved = files::keep_surely(&self.path, kept);
+        if saved != Ok(true) {
             lock(&self.receiver).not_saved(manager.now());
             manager.not_stored();
         }
-        kept.err().into_iter().for_each(|error| manager.failed(error.to_string()));
+        if let Err(error) = saved {
+            manager.failed(error.to_string());
+        }
     }
 }
 

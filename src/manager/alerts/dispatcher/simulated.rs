@@ -25,7 +25,7 @@ impl Receivers {
                 }
             }
         });
-        turns.min().unwrap_or(clock::mono().after(REST))
+        turns.min().unwrap_or(clock::mono().after(IDLE_WAIT_MAX))
     }
 }
 
@@ -79,7 +79,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     files::keep_surely(&manager.data().join("alerts/chat.json"), &kept).unwrap();
     let refused =
-        ["alert chat reaches nobody: gone: it refuses everything for good, and needs another URL"];
+        ["alert chat reaches nobody: gone: all messages are rejected; configure a new URL"];
     for (url, expected) in [
         ("http://127.0.0.1:9/gone", &refused[..]),
         // The manager starts again.

@@ -1,11 +1,15 @@
-//! One receiver of alerts: what it was notified of, and the message in flight.
+//! The state machine of one alert receiver. This module is pure.
 //!
-//! Pure. A message is the difference between the current state and what the receiver was notified
-//! of last. While one is in flight, no other is made. If it can't be delivered for too long, a new
-//! message with the state of then takes its place. As the old one may have arrived all the same, the
-//! new one repeats what is still true, and reports the end of what is over. Outages that came and
-//! went unnoticed are listed in the next message.
-//! Always: whatever was not delivered is kept until it is.
+//! Alerts are level-triggered. Instead of queueing events, a receiver remembers what it was last
+//! sent, and each message is the difference between that and the current state. A restart or a long
+//! delivery failure therefore produces neither duplicates nor a flood of stale messages.
+//!
+//! At most one message is in flight. If it cannot be delivered for several minutes, it is replaced
+//! by one with the current state. The old message may have arrived despite the error, so the new one
+//! repeats the problems that persist and reports the end of those that don't.
+//!
+//! A difference of states would miss an outage that began and ended between two messages. The board
+//! numbers such outages, and each message lists those that the receiver has not been sent yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,55 +26,58 @@ use crate::model::config::{Edits, Part};
 use crate::model::{Name, Wall};
 use crate::net::http::{Failed, Retry};
 
-const TRIED_FOR: Duration = Duration::from_secs(300);
-/// Shortest and longest pause between tries. It is as long as they have failed so far.
+/// How long an undelivered message is retried before it is replaced.
+const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
+/// Bounds of the retry backoff. Within them, the delay equals the time since the first failure.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(300);
-/// After a message of so many changes, the next one waits for the rest of them.
+/// A message with this many events indicates a large incident. The next message then waits for
+/// [`BURST_WAIT`], so that it collects the remaining events.
 const BURST_MIN: usize = 10;
-const GATHERED_FOR: Duration = Duration::from_secs(80);
-const SAVE_AGAIN: Duration = Duration::from_secs(5);
-/// Of so many targets it is kept what a receiver heard last.
+const BURST_WAIT: Duration = Duration::from_secs(80);
+const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
+/// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
 
-/// What a receiver was notified of, and when.
+/// A condition that was reported to a receiver, and the time of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Notified {
     pub condition: Condition,
     pub since: Wall,
     pub at: Wall,
-    /// Set if a message said that it is so, or that it is better, and may not have arrived.
+    /// Set if a message that reported this condition, or an improvement, may have been lost.
     unsure: bool,
 }
 
+/// The part of a receiver's state that is saved to disk.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ReceiverState {
-    /// The problems that it was notified of.
+    /// The problems that have been reported to the receiver.
     pub notified: BTreeMap<Subject, Notified>,
     pub in_flight: Option<Notification>,
-    /// Up to which number it was notified of outages that are over, and up to which it will be when
-    /// the message in flight has arrived.
+    /// The number of the last past outage that has been reported.
     pub ended_notified: Option<u64>,
+    /// The value of `ended_notified` once the message in flight is delivered.
     pub ended_in_flight: Option<u64>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
-    /// Until when the service wants no other message.
+    /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// Targets are called as they were then.
+    /// The time of the fleet edit whose target names this state uses.
     pub named_at: Option<Wall>,
-    /// What the latest messages that arrived said of targets, oldest first.
+    /// The last delivered condition of recently reported targets, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
-    /// The unchecked targets that it knows of, and those that it will know of when the message in
-    /// flight has arrived.
+    /// The unchecked targets that have been reported.
     pub(crate) incidents: Option<Vec<Incident>>,
+    /// The value of `incidents` once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false);
 
 impl Notified {
-    fn of(Fact { condition, since }: Fact, at: Wall) -> Notified {
+    fn new(Fact { condition, since }: Fact, at: Wall) -> Notified {
         Notified { condition, since, at, unsure: false }
     }
 
@@ -78,7 +85,7 @@ impl Notified {
         self.condition.since(self.since)
     }
 
-    /// Whether it was notified that the problem is over. That is kept only where it is repeated.
+    /// Returns whether this is a recovery. Those are kept only for services that need them repeated.
     fn is_over(&self) -> bool {
         matches!(self.condition, Condition::Fine | Condition::Gone)
     }
@@ -89,21 +96,21 @@ object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flig
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
     pub rule: AlertRule,
-    /// What its `targets` mean in the fleet.
+    /// The targets and agents that the rule's `targets` patterns select.
     part: Part,
     pub kept: ReceiverState,
-    /// Since when changes wait for others, to share a message.
+    /// When the current `group_wait` period began.
     waiting_since: Option<Wall>,
-    /// Until when they wait.
+    /// When the current `group_wait` period ends.
     due_at: Wall,
-    /// When the last message of many changes was made.
+    /// When the last message with at least [`BURST_MIN`] events was created.
     burst_at: Wall,
-    /// When to try the message in flight next; never, while it is being tried.
+    /// The time of the next delivery attempt. It is infinitely late while an attempt is running.
     try_at: Wall,
-    /// It refuses for good, until its URL is another one.
+    /// The service rejects all messages, so none is sent until the URL changes.
     is_gone: bool,
     save_at: Option<Wall>,
-    /// When a target that can't be checked will be worth a message.
+    /// When the next target that can't be checked is due to be reported.
     incident_at: Option<Wall>,
 }
 
@@ -113,27 +120,37 @@ impl Receiver {
         Receiver { rule, part, kept, try_at, ..Receiver::default() }
     }
 
-    /// Follows the fleet file. Another service has not asked for any pause, nor refused anything. A file may have
-    /// another URL by now.
+    /// Applies a changed rule. If the destination may have changed, any backoff or permanent
+    /// rejection by the old one is forgotten. A webhook file may hold a new URL at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Part) {
         let may_be_other = self.rule.way != rule.way || matches!(rule.way, Way::WebhookFile { .. });
         let has_waited = self.kept.not_before.is_some() || self.is_gone;
         if may_be_other && has_waited {
-            (self.kept.not_before, self.is_gone, self.try_at) = (None, false, Wall(0));
+            self.kept.not_before = None;
+            self.is_gone = false;
+            self.try_at = Wall(0);
         }
-        (self.rule, self.part) = (rule.clone(), part);
+        self.rule = rule.clone();
+        self.part = part;
     }
 
-    /// Whether it takes messages, and why not. If it may take them again, that is not known.
+    /// Returns the receiver's own condition and its last delivery error. The condition is `None`
+    /// while a failure may still be temporary.
     pub fn fact(&self) -> (Option<Fact>, String) {
-        let works = Condition::Fine.since(self.kept.delivered_at.unwrap_or_default());
-        self.kept.failing.clone().map_or((Some(works), String::new()), |(since, why)| {
-            (self.is_gone.then_some(Condition::Trouble.since(since)), why)
-        })
+        match &self.kept.failing {
+            None => {
+                let since = self.kept.delivered_at.unwrap_or_default();
+                (Some(Condition::Fine.since(since)), String::new())
+            }
+            Some((since, error)) if self.is_gone => {
+                (Some(Condition::Trouble.since(*since)), error.clone())
+            }
+            Some((_, error)) => (None, error.clone()),
+        }
     }
 
-    /// Compares the current state with what it was notified of. Makes a message of what differs, and of outages that
-    /// came and went, once these have waited `group_wait` for others.
+    /// Compares the current state with what the receiver was last sent. Once `group_wait` has
+    /// passed, the differences and any unreported past outages become the message in flight.
     pub fn observe(
         &mut self,
         facts: &impl Facts,
@@ -164,7 +181,7 @@ impl Receiver {
             differences.push(change);
         }
         self.keep_review(incidents, &review, now);
-        if self.still_gathers(&differences, &ended, now) {
+        if self.continue_grouping(&differences, &ended, now) {
             return;
         }
         self.waiting_since = None;
@@ -173,15 +190,22 @@ impl Receiver {
         if !events.is_empty() {
             self.kept.ended_in_flight = last_ended;
             self.kept.incidents_in_flight = self.incidents_after(&events, &review);
-            let (id, alert, manager) = (fresh_id(), self.rule.name.clone(), manager.clone());
-            self.begin(Notification { id, at: now, alert, manager, test: false, events });
+            self.begin(Notification {
+                id: fresh_id(),
+                at: now,
+                alert: self.rule.name.clone(),
+                manager: manager.clone(),
+                test: false,
+                events,
+            });
         } else if self.kept.ended_notified != last_ended {
-            // No outage up to this number has to be listed.
-            (self.kept.ended_notified, self.save_at) = (last_ended, Some(now));
+            // None of the outages up to this number needs to be reported.
+            self.kept.ended_notified = last_ended;
+            self.save_at = Some(now);
         }
     }
 
-    /// Returns the blind spots of its targets that no other message to it explains.
+    /// Returns the blind spots among the receiver's targets that no other message explains.
     fn blind_spots<'f>(&self, facts: &'f impl Facts, other_agents: &'f Name) -> Vec<BlindSpot<'f>> {
         if !self.wants(On::Agent) {
             return Vec::new();
@@ -264,75 +288,89 @@ impl Receiver {
         if message.events.len() >= BURST_MIN {
             self.burst_at = now;
         }
-        (self.try_at, self.save_at) = (now, Some(now));
-        // What changes until it has arrived waits from now on.
+        self.try_at = now;
+        self.save_at = Some(now);
+        // For changes that happen during the delivery, `group_wait` starts now.
         self.waiting_since = Some(now);
         self.kept.in_flight = Some(message);
     }
 
-    /// Forgets problems that are over, once their ends need not be repeated, and the manager's former name.
+    /// Forgets recoveries that no longer need repeating, and entries under a former manager name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
-        let is_other = |of: &Subject| matches!(of, Subject::Manager(name) if name != manager);
-        self.kept.notified.retain(|subject, it| {
-            (!it.is_over() || now.since(it.since) < repeated_for) && !is_other(subject)
+        self.kept.notified.retain(|subject, known| {
+            let is_expired = known.is_over() && now.since(known.since) >= repeated_for;
+            let is_former_name = matches!(subject, Subject::Manager(name) if name != manager);
+            !is_expired && !is_former_name
         });
     }
 
-    /// Has changes wait for others, to share a message. Returns whether they still do. Only that the manager is alive
-    /// is told at once.
-    fn still_gathers(&mut self, differences: &[Change], ended: &[AlertEvent], now: Wall) -> bool {
-        let is_other = |change: &Change| change.on != On::Alive;
-        let has_others = !ended.is_empty() || differences.iter().any(is_other);
+    /// Starts or continues the `group_wait` period, and returns whether it is still running.
+    /// Watchdog (`alive`) messages are never delayed.
+    fn continue_grouping(
+        &mut self,
+        differences: &[Change],
+        ended: &[AlertEvent],
+        now: Wall,
+    ) -> bool {
+        let has_others =
+            !ended.is_empty() || differences.iter().any(|change| change.on != On::Alive);
         if self.rule.on == [On::Alive] || !has_others {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        // Services with incidents sort changes by themselves.
-        let minds_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
-        let burst_ends = if minds_bursts { self.burst_at.after(GATHERED_FOR) } else { Wall(0) };
+        // Incident services group events themselves.
+        let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
+        let burst_ends = if groups_bursts { self.burst_at.after(BURST_WAIT) } else { Wall(0) };
         self.due_at = since.after(self.rule.group_wait).max(burst_ends);
         now < self.due_at
     }
 
-    /// Calls targets as they are called now. An incident ends under the name that it began with.
+    /// Updates the names of renamed targets. For an incident service, open problems keep their old
+    /// name, because an incident must be resolved under the name that opened it.
     fn rename(&mut self, edits: &Edits) {
-        let then = self.kept.named_at.replace(edits.latest).unwrap_or_default();
-        if then >= edits.latest {
+        let named_at = self.kept.named_at.replace(edits.latest).unwrap_or_default();
+        if named_at >= edits.latest {
             return;
         }
-        let called = |name: &Name| edits.names.now(name, then).clone();
+        let current_name = |name: &Name| edits.names.now(name, named_at).clone();
         for (target, _) in self.kept.latest.iter_mut().flatten() {
-            (*target, self.save_at) = (called(target), Some(Wall(0)));
+            *target = current_name(target);
+            self.save_at = Some(Wall(0));
         }
         for incident in self.kept.incidents.iter_mut().flatten() {
-            incident.targets = incident.targets.iter().map(called).collect();
+            incident.targets = incident.targets.iter().map(current_name).collect();
             self.save_at = Some(Wall(0));
         }
         if !self.rule.has_incidents() {
             let all = std::mem::take(&mut self.kept.notified).into_iter();
-            self.kept.notified = all.map(|(of, said)| (of.renamed(called), said)).collect();
+            self.kept.notified =
+                all.map(|(subject, known)| (subject.renamed(current_name), known)).collect();
         }
     }
 
-    /// Outages that are over, and came after those of which it was notified. Short ones count only if it knows of
-    /// them. A new receiver begins with the next one.
+    /// Returns the past outages that have not been reported yet.
+    ///
+    /// An outage shorter than `group_wait` is included only if its start was reported. A new
+    /// receiver skips all outages that ended before it was added.
     fn ended(&self, facts: &impl Facts) -> Vec<AlertEvent> {
         let mut ended = facts.ended(self.kept.ended_notified.unwrap_or(facts.last_ended()));
         ended.retain(|outage| {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
-            let is_it = |it: &Notified| {
-                let span = outage.was.since..outage.is.since;
-                it.condition == Condition::Down && span.contains(&it.since)
-            };
-            let is_known = self.kept.notified.get(&outage.subject).is_some_and(is_it);
+            let span = outage.was.since..outage.is.since;
+            let known = self.kept.notified.get(&outage.subject);
+            let is_known = known.is_some_and(|known| {
+                known.condition == Condition::Down && span.contains(&known.since)
+            });
             (is_long || is_known) && self.wants(On::Down) && self.concerns(&outage.subject)
         });
         ended
     }
 
-    /// The changes for a message, the most important first, then the outages that are over. Changes
-    /// that it does not ask for count as notified. `texts` words the changes that the board can't.
+    /// Returns the events for a message: the changes in order of severity, then the past outages.
+    ///
+    /// Changes that the receiver is not subscribed to are marked as reported. `texts` overrides the
+    /// board's description for some subjects.
     fn pick_events(
         &mut self,
         facts: &impl Facts,
@@ -341,16 +379,17 @@ impl Receiver {
         mut ended: Vec<AlertEvent>,
         now: Wall,
     ) -> Vec<AlertEvent> {
-        // Reminders come after what is new.
+        // New events come before reminders.
         differences.sort_by_key(|change| {
             (change.was.condition == change.is.condition, change.is.condition)
         });
         let closes = |change: &Change| self.rule.has_incidents() && change.is_well();
         let (mut wanted, others): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| self.wants(change.on) || closes(change));
-        // The next message has the others.
+        // The remaining changes go into the next message.
         wanted.truncate(self.rule.events_max());
-        let mut events: Vec<AlertEvent> = wanted.into_iter().map(|of| facts.event(of)).collect();
+        let mut events: Vec<AlertEvent> =
+            wanted.into_iter().map(|change| facts.event(change)).collect();
         let all = ended.clone();
         ended.retain(|outage| self.has_missed(outage, &all, &events));
         events.extend(ended);
@@ -359,92 +398,112 @@ impl Receiver {
                 event.text.clone_from(text);
             }
             event.agents.retain(|view| self.part.has_agent(&view.name));
-            let is_target = |name: &Name| name != event.subject.name() && facts.has_target(name);
-            event.text = self.part.cut(&event.text, is_target);
+            event.text = self
+                .part
+                .cut(&event.text, |name| name != event.subject.name() && facts.has_target(name));
         }
         for change in others {
-            self.set_notified(&change.subject, Notified::of(change.is, now));
+            self.set_notified(&change.subject, Notified::new(change.is, now));
         }
         events
     }
 
-    /// Whether an outage that is over has to be listed beside these events. `ended` are all of them.
+    /// Returns whether a past outage must be listed in addition to `events`. `ended` holds all the
+    /// unreported past outages.
     fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
-        let is_same = |event: &&AlertEvent| event.subject == outage.subject;
-        match events.iter().find(is_same) {
-            // That event may say itself that this outage is over.
-            Some(event) => {
-                event.was.condition != outage.was.condition || outage.began() < event.began()
-            }
-            // If it knows of the last one, it is notified of the end as of any other.
-            None => self.kept.notified.get(&outage.subject).is_none_or(|known| {
-                let last = ended.iter().rfind(is_same).unwrap_or(outage);
-                let is_known = known.condition == Condition::Down && !known.unsure;
-                !is_known || known.at < last.began()
-            }),
+        if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
+            // That event may already report the end of this very outage.
+            return event.was.condition != outage.was.condition || outage.began() < event.began();
+        }
+        let Some(known) = self.kept.notified.get(&outage.subject) else { return true };
+        // If the start of the last outage was reported, its end is reported as a normal recovery.
+        let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
+        let is_known = known.condition == Condition::Down && !known.unsure;
+        !is_known || known.at < last.began()
+    }
+
+    /// Returns the end of the running `group_wait` period, or `None` if there is none or a message
+    /// is in flight.
+    pub fn waits_until(&self) -> Option<Wall> {
+        if self.waiting_since.is_some() && self.kept.in_flight.is_none() {
+            Some(self.due_at)
+        } else {
+            None
         }
     }
 
-    /// Until when it waits for other changes; `None` while a message is in flight.
-    pub fn waits_until(&self) -> Option<Wall> {
-        self.waiting_since.filter(|_| self.kept.in_flight.is_none()).map(|_| self.due_at)
-    }
-
-    /// When it gets the next reminder, or hears of an unchecked target, if nothing changes.
+    /// Returns when the next reminder or report of an unchecked target is due, if nothing changes.
     pub fn reminds_at(&self) -> Option<Wall> {
         let oldest = self.kept.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
         reminder.into_iter().chain(self.incident_at).min()
     }
 
-    /// Moves all times by as much as the manager's clock was set.
+    /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&mut self, by_ms: i64) {
-        let known = self.kept.notified.values_mut();
-        let known = known.flat_map(|known| [&mut known.since, &mut known.at]);
-        let times = [&mut self.waiting_since, &mut self.save_at, &mut self.kept.not_before];
-        let own = [&mut self.try_at, &mut self.burst_at];
-        let incidents = [&mut self.kept.incidents, &mut self.kept.incidents_in_flight];
-        let incidents = incidents.into_iter().flatten().flatten();
-        let incidents = incidents.flat_map(|of| [&mut of.since, &mut of.notified_at]);
-        let all = known.chain(times.into_iter().flatten()).chain(own).chain(incidents);
-        all.for_each(|at| *at = at.moved(by_ms));
+        let mut times = vec![&mut self.try_at, &mut self.burst_at];
+        times.extend(&mut self.waiting_since);
+        times.extend(&mut self.save_at);
+        times.extend(&mut self.kept.not_before);
+        for known in self.kept.notified.values_mut() {
+            times.extend([&mut known.since, &mut known.at]);
+        }
+        for incidents in [&mut self.kept.incidents, &mut self.kept.incidents_in_flight] {
+            for incident in incidents.iter_mut().flatten() {
+                times.extend([&mut incident.since, &mut incident.notified_at]);
+            }
+        }
+        for time in times {
+            *time = time.moved(by_ms);
+        }
         self.save_at.get_or_insert(Wall(0));
     }
 
-    /// What has to be written to disk now, before the message is delivered.
+    /// Returns the state if it must be saved now, and clears the pending save. The caller must write
+    /// it before delivering a message.
     pub fn to_save(&mut self, now: Wall) -> Option<ReceiverState> {
         self.save_at.take_if(|at| *at <= now).map(|_| self.kept.clone())
     }
 
-    /// The write has failed. Messages are sent all the same: better twice than never. But a manager that
-    /// can't write does not say that it is alive.
+    /// Schedules another save after a failed one.
+    ///
+    /// Messages are still sent, because a duplicate is better than a lost alert. A watchdog message
+    /// is dropped, though, because a manager that cannot write is not healthy.
     pub fn not_saved(&mut self, now: Wall) {
-        self.save_at.get_or_insert(now.after(SAVE_AGAIN));
+        self.save_at.get_or_insert(now.after(SAVE_RETRY_DELAY));
         self.kept.in_flight.take_if(|message| message.events.iter().all(|e| e.on == On::Alive));
     }
 
-    /// When there is something to save or to send, if nothing else happens.
+    /// Returns when the next save or delivery attempt is due.
     pub fn next_at(&self, now: Wall) -> Option<Wall> {
-        let try_at = self.kept.in_flight.as_ref().map(|_| self.try_at);
-        try_at.filter(|_| !self.is_outdated(now)).into_iter().chain(self.save_at).min()
+        if self.kept.in_flight.is_none() || self.is_outdated(now) {
+            return self.save_at;
+        }
+        Some(self.save_at.map_or(self.try_at, |save_at| save_at.min(self.try_at)))
     }
 
+    /// Starts a delivery attempt and returns its message, if one is due. The caller must report the
+    /// result with [`Receiver::tried`].
     pub fn due(&mut self, now: Wall) -> Option<Notification> {
-        let is_due = self.try_at <= now && !self.is_outdated(now);
-        let message = self.kept.in_flight.clone().filter(|_| is_due)?;
+        if self.try_at > now || self.is_outdated(now) {
+            return None;
+        }
+        let message = self.kept.in_flight.clone()?;
         self.try_at = Wall(u64::MAX);
         Some(message)
     }
 
-    /// Takes the result of a try. Returns a line for the log, if there is something new to say.
+    /// Records the result of a delivery attempt. Returns a line to log if the delivery status changed.
     pub fn tried(&mut self, result: Result<(), Failed>, now: Wall) -> Option<String> {
         self.save_at = Some(now);
-        let (name, failing) = (self.rule.name.clone(), self.kept.failing.take());
+        let name = self.rule.name.clone();
+        let failing = self.kept.failing.take();
         self.kept.not_before = None;
         let Err(Failed { error, next }) = result else {
-            (self.kept.delivered, self.kept.delivered_at) = (self.kept.delivered + 1, Some(now));
-            self.note_latest(now);
-            self.arrived();
+            self.kept.delivered += 1;
+            self.kept.delivered_at = Some(now);
+            self.record_latest(now);
+            self.mark_delivered();
             let lasted = failing.map(|(since, _)| age_text(now.since(since)));
             return lasted.map(|lasted| format!("alert {name}: delivered after {lasted}"));
         };
@@ -452,103 +511,112 @@ impl Receiver {
         let text = match next {
             Retry::Again(pause) => {
                 self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
-                self.kept.not_before = Some(self.try_at).filter(|_| !pause.is_zero());
+                if !pause.is_zero() {
+                    self.kept.not_before = Some(self.try_at);
+                }
                 error.to_string()
             }
-            // Nobody was notified, but the same message would not change that.
+            // The message was rejected, but a retry would be too, so treat it as handled.
             Retry::Less | Retry::SomethingElse => {
-                self.arrived();
-                format!("{error}: it refuses this message for good")
+                self.mark_delivered();
+                format!("{error}: the message was rejected permanently")
             }
-            // The message stays in flight, but `due` has set its next try to never.
+            // The message stays in flight, but `due` has set its next attempt to never.
             Retry::Nothing => {
                 self.is_gone = true;
-                format!("{error}: it refuses everything for good, and needs another URL")
+                format!("{error}: all messages are rejected; configure a new URL")
             }
         };
         let is_news = failing.is_none() || !matches!(next, Retry::Again(_));
-        let told = is_news.then(|| format!("alert {name}: {text}"));
+        let log_line = is_news.then(|| format!("alert {name}: {text}"));
         self.kept.failing = Some((since, text));
-        told
+        log_line
     }
 
-    fn note_latest(&mut self, now: Wall) {
+    fn record_latest(&mut self, now: Wall) {
         let latest = self.kept.latest.get_or_insert_default();
-        // The present comes first in a message, and counts.
+        // A message lists the current state first, so iterate in reverse to let it win.
         for event in self.kept.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
-                latest.push((target.clone(), Notified::of(event.is, now)));
+                latest.push((target.clone(), Notified::new(event.is, now)));
                 latest.drain(..latest.len().saturating_sub(LATEST_MAX));
             }
         }
     }
 
-    /// What it heard of a target last; `None` if that is not kept.
+    /// Returns the last condition that was reported for `target`, if it is still remembered.
     pub fn latest_of(&self, target: &Name) -> Option<&Notified> {
         let latest = self.kept.latest.iter().flatten().rfind(|(known, _)| known == target);
-        latest.map(|(_, said)| said).or(self.kept.notified.get(&Subject::Target(target.clone())))
+        latest
+            .map(|(_, reported)| reported)
+            .or(self.kept.notified.get(&Subject::Target(target.clone())))
     }
 
-    fn arrived(&mut self) {
+    /// Clears the message in flight and records its contents as reported.
+    fn mark_delivered(&mut self) {
         let Some(message) = self.kept.in_flight.take() else {
             return;
         };
         self.kept.ended_notified = self.kept.ended_in_flight;
         self.kept.incidents = self.kept.incidents_in_flight.take();
-        self.said(&message).iter().for_each(|(subject, said)| self.set_notified(subject, *said));
+        for (subject, reported) in self.reported(&message) {
+            self.set_notified(&subject, reported);
+        }
     }
 
-    /// Whether to give up the message in flight, as it may no longer be true.
+    /// Returns whether the message in flight is too old to be retried.
     fn is_outdated(&self, now: Wall) -> bool {
         let age_ms = self.kept.in_flight.as_ref().map_or(0, |message| message.at.0.abs_diff(now.0));
-        self.try_at <= now && Duration::from_millis(age_ms) >= TRIED_FOR
+        self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Gives up the message in flight. It may or may not have arrived, so the receiver may believe the worse of what
-    /// that says and what it knew.
+    /// Abandons the message in flight. It may or may not have arrived, so for each subject the
+    /// receiver is assumed to believe the worse of the old and the new condition.
     fn give_up(&mut self, now: Wall) {
         let message = self.kept.in_flight.take();
-        for (subject, said) in message.map_or(Vec::new(), |message| self.said(&message)) {
-            if said.condition != self.known(&subject) {
+        for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
+            if reported.condition != self.known(&subject) {
                 let known = self.kept.notified.get(&subject).copied();
-                let worse = known.filter(|known| known.condition < said.condition).unwrap_or(said);
+                let worse =
+                    known.filter(|known| known.condition < reported.condition).unwrap_or(reported);
                 self.kept.notified.insert(subject, Notified { unsure: true, ..worse });
             }
         }
         self.save_at = Some(now);
     }
 
-    /// What a message says of each subject's condition. It may only list outages that are over: if a
-    /// subject was known to be down, that is over, too.
-    fn said(&self, message: &Notification) -> Vec<(Subject, Notified)> {
-        let mut said = BTreeMap::new();
-        let (past, present): (Vec<&AlertEvent>, Vec<&AlertEvent>) =
-            message.events.iter().partition(|event| event.is_past());
-        // No outage that is over closes an incident: only its end does.
-        let has_incidents = self.rule.has_incidents();
-        let is_down = |past: &&AlertEvent| self.known(&past.subject) == Condition::Down;
-        let past = past.into_iter().filter(|past| !has_incidents && is_down(past));
+    /// Returns the condition that `message` reports for each subject. A past outage implies a
+    /// recovery if its subject was last reported as down.
+    fn reported(&self, message: &Notification) -> Vec<(Subject, Notified)> {
+        let mut reported = BTreeMap::new();
+        // A past outage does not resolve an incident; only a recovery event does.
+        let past = message.events.iter().filter(|event| {
+            event.is_past()
+                && !self.rule.has_incidents()
+                && self.known(&event.subject) == Condition::Down
+        });
+        let present = message.events.iter().filter(|event| !event.is_past());
         for event in past.chain(present) {
-            said.insert(event.subject.clone(), Notified::of(event.is, message.at));
+            reported.insert(event.subject.clone(), Notified::new(event.is, message.at));
         }
-        said.into_iter().collect()
+        reported.into_iter().collect()
     }
 
-    /// The condition that it was notified of last.
+    /// Returns the last condition that was reported for `subject`.
     fn known(&self, subject: &Subject) -> Condition {
         self.kept.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
 
-    /// Notes that it was notified of this, or need not be.
-    fn set_notified(&mut self, subject: &Subject, said: Notified) {
-        self.save_at = Some(said.at);
+    /// Records a condition as reported, or as not needing a report.
+    fn set_notified(&mut self, subject: &Subject, reported: Notified) {
+        self.save_at = Some(reported.at);
         let known = self.kept.notified.remove(subject).filter(Notified::is_over);
-        if !said.is_over() {
-            self.kept.notified.insert(subject.clone(), said);
+        if !reported.is_over() {
+            self.kept.notified.insert(subject.clone(), reported);
         } else if !self.rule.ends_repeated_for().is_zero() {
-            let since = known.map_or(said.at, |known| known.since);
-            self.kept.notified.insert(subject.clone(), Notified { since, ..said });
+            let since = known.map_or(reported.at, |known| known.since);
+            self.kept.notified.insert(subject.clone(), Notified { since, ..reported });
         }
     }
 
@@ -556,7 +624,7 @@ impl Receiver {
         self.rule.on.contains(&on)
     }
 
-    /// Whether it wants to be notified of this.
+    /// Returns whether the receiver is subscribed to events about `subject`.
     pub fn concerns(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Certificate(_) if !self.wants(On::Certificate) => false,
@@ -571,24 +639,28 @@ impl Receiver {
         }
     }
 
-    /// What to report of all that fails, or did by the last message. `ended` are outages of which it was not notified.
+    /// Returns the changes to report, for every subject that has a problem now or had one in the
+    /// last message. `ended` holds the unreported past outages.
     fn differences(&self, facts: &impl Facts, ended: &[AlertEvent], now: Wall) -> Vec<Change> {
         let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
-        // Whoever takes no messages either is not told of another receiver.
+        // A receiver that is failing itself is not notified about other failing receivers.
         let fails = self.kept.failing.is_some();
-        subjects.retain(|of| self.concerns(of) && !(fails && matches!(of, Subject::Receiver(_))));
+        subjects.retain(|subject| {
+            self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
+        });
         subjects.extend(self.kept.notified.keys().cloned());
         // These differ from receiver to receiver: see `coverage_changes`.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
-        let difference = |subject: Subject| {
+        let mut changes = Vec::new();
+        for subject in subjects {
             let last = ended.iter().rfind(|outage| outage.subject == subject);
-            self.difference(facts, last, subject, now)
-        };
-        subjects.into_iter().filter_map(difference).collect()
+            changes.extend(self.difference(facts, last, subject, now));
+        }
+        changes
     }
 
-    /// What to report of a subject, if anything. `ended` is its last outage that is over: its `was` says since when
-    /// the subject was down, its `is` since when it was up again.
+    /// Returns the change to report for `subject`, if any. `ended` is its most recent past outage,
+    /// which lasted from `was.since` to `is.since`.
     fn difference(
         &self,
         facts: &impl Facts,
@@ -598,13 +670,13 @@ impl Receiver {
     ) -> Option<Change> {
         let is = self.wanted_fact(facts, &subject)?;
         let known = self.surely_known(&subject, is, now);
-        // If it knows of an outage, that may be over, and others after it. This is the last of them.
+        // A reported outage may have ended, and further outages may have followed it.
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // It may have failed again since, but too briefly to count: the end is that of this outage.
+            // Any later failure was too short to count, so report the end of this outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
-            // It knows that this is down, but not that it was up in between.
+            // The receiver knows that the subject is down, but not that it was up in between.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
             None if self.is_news(known, is, now) => (known.fact(), is),
@@ -613,16 +685,18 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// What it was notified of. If the message that a subject `is` so may have been lost, it knows of no problem.
+    /// Returns what the receiver certainly knows about `subject`. If the message that reported the
+    /// current condition `is` may have been lost, it is assumed to know of no problem.
     fn surely_known(&self, subject: &Subject, is: Fact, now: Wall) -> Notified {
         let known = self.kept.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
-        known.unwrap_or(Notified::of(Condition::Fine.since(is.since), now))
+        known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
     }
 
-    /// Whether a condition is worth a message: it is another one, a certificate's end is nearer, or a reminder is due.
+    /// Returns whether `is` needs a message: the condition has changed, a certificate has crossed a
+    /// warning threshold, or a reminder is due.
     fn is_news(&self, known: Notified, is: Fact, now: Wall) -> bool {
-        // Whoever knows of no problem need not hear that its subject is gone.
+        // The removal of a subject is only reported if it had an open problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {
             return false;
         }
@@ -630,8 +704,10 @@ impl Receiver {
         is.differs_from(known.fact()) || reminds
     }
 
-    /// A condition as this receiver sees it, if it is known: slow targets are up if it does not want to know of them. A
-    /// flapping one may count as down while it answers. Nobody is notified of an outage then, nor that one is over.
+    /// Returns the subject's condition as it applies to this receiver, or `None` if it is undecided.
+    ///
+    /// A slow target is up unless the receiver subscribes to `slow`. A flapping target can count as
+    /// down while it is responding; in that state neither an outage nor a recovery is reported.
     fn wanted_fact(&self, facts: &impl Facts, subject: &Subject) -> Option<Fact> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {

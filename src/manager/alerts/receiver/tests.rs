@@ -152,7 +152,7 @@ impl Play {
 
     /// Runs until a second. Returns the messages that arrived.
     fn until(&mut self, second: u64) -> Vec<String> {
-        let mut arrived = Vec::new();
+        let mut mark_delivered = Vec::new();
         for second in self.second + 1..=second {
             let now = at(second);
             self.receiver.observe(&self.world, &name("host"), now, || format!("m{second}"));
@@ -163,7 +163,7 @@ impl Play {
                 }
                 let message = self.receiver.due(now).unwrap();
                 if self.line != Line::Away {
-                    arrived.push(shown(&message));
+                    mark_delivered.push(shown(&message));
                 }
                 self.tries.push((second, message));
                 let result = match self.line {
@@ -174,7 +174,7 @@ impl Play {
             }
         }
         self.second = second;
-        arrived
+        mark_delivered
     }
 
     /// Makes one change. `restart` restarts the receiver; `away`, `deaf` and `back` change the
@@ -233,8 +233,8 @@ fn follow(mut play: Play, script: &str) -> Play {
     for line in script.trim().lines() {
         let (line, expected) = line.trim().split_once(':').unwrap();
         let (second, change) = line.split_once(' ').unwrap_or((line, ""));
-        let arrived = play.until(second.parse().unwrap()).join("; ");
-        assert_eq!(arrived, expected.trim(), "{line} in {script}");
+        let mark_delivered = play.until(second.parse().unwrap()).join("; ");
+        assert_eq!(mark_delivered, expected.trim(), "{line} in {script}");
         play.change(change);
     }
     play
@@ -293,14 +293,14 @@ fn nobody_is_notified_of_an_outage_while_the_target_answers() {
         let repeat = Some(Duration::from_secs(30));
         let mut play = Play::new(AlertRule { repeat, ..waiting(10) });
         play.change(first);
-        let mut arrived = play.until(20);
+        let mut mark_delivered = play.until(20);
         let web = subject("web");
         play.world.answering.insert(web.clone());
         play.world.facts.insert(web.clone(), Some(Condition::Down.since(at(20))));
-        arrived.extend(play.until(60));
+        mark_delivered.extend(play.until(60));
         play.world.facts.insert(web, Some(Condition::Fine.since(at(60))));
-        arrived.extend(play.until(99));
-        assert_eq!(arrived.join(", "), expected, "{first}");
+        mark_delivered.extend(play.until(99));
+        assert_eq!(mark_delivered.join(", "), expected, "{first}");
     }
 }
 
@@ -331,7 +331,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
 #[test]
 fn a_manager_with_a_new_name_is_alive_and_the_old_name_is_forgotten() {
     let mut play = Play::new(AlertRule { repeat: Some(Duration::from_secs(60)), ..rule() });
-    let known = Notified::of(Condition::Alive.since(at(0)), at(0));
+    let known = Notified::new(Condition::Alive.since(at(0)), at(0));
     play.receiver.kept.notified.insert(Subject::Manager(name("old")), known);
     play.change("host alive");
     assert_eq!(play.until(99), ["host alive<connected", "host alive<alive"]);
@@ -386,13 +386,13 @@ fn a_receiver_gets_only_the_events_that_it_asks_for() {
         (vec![On::Agent], "agent-a away<connected; agent-a connected<away 1s"),
     ] {
         let mut play = Play::new(AlertRule { on: on.clone(), ..rule() });
-        let mut arrived = Vec::new();
+        let mut mark_delivered = Vec::new();
         for (second, change) in (1..).zip(&changes) {
-            arrived.extend(play.until(second));
+            mark_delivered.extend(play.until(second));
             play.change(change);
         }
-        arrived.extend(play.until(20));
-        assert_eq!(arrived.join("; "), expected, "{on:?}");
+        mark_delivered.extend(play.until(20));
+        assert_eq!(mark_delivered.join("; "), expected, "{on:?}");
     }
 }
 
