@@ -1,5 +1,7 @@
 //! Tests of names, identifiers and failure reasons, and constructors for use in other tests.
 
+use std::sync::Arc;
+
 use super::*;
 
 impl ProbeSettings {
@@ -30,17 +32,6 @@ fn names_are_checked() {
     for bad in ["", "a b", "é", "a/b", "\u{1b}[31m", &"x".repeat(129)] {
         assert!(bad.parse::<Name>().is_err(), "{bad:?}");
     }
-}
-
-#[test]
-fn the_number_of_remembered_names_is_limited() {
-    let mut seen = NamesSeen::default();
-    for n in 0..2 * NAMES_SEEN_MAX {
-        let text = format!("made-up-{n}");
-        assert_eq!(seen.name(&text).unwrap().as_str(), text);
-    }
-    assert_eq!(seen.0.len(), NAMES_SEEN_MAX);
-    assert_eq!(seen.name("made-up-7").unwrap().as_str(), "made-up-7");
 }
 
 #[test]

@@ -1,0 +1,64 @@
+//! The 64-bit identifiers of programs, runs, keys and configurations.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::Name;
+use crate::base::json::text_fields;
+
+/// Declares `u64` newtypes that are formatted and parsed as 16 lowercase hex digits.
+macro_rules! hex64 {
+    ($($(#[$doc:meta])* $name:ident;)*) => {$(
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+        pub struct $name(pub u64);
+
+        impl FromStr for $name {
+            type Err = String;
+
+            fn from_str(text: &str) -> Result<$name, String> {
+                parse_hex(text).map($name)
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "{:016x}", self.0)
+            }
+        }
+    )*};
+}
+
+text_fields!(Id, Epoch, ContentHash, KeyId);
+
+hex64! {
+    /// A random identifier of an agent, a manager or a process instance.
+    Id;
+    /// Identifies one run of an agent on its data directory.
+    Epoch;
+    /// The first 64 bits of the SHA-256 hash of a configuration.
+    ContentHash;
+    /// Identifies a pre-shared key without revealing it.
+    KeyId;
+}
+
+fn parse_hex(text: &str) -> Result<u64, String> {
+    // `from_str_radix` alone would also accept a sign, uppercase digits and other lengths.
+    let is_canonical =
+        text.len() == 16 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
+    match u64::from_str_radix(text, 16) {
+        Ok(value) if is_canonical => Ok(value),
+        _ => Err("expected 16 hex digits".to_string()),
+    }
+}
+
+/// Identifies one version of an agent's configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Revision {
+    /// The manager that owns the agent's configuration.
+    pub owner: Id,
+    pub owner_name: Name,
+    /// Increases each time the owner changes the configuration.
+    pub counter: u64,
+    pub hash: ContentHash,
+}

@@ -1,0 +1,120 @@
+//! Validated names of targets, agents, groups and receivers.
+
+use std::collections::{HashMap, HashSet};
+use std::fmt;
+use std::hash::{BuildHasherDefault, Hasher};
+use std::str::FromStr;
+use std::sync::Arc;
+
+use super::NAME_LEN_MAX;
+use crate::base::json::text_fields;
+
+/// A valid name: `[A-Za-z0-9._-]{1,128}`. Cheap to clone.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Name(Arc<str>);
+
+impl Name {
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for Name {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Name, String> {
+        let has_valid_chars =
+            text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+        if text.is_empty() || text.len() > NAME_LEN_MAX || !has_valid_chars {
+            return Err(format!(
+                "expected a name of 1 to {NAME_LEN_MAX} letters, digits, '.', '_' or '-'"
+            ));
+        }
+        Ok(Name(text.into()))
+    }
+}
+
+/// A map keyed by name, for lookups on hot paths such as finding the target of each record.
+///
+/// [`QuickHash`] is not collision-resistant, so untrusted peers must only be able to insert a small
+/// number of keys.
+pub type ByName<T> = HashMap<Name, T, BuildHasherDefault<QuickHash>>;
+
+/// A variant of the FNV-1a hash. It is much faster than std's default hasher on short names, but an
+/// attacker can construct collisions.
+#[derive(Default)]
+pub struct QuickHash(u64);
+
+impl Hasher for QuickHash {
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+        }
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
+
+/// Interns names, so that the many records of a target share one allocation.
+#[derive(Debug, Default)]
+pub struct NamesSeen(HashSet<Name, BuildHasherDefault<QuickHash>>);
+
+/// Maximum number of interned names. An agent can send any number of distinct names.
+const NAMES_SEEN_MAX: usize = 1_000;
+
+impl NamesSeen {
+    /// Parses `text` as a name, reusing the interned copy if there is one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `text` is not a valid [`Name`].
+    pub fn name(&mut self, text: &str) -> Result<Name, String> {
+        if let Some(known) = self.0.get(text) {
+            return Ok(known.clone());
+        }
+        let name: Name = text.parse()?;
+        if self.0.len() < NAMES_SEEN_MAX {
+            self.0.insert(name.clone());
+        }
+        Ok(name)
+    }
+}
+
+/// A placeholder for parsers to overwrite with the real name.
+impl Default for Name {
+    fn default() -> Name {
+        Name("blank".into())
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+impl std::borrow::Borrow<str> for Name {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+text_fields!(Name);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_number_of_remembered_names_is_limited() {
+        let mut seen = NamesSeen::default();
+        for n in 0..2 * NAMES_SEEN_MAX {
+            let text = format!("made-up-{n}");
+            assert_eq!(seen.name(&text).unwrap().as_str(), text);
+        }
+        assert_eq!(seen.0.len(), NAMES_SEEN_MAX);
+        assert_eq!(seen.name("made-up-7").unwrap().as_str(), "made-up-7");
+    }
+}

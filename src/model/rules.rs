@@ -1,0 +1,103 @@
+//! The thresholds and the quorum that turn a target's results into its state.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{INTERVAL_DEFAULT, Target, Wall};
+
+/// The quorum of agents that must see a target as down before it is considered down. Agents without
+/// a current result are not counted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub enum DownWhen {
+    All,
+    /// More than half.
+    #[default]
+    Majority,
+    Any,
+    AtLeast(u32),
+}
+
+/// Default number of days before a certificate expires at which a warning is raised.
+pub const CERT_DAYS_USUAL: u32 = 14;
+
+/// Thresholds that turn a target's probe results into its state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Rules {
+    /// Response time above which a result is slow. `None` disables the check.
+    pub slow: Option<Duration>,
+    /// Percentage of connections with packet loss at which the target is slow. `None` disables the
+    /// check.
+    pub loss: Option<u32>,
+    /// Number of consecutive failures after which the target is down.
+    pub down_after: u32,
+    /// Number of consecutive successes that end an outage. The same number of consecutive slow or
+    /// fast results moves the target into or out of the slow state.
+    pub up_after: u32,
+    pub down_when: DownWhen,
+    /// Days before a certificate expires at which a warning is raised; 0 disables the warning.
+    /// `None` means [`CERT_DAYS_USUAL`], or fewer days for a short-lived certificate.
+    pub cert_days: Option<u32>,
+    pub interval: Duration,
+}
+
+impl Default for Rules {
+    /// Returns the rules that apply if the fleet file sets none.
+    fn default() -> Rules {
+        Rules {
+            slow: None,
+            loss: None,
+            down_after: 3,
+            up_after: 2,
+            down_when: DownWhen::default(),
+            cert_days: None,
+            interval: INTERVAL_DEFAULT,
+        }
+    }
+}
+
+/// A value together with the history of its earlier values.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Timed<T> {
+    pub now: T,
+    /// Earlier values, oldest first. `None` avoids an allocation if the value never changed.
+    earlier: Option<Arc<[Until<T>]>>,
+}
+
+/// An earlier value and the time at which it was replaced. Equal values can share one allocation.
+pub type Until<T> = (Wall, Arc<T>);
+
+impl<T> Timed<T> {
+    /// Creates a history. `earlier` must be sorted by time.
+    pub fn new(now: T, earlier: Vec<Until<T>>) -> Timed<T> {
+        let earlier = if earlier.is_empty() { None } else { Some(earlier.into()) };
+        Timed { now, earlier }
+    }
+
+    /// Returns the value that applied at the given time.
+    pub fn at(&self, at: Wall) -> &T {
+        let earlier = self.earlier.as_deref().unwrap_or_default();
+        let index = earlier.partition_point(|(until, _)| *until <= at);
+        earlier.get(index).map_or(&self.now, |(_, value)| value)
+    }
+
+    /// Returns the times at which the value changed, oldest first.
+    pub fn changes(&self) -> impl Iterator<Item = Wall> + '_ {
+        self.earlier.iter().flat_map(|earlier| earlier.iter()).map(|(until, _)| *until)
+    }
+}
+
+/// A target with the rules that turn its results into a state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Watched {
+    pub target: Target,
+    pub rules: Timed<Rules>,
+}
+
+#[cfg(test)]
+impl From<Target> for Watched {
+    /// Pairs the target with the default rules.
+    fn from(target: Target) -> Watched {
+        let rules = Timed::default();
+        Watched { target, rules }
+    }
+}

@@ -1,0 +1,126 @@
+//! The result of one probe.
+
+use std::net::SocketAddr;
+
+use super::{Name, Tls, Wall};
+use crate::base::keyword::words;
+
+words! {
+    /// The reason that a probe failed, as stored in records.
+    pub enum FailureKind {
+        Refused = "refused",
+        Timeout = "timeout",
+        Unreachable = "unreachable",
+        Reset = "reset",
+        Dns = "dns",
+        Mismatch = "mismatch",
+        Closed = "closed",
+        /// The agent could not attempt the probe, for example because it ran out of file
+        /// descriptors or ports, or is not allowed to connect to the address.
+        Local = "local",
+        /// The target requires a TLS version or feature that the agent does not support.
+        Unsupported = "unsupported",
+    }
+}
+
+impl FailureKind {
+    /// Returns whether the failure is on the agent's side, in which case the target may be healthy.
+    pub fn is_agents(self) -> bool {
+        matches!(self, FailureKind::Local | FailureKind::Unsupported)
+    }
+
+    /// Returns whether the remote host responded, although not in the expected way.
+    pub fn is_heard(self) -> bool {
+        use FailureKind::{Closed, Mismatch, Refused, Reset, Unsupported};
+        matches!(self, Refused | Reset | Mismatch | Closed | Unsupported)
+    }
+}
+
+/// The reason for a failed probe, with a human-readable message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failure {
+    pub why: FailureKind,
+    pub text: String,
+}
+
+/// The result of one probe.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sample {
+    pub target: Name,
+    /// When the probe started.
+    pub at: Wall,
+    /// Duration of the probe in microseconds, excluding pauses between attempts.
+    pub us: u64,
+    pub phases: Phases,
+    /// `None` if the target responded as expected.
+    pub failure: Option<Failure>,
+    /// For a probe without any response, whether the agent's own network was working at the time.
+    /// Older agents do not report this.
+    pub network: Option<bool>,
+    /// Number of connection attempts, across all addresses and retries.
+    pub tries: u32,
+    /// How late the probe started, in microseconds. Only recorded if above 100 ms.
+    pub late_us: u64,
+    /// The resolved address that produced this result, if the target has a host name.
+    pub addr: Option<Box<SocketAddr>>,
+    /// Another address of the target that was tried first but did not respond quickly. The time
+    /// spent waiting for it is excluded from `us`.
+    pub slow_addr: Option<Box<SocketAddr>>,
+    /// Details of the TLS handshake, if there was one.
+    pub tls: Option<Box<Tls>>,
+}
+
+/// Duration of each phase of a probe, in microseconds. Phases that were not reached are `None`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Phases {
+    pub dns: Option<u64>,
+    pub connect: Option<u64>,
+    pub tls: Option<u64>,
+    /// Time from the end of the TCP or TLS handshake to the first byte received.
+    pub first_byte: Option<u64>,
+    /// Time from the end of the TCP or TLS handshake to the end of the script.
+    pub matched: Option<u64>,
+    /// Time spent closing the connection gracefully, after the result was determined.
+    pub close: Option<u64>,
+}
+
+impl Sample {
+    /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
+    pub fn is_unknown(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.why.is_agents())
+    }
+
+    /// Returns whether the probe failed locally before name resolution completed, which indicates
+    /// that no name server responded. Only meaningful for a target with a host name.
+    pub fn is_unresolved(&self) -> bool {
+        let is_local =
+            self.failure.as_ref().is_some_and(|failure| failure.why == FailureKind::Local);
+        is_local && self.phases.dns.is_none()
+    }
+
+    /// Returns whether the remote host responded at all, even if only to refuse the connection.
+    pub fn is_heard(&self) -> bool {
+        let has_connected = self.phases.connect.is_some();
+        has_connected || self.failure.as_ref().is_none_or(|failure| failure.why.is_heard())
+    }
+
+    /// Returns whether the probe tried to connect and got no response, not even a refusal.
+    pub fn is_silent(&self) -> bool {
+        let Some(failure) = &self.failure else {
+            return false;
+        };
+        matches!(failure.why, FailureKind::Timeout | FailureKind::Unreachable)
+            && self.phases.connect.is_none()
+            && self.tries > 0
+    }
+
+    /// Returns whether the SYN was probably retransmitted, which indicates packet loss. The initial
+    /// retransmission timeout is one second (RFC 6298).
+    pub fn is_resent(&self) -> bool {
+        self.phases.connect.is_some_and(|us| us >= 1_000_000)
+    }
+
+    pub fn ok(&self) -> bool {
+        self.failure.is_none()
+    }
+}

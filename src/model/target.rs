@@ -1,0 +1,91 @@
+//! A target, and the settings with which it is probed.
+
+use std::collections::VecDeque;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::script::Script;
+use super::{CheckKind, Name};
+use crate::base::keyword::words;
+use crate::base::units::{Family, HostPort};
+
+/// An endpoint that an agent probes. Dereferences to its [`ProbeSettings`].
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Target {
+    pub name: Name,
+    /// The address as configured, before name resolution.
+    pub address: HostPort,
+    /// The probe settings, shared among targets with equal settings to save memory.
+    pub terms: Arc<ProbeSettings>,
+}
+
+/// Settings that control how often and how a target is probed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ProbeSettings {
+    pub kind: CheckKind,
+    pub interval: Duration,
+    /// Time limit for the whole probe, including name resolution and all attempts on all
+    /// addresses. Never exceeds `interval`.
+    pub timeout: Duration,
+    /// Number of additional attempts after the first one fails.
+    pub retries: u32,
+    pub family: Family,
+    pub want: Want,
+    pub script: Script,
+    pub recheck: Recheck,
+}
+
+impl Deref for Target {
+    type Target = ProbeSettings;
+
+    fn deref(&self) -> &ProbeSettings {
+        &self.terms
+    }
+}
+
+/// Interns recently seen probe settings. Most fleets use only a few distinct combinations.
+#[derive(Debug, Default)]
+pub struct SettingsInterner(VecDeque<Arc<ProbeSettings>>);
+
+const INTERNED_SETTINGS_MAX: usize = 16;
+
+impl SettingsInterner {
+    /// Replaces the target's settings with an equal interned copy, or interns them if they are new.
+    pub fn share(&mut self, target: &mut Target) {
+        match self.0.iter().find(|seen| **seen == target.terms) {
+            Some(seen) => target.terms = Arc::clone(seen),
+            None => {
+                self.0.truncate(INTERNED_SETTINGS_MAX - 1);
+                self.0.push_front(Arc::clone(&target.terms));
+            }
+        }
+    }
+}
+
+impl Target {
+    pub fn new(name: Name, address: HostPort, terms: ProbeSettings) -> Target {
+        Target { name, address, terms: Arc::new(terms) }
+    }
+}
+
+/// Faster probing after a target's result changes, to confirm the change sooner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Recheck {
+    /// Time between rechecks. Zero, or the target's normal interval, disables them.
+    pub after: Duration,
+    /// Number of rechecks after a result that differs from the previous one.
+    pub times: u32,
+}
+
+words! {
+    /// The expected state of a port.
+    #[derive(Default)]
+    pub enum Want {
+        #[default]
+        Open = "open",
+        Refused = "refused",
+        /// The port must not accept connections. It may either refuse them or not respond.
+        Closed = "closed",
+    }
+}
