@@ -261,4 +261,5 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
 }
 
 #[cfg(test)]
+#[path = "../sim/fakes/agent.rs"]
 pub mod simulated;

@@ -27,6 +27,7 @@ pub mod command;
 pub use command::{COMMANDS, main};
 
 #[cfg(test)]
+#[path = "../sim/fakes/manager.rs"]
 pub mod simulated;
 
 #[cfg(not(test))]

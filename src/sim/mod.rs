@@ -1,10 +1,14 @@
-//! Tests of a whole fleet in one thread: the real agents and managers, with simulated clocks, disks
-//! and connections. A seed decides what fails and when, so the same seed repeats a run exactly.
+//! A deterministic simulator that runs a whole fleet in one thread.
 //!
-//! A run alternates between two phases. In a **storm**, faults happen: see [`fault`]. In a
-//! **calm**, everything is repaired, and the fleet has to recover: all records are fetched, and all
-//! states are right. [`check`] has what must hold in a calm, and what must hold all the time. To
-//! learn how it works, begin with the main loop in [`fleet`].
+//! The real agents and managers run on simulated clocks, disks and connections. A seed decides what
+//! fails and when, so the same seed reproduces a run exactly.
+//!
+//! A run alternates between two phases. During a **storm**, the faults in [`fault`] are injected.
+//! During a **calm**, everything is repaired and the fleet must recover: all records are fetched and
+//! all states are correct. [`check`] holds the invariants, and [`fleet`] the main loop.
+//!
+//! The files in `fakes/` replace the clock, the disk and the programs' threads. They need private
+//! access to the module that they stand in for, so that module includes each one as `simulated`.
 
 mod blinded;
 mod check;

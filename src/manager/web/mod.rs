@@ -363,6 +363,7 @@ impl From<Error> for Reply {
 }
 
 #[cfg(test)]
+#[path = "../../sim/fakes/web.rs"]
 pub mod simulated;
 #[cfg(test)]
 mod tests;

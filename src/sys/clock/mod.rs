@@ -50,4 +50,5 @@ pub fn random() -> u64 {
 }
 
 #[cfg(test)]
+#[path = "../../sim/fakes/clock.rs"]
 pub mod simulated;

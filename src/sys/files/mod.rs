@@ -466,6 +466,7 @@ fn data_dir_in(
 }
 
 #[cfg(test)]
+#[path = "../../sim/fakes/disk.rs"]
 pub mod simulated;
 #[cfg(test)]
 pub use simulated as disk;

@@ -21,7 +21,7 @@ impl Source {
         let starts = |place: &&str| path.starts_with(*place);
         let ends = |name: &&str| path.ends_with(*name);
         let only_tests = ["tests/", "src/sim/"].iter().any(starts)
-            || ["/tests.rs", "/simulated.rs", "/examples.rs"].iter().any(ends)
+            || ["/tests.rs", "/examples.rs"].iter().any(ends)
             || path.contains("/tests/");
         let tests_at = if only_tests { 0 } else { tests_at(&code) };
         Source { path: path.to_string(), raw: raw.to_string(), code, tests_at }

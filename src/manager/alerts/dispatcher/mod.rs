@@ -176,4 +176,5 @@ impl Running {
 }
 
 #[cfg(test)]
+#[path = "../../../sim/fakes/receivers.rs"]
 mod simulated;

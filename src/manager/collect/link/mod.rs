@@ -465,4 +465,5 @@ fn only_reads(key: Option<&Key>) -> bool {
 }
 
 #[cfg(test)]
+#[path = "../../../sim/fakes/link.rs"]
 pub mod simulated;

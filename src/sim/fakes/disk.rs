@@ -18,7 +18,7 @@ pub use real::{FileFacts, FileMode};
 use crate::sys::clock;
 use crate::sys::clock::simulated::Dice;
 
-#[path = "disk.rs"]
+#[path = "../../sys/files/disk.rs"]
 mod real;
 
 #[derive(Debug, Default)]
