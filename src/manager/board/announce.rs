@@ -1,10 +1,15 @@
-//! Decides when a new condition of a target, its certificate or an agent becomes an event.
+//! Decides when a change in the condition of a target, certificate or agent becomes an event.
 //!
-//! Always: there is an event when a condition differs from the one that was announced last. An
-//! outage is held back for a moment while it may still have another cause, or while an agent that
-//! may see the target answer has not reported yet. While a target flaps, its outages do not become
-//! events one by one: it counts as down from the next one until it is steady. A certificate never
-//! changes whether a target is up.
+//! The board remembers the condition it last announced for each subject and emits an event whenever
+//! the current condition differs. A certificate is a separate subject, and never affects whether
+//! its target is up. Two rules prevent false or excessive alarms.
+//!
+//! First, a new outage is held back briefly while the evidence is incomplete. Probes are not
+//! synchronized, so a target may be seen to fail before its parent or the agent's uplink is, and
+//! after a start, an agent that can reach the target may not have reported yet.
+//!
+//! Second, the outages of a flapping target are not announced individually. Its next outage is
+//! announced, and it then counts as down until it is stable again.
 
 use std::time::Duration;
 
@@ -19,21 +24,23 @@ use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
 use crate::model::{Certificate, Wall};
 
-/// Longest time for which an outage is held back because it may have another cause.
+/// Maximum time for which an outage is held back because it may have another cause.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
-/// Longest time for which it waits for an agent that has not reported since the start.
+/// Maximum time to wait for an agent's first report on a row.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
 
-/// What conditions are announced of.
+/// The subject of an announcement, identified by index instead of by name as in [`Subject`].
 #[derive(Debug, Clone, Copy)]
 pub(super) enum What {
     Target(TargetNo),
     Certificate(TargetNo),
     Agent(AgentNo),
+    /// Whether all agents agree about the target.
     Places(TargetNo),
 }
 
 impl What {
+    /// Returns the target concerned, or `None` for an agent.
     pub fn target(self) -> Option<TargetNo> {
         match self {
             What::Target(target) | What::Certificate(target) | What::Places(target) => Some(target),
@@ -42,10 +49,11 @@ impl What {
     }
 }
 
-/// An outage that is over.
+/// A finished outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ended {
-    /// Counts the outages of all targets, from 1, as they become known; 0 if nobody is notified.
+    /// The sequence number across all targets, starting at 1, in order of discovery. It is 0 if the
+    /// outage triggers no notification.
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
@@ -53,59 +61,74 @@ pub struct Ended {
 
 object_fields!(Ended: no, from, until);
 
+/// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
 pub(super) struct AnnouncedTarget {
+    /// The last announced condition of the target.
     pub announced: Option<Fact>,
-    /// The same of its certificate.
+    /// The last announced condition of its certificate.
     pub certificate: Option<Fact>,
-    /// The same of whether it is up from all places.
+    /// The last announced condition regarding a partial outage.
     pub partly: Option<Fact>,
-    /// Since when its agents see different certificates.
+    /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
-    /// When its certificate is nearer to its end by a step, or places have differed for long.
+    /// The next scheduled evaluation: when the certificate crosses an expiry threshold, or a
+    /// disagreement between agents becomes a partial outage.
     pub next_step: Option<Wall>,
     pub muted: Option<Cause>,
-    /// Since when an outage is held back.
+    /// When the board started holding back the current outage.
     pub held_since: Option<Wall>,
-    /// The latest outages that are over, as they became known.
+    /// The most recent finished outages, in order of discovery.
     pub ended: Vec<Ended>,
-    /// The fleet is new, and the board has only the rows that it lists: without those of an agent that has left, the
-    /// others may seem to have seen an outage. Nobody is notified of those that the first round finds.
+    /// Whether the target has not been evaluated since the fleet was loaded.
+    ///
+    /// Removing an agent drops its rows, and the remaining rows may then appear to show past
+    /// outages. Finished outages found in the first round therefore trigger no notification.
     pub is_new: bool,
-    /// Since when it is stale or unknown, if it is.
+    /// When the target became stale or unknown, or `None` if it has a state.
     pub lost_at: Option<Wall>,
-    /// When it last got a state after having none, and when it was last unmuted. Zero means never.
+    /// When the target last got a state after having none. Zero means never.
     pub visible_at: Wall,
+    /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
-    /// The times within its outages that reports don't count, in order.
+    /// The periods within outages that reports don't count as downtime, in chronological order.
     pub gaps: Vec<Span>,
 }
 
 impl Board {
-    /// Makes an event if a condition differs from the one that was announced last. `None` is not
-    /// known for now.
-    pub(super) fn announce(&mut self, what: What, is: Option<Fact>, now: Wall) {
+    /// Emits an event if `current` differs from the condition last announced for the subject.
+    ///
+    /// Does nothing if `current` is `None`, which means that the condition is not known.
+    pub(super) fn announce(&mut self, what: What, current: Option<Fact>, now: Wall) {
+        let Some(current) = current else { return };
         let announced = match what {
             What::Target(target) => &mut self.targets[target].announced,
             What::Certificate(target) => &mut self.targets[target].certificate,
             What::Agent(agent) => &mut self.agents[agent].announced,
             What::Places(target) => &mut self.targets[target].partly,
         };
-        let Some(is) = is.filter(|is| announced.is_none_or(|was| is.differs_from(was))) else {
+        if announced.is_some_and(|previous| !current.differs_from(previous)) {
             return;
-        };
-        let was = announced.replace(is);
-        // The first thing known of a target is no event if it is good.
-        if was.is_some() || is.condition != Condition::Fine || matches!(what, What::Agent(_)) {
-            let was = was.unwrap_or(Condition::Fine.since(is.since));
-            self.push_change(Change::new(self.subject(what), was, is), now);
         }
+        let previous = announced.replace(current);
+
+        // A target that is healthy when first seen needs no event.
+        let is_agent = matches!(what, What::Agent(_));
+        if previous.is_none() && current.condition == Condition::Fine && !is_agent {
+            return;
+        }
+        let previous = previous.unwrap_or(Condition::Fine.since(current.since));
+        self.push_change(Change::new(self.subject(what), previous, current), now);
     }
 
-    /// The condition of a target; `None` while it is not known, or flaps.
+    /// Returns the current condition of a target.
+    ///
+    /// Returns `None` if its state is unknown, or if it is flapping and still counts as down.
     pub(super) fn condition(&self, target: TargetNo, now: Wall) -> Option<Fact> {
         let timeline = self.verdicts.target(target);
-        let (state, since) = timeline.latest().filter(|_| timeline.state().answers().is_some())?;
+        // A stale, unknown or unreachable target has no condition.
+        timeline.state().answers()?;
+        let (state, since) = timeline.latest()?;
         let down_since = self.targets[target].announced_down();
         Some(match (state, timeline.flapping(now)) {
             (State::Down, _) => Condition::Down.since(since),
@@ -118,11 +141,13 @@ impl Board {
         })
     }
 
-    /// Whether to hold back a condition for now. Only an outage that was not announced yet is:
-    /// 1. soon after the start, while an agent has still to report on the target or a possible cause (parent, anchor);
-    /// 2. for a minute at most while it is not certain that the target itself is down.
-    pub(super) fn is_held(&self, target: TargetNo, is: Fact, now: Wall) -> bool {
-        if is.condition != Condition::Down || self.targets[target].announced_down().is_some() {
+    /// Returns whether the announcement of a condition should be delayed.
+    ///
+    /// Only a new outage is held back: while an agent has yet to send its first report on the
+    /// target, a parent or an anchor, and for up to [`DOUBT_MAX`] while it is uncertain that the
+    /// target itself is at fault.
+    pub(super) fn is_held(&self, target: TargetNo, fact: Fact, now: Wall) -> bool {
+        if fact.condition != Condition::Down || self.targets[target].announced_down().is_some() {
             return false;
         }
         let held_for = now.since(self.targets[target].held_since.unwrap_or(now));
@@ -130,39 +155,42 @@ impl Board {
             || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
     }
 
+    /// Returns whether a first report is still expected on the target, its parents or the anchors
+    /// of its agents.
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
         let rows = self.plan.rows_of(target);
         let parents = self.plan.parents(target).flat_map(|parent| self.plan.rows_of(parent));
         let anchors = rows.clone().flat_map(|row| &self.plan.anchors[self.plan.agents[row]]);
-        rows.chain(parents).chain(anchors.copied()).any(|row| self.is_silent_yet(row, now))
+        rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// A target's state if rows that have just answered, or whose failures may have another cause, do not count.
+    /// Returns the target's state without counting down rows that have just succeeded or whose
+    /// failures may have another cause.
     fn certain_state(&self, target: TargetNo) -> State {
-        let certain = |row: RowNo| match self.verdicts.row(row).state() {
+        let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
             State::Down if self.rows[row].answers() => State::Unknown,
             State::Down if self.may_have_other_cause(target, row) => State::Unknown,
             state => state,
-        };
-        let rule = self.plan.targets[target].rules.now.down_when;
-        state_of(rule, self.plan.rows_of(target).map(certain))
+        });
+        state_of(self.plan.targets[target].rules.now.down_when, states)
     }
 
-    /// Whether the manager has just started, and knows less than before, as agents have still to report.
+    /// Returns whether the manager has just started and is still waiting for first reports.
     pub fn has_just_started(&self, now: Wall) -> bool {
         let mut rows = RowNo::all(&self.rows);
-        now.since(self.began) < REPORTS_WITHIN && rows.any(|row| self.is_silent_yet(row, now))
+        now.since(self.began) < REPORTS_WITHIN && rows.any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Whether a row's agent has not reported on it since the row was made, but probably will.
-    fn is_silent_yet(&self, row: RowNo, now: Wall) -> bool {
+    /// Returns whether a row is new and its agent is still expected to send a first report on it.
+    fn awaits_first_report(&self, row: RowNo, now: Wall) -> bool {
         let announced = self.agents[self.plan.agents[row]].announced;
-        let is_away = announced.is_some_and(|is| is.condition == Condition::Away);
+        let is_disconnected = announced.is_some_and(|fact| fact.condition == Condition::Away);
         let row = &self.rows[row];
-        !row.reported && !is_away && now.since(row.born) < REPORTS_WITHIN
+        !row.reported && !is_disconnected && now.since(row.born) < REPORTS_WITHIN
     }
 
-    /// Whether all anchors of its agent may be down since a row went down, or all rows of a parent.
+    /// Returns whether a row's failure may be due to an outage of its agent's uplink or of a parent
+    /// target.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
         let since = self.verdicts.row(row).latest().map(|(_, since)| since);
         let anchors = &self.plan.anchors[self.plan.agents[row]];
@@ -171,72 +199,88 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Whether none of these rows has answered since then, although one is probed.
+    /// Returns whether at least one of `rows` is being probed, but none has succeeded since
+    /// `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
-        let is_probed = |row: RowNo| match self.verdicts.row(row).state() {
+        let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
             State::Stale => false,
-            // It may have failed too seldom for a decision.
+            // The row may not have failed often enough yet to count as down.
             State::Unknown => self.rows[row].fails(),
             _ => true,
-        };
-        rows.clone().any(is_probed) && !rows.clone().any(|row| self.rows[row].answered >= since)
+        });
+        is_probed && !rows.clone().any(|row| self.rows[row].answered >= since)
     }
 
-    /// Updates since when an agent's uplink is down: while all its anchors are, targets that always answer, or by its
-    /// own word. Once it is, that holds until it is known to be up.
+    /// Updates the state of an agent's uplink.
+    ///
+    /// The uplink is down if all of the agent's anchors (targets that should always respond) are
+    /// down. Without anchors, the agent's own report decides. Once down, the uplink stays down
+    /// until it is known to be up.
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // The agent says since when it has no network: 0 if it has one, nothing if it does not know.
+            // The agent reports when it lost its network: zero if it is online, `None` if unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // By what was measured: `Verdicts::row` itself depends on whether the uplink is down.
+            // Use the raw timelines, because `Verdicts::row` itself depends on the uplink's state.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
             let is_up = states.any(|state| state.answers() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))
         };
-        let known = &mut self.agents[agent].uplink_down;
-        *known = if is_up { None } else { known.or(down_since) };
+        let uplink_down = &mut self.agents[agent].uplink_down;
+        *uplink_down = if is_up { None } else { uplink_down.or(down_since) };
     }
 
-    /// The certificate of a target. If its agents see several, the one that matters most.
+    /// Returns a target's certificate, or the worst one if its agents see several.
     pub(super) fn certificate(&self, target: TargetNo) -> Option<&Certificate> {
         let rows = self.plan.rows_of(target).map(|row| &self.rows[row]);
         worst(rows.filter_map(|row| row.certificate.as_ref()))
     }
 
-    /// Whether a certificate ends soon or can't be used.
+    /// Returns whether a target's certificate expires soon or is invalid, or `None` if it has none.
     pub(super) fn certificate_condition(&self, target: TargetNo, now: Wall) -> Option<Fact> {
         let certificate = self.certificate(target)?;
-        let days = self.plan.targets[target].rules.now.cert_days;
-        let known = self.targets[target].certificate.filter(|was| !was.is_fine());
-        let flawed = certificate.flaw.map(|_| known.map_or(now, |was| was.since));
-        let since = ending_since(certificate, days, now).or(flawed.filter(|_| days != Some(0)));
-        Some(since.map_or(Condition::Fine.since(now), |since| Condition::Certificate.since(since)))
+        let warning_days = self.plan.targets[target].rules.now.cert_days;
+        if let Some(since) = ending_since(certificate, warning_days, now) {
+            return Some(Condition::Certificate.since(since));
+        }
+        // A warning period of zero days turns certificate warnings off.
+        if certificate.flaw.is_none() || warning_days == Some(0) {
+            return Some(Condition::Fine.since(now));
+        }
+        let since = match self.targets[target].certificate {
+            Some(announced) if !announced.is_fine() => announced.since,
+            _ => now,
+        };
+        Some(Condition::Certificate.since(since))
     }
 
+    /// Converts a subject from its index form to its named form.
     pub(super) fn subject(&self, what: What) -> Subject {
-        let name = |target| self.configured(target).name.clone();
         match what {
-            What::Target(target) => Subject::Target(name(target)),
-            What::Certificate(target) => Subject::Certificate(name(target)),
+            What::Target(target) => Subject::Target(self.configured(target).name.clone()),
+            What::Certificate(target) => Subject::Certificate(self.configured(target).name.clone()),
             What::Agent(agent) => Subject::Agent(self.agents[agent].name.clone()),
-            What::Places(target) => Subject::Places(name(target)),
+            What::Places(target) => Subject::Places(self.configured(target).name.clone()),
         }
     }
 
-    /// The rows that see a target like this.
-    pub(super) fn agreeing(&self, target: TargetNo, is: Condition) -> Vec<&LiveRow> {
-        let agrees = |row: &RowNo| {
-            let timeline = self.verdicts.row(*row);
-            match (is, timeline.state()) {
-                (Condition::Flapping, _) => timeline.changes.len() > 1,
-                (Condition::Down, state) => state == State::Down,
-                (Condition::Slow, state) => state == State::Slow,
-                (_, state) => state.answers() == Some(true),
+    /// Returns the rows of a target whose own state is consistent with `condition`.
+    pub(super) fn agreeing(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
+        let mut rows = Vec::new();
+        for row in self.plan.rows_of(target) {
+            let timeline = self.verdicts.row(row);
+            let agrees = match condition {
+                Condition::Flapping => timeline.changes.len() > 1,
+                Condition::Down => timeline.state() == State::Down,
+                Condition::Slow => timeline.state() == State::Slow,
+                _ => timeline.state().answers() == Some(true),
+            };
+            if agrees {
+                rows.push(&self.rows[row]);
             }
-        };
-        self.plan.rows_of(target).filter(agrees).map(|row| &self.rows[row]).collect()
+        }
+        rows
     }
 }

@@ -1,11 +1,13 @@
-//! A change in one line, for the log, the live view and messages: `db down from attic (1 of 2): refused`.
+//! Describes a change in one line for the log, the live view and notifications.
+//!
+//! For example: `db down from attic (1 of 2): refused`.
 
 use std::borrow::Borrow;
 use std::time::Duration;
 
 use super::Board;
 use super::announce::What;
-use super::live_row::{LiveRow, latest};
+use super::live_row::latest;
 use super::sight::NOT_DELIVERING;
 use crate::base::text::{listed, with_cause};
 use crate::base::units::{duration_text, latency_text, micros, timestamp};
@@ -15,39 +17,32 @@ use crate::model::alert::{Change, Condition};
 use crate::model::stats::Share;
 use crate::model::{Rules, Wall};
 
-/// Most agents named in one text.
+/// Maximum number of agents or targets listed by name in one description.
 pub const NAMED_MAX: usize = 4;
-/// Maximum number of unchecked targets that are named in one text.
+/// Maximum number of unchecked targets listed by name in one description.
 const LOST_MAX: usize = 20;
 
 impl Board {
+    /// Returns the one-line description of a change.
     pub(super) fn text(&self, change: &Change, now: Wall) -> String {
-        let (name, was, is) = (change.subject.name(), change.was, change.is);
-        match self.find(&change.subject).filter(|_| is.condition != Condition::Gone) {
-            None if is.condition == Condition::Alive => format!("manager {name} is alive"),
-            None if is.condition == Condition::Fine => format!("alert {name} works again"),
-            None if is.condition == Condition::Trouble => {
-                let why = self.receivers.get(name).map_or("", |(_, why)| why);
-                with_cause(&format!("alert {name} reaches nobody"), why)
+        let name = change.subject.name();
+        let condition = change.is.condition;
+        let subject = if condition == Condition::Gone { None } else { self.find(&change.subject) };
+        match subject {
+            None if condition == Condition::Alive => format!("manager {name} is alive"),
+            None if condition == Condition::Fine => format!("alert {name} works again"),
+            None if condition == Condition::Trouble => {
+                let reason = self.receivers.get(name).map_or("", |(_, reason)| reason);
+                with_cause(&format!("alert {name} reaches nobody"), reason)
             }
             None => format!("{name} was removed from the fleet"),
-            Some(_) if change.is_past() => {
-                let [from, until] =
-                    [was.since, is.since].map(|at| timestamp(at)[..19].replace('T', " "));
-                // The day is not repeated.
-                let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
-                let mut long = latency_text(micros(change.lasted().unwrap_or_default()));
-                if change.uncounted_ms > 0 {
-                    long += ", not counting gaps";
-                }
-                format!("{name} was down from {from} to {until} UTC ({long})")
-            }
+            Some(_) if change.is_past() => describe_past_outage(change),
             Some(What::Agent(agent)) => self.describe_agent(agent, change),
             Some(What::Certificate(target)) => {
                 let about = self.certificate(target).map(|certificate| about(certificate, now));
                 format!("certificate of {name} {}", about.unwrap_or_default())
             }
-            Some(What::Places(target)) if is.condition == Condition::Partly => {
+            Some(What::Places(target)) if condition == Condition::Partly => {
                 format!("{name} up, but {}", self.apart(target))
             }
             Some(What::Target(target) | What::Places(target)) => {
@@ -57,36 +52,40 @@ impl Board {
     }
 
     fn describe_target(&self, target: TargetNo, change: &Change) -> String {
-        let is = change.is;
-        let agree = self.agreeing(target, is.condition);
-        let names: Vec<&str> = agree.iter().map(|row| row.agent.as_str()).collect();
-        let (count, all) = (names.len(), self.plan.rows_of(target).len());
-        let part = if count < all { format!(" ({count} of {all})") } else { String::new() };
-        let from = seen_from(&names, all) + &part;
-        let seen = |what: &str| format!("{} {what} {from}", self.configured(target).name);
-        let after = after(change);
-        match is.condition {
+        let name = &self.configured(target).name;
+        let rows = self.agreeing(target, change.is.condition);
+        let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
+        let total = self.plan.rows_of(target).len();
+        let mut from = seen_from(&agents, total);
+        if agents.len() < total {
+            from += &format!(" ({} of {total})", agents.len());
+        }
+
+        let after = duration_suffix(change);
+        match change.is.condition {
             Condition::Down => {
-                let cause = latest(&agree).map_or("", |last| &last.text);
-                with_cause(&seen("down"), cause)
+                let cause = latest(&rows).map_or("", |last| &last.text);
+                with_cause(&format!("{name} down {from}"), cause)
             }
-            Condition::Flapping => seen("flapping") + ": its outages are not reported one by one",
+            Condition::Flapping => {
+                format!("{name} flapping {from}: its outages are not reported one by one")
+            }
             Condition::Slow => {
-                let loss = agree.iter().map(|row| row.current().loss().share()).sum();
-                let last = latest(&agree).map(|last| latency_text(last.us));
+                let loss = rows.iter().map(|row| row.current().loss().share()).sum();
+                let latency = latest(&rows).map(|last| latency_text(last.us));
                 let limits = slowness(&self.plan.targets[target].rules.now, loss, duration_text);
-                let how: Vec<String> = last.into_iter().chain(limits).collect();
-                with_cause(&seen("slow"), &how.join(", ")) + &after
+                let details: Vec<String> = latency.into_iter().chain(limits).collect();
+                with_cause(&format!("{name} slow {from}"), &details.join(", ")) + &after
             }
-            _ => seen("up") + &after,
+            _ => format!("{name} up {from}{after}"),
         }
     }
 
     fn describe_agent(&self, agent: AgentNo, change: &Change) -> String {
         let Change { was, is, .. } = change;
         let link = self.agents[agent].link.as_ref();
-        let after = after(change);
-        let what = match (is.condition, was.condition) {
+        let after = duration_suffix(change);
+        let description = match (is.condition, was.condition) {
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
                 match self.lost_targets_of(agent).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
@@ -99,38 +98,69 @@ impl Board {
                 link.and_then(|link| link.troubles().next()).unwrap_or_default()
             }
             (_, Condition::UplinkDown) => {
-                let what = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
-                format!("has its {what} again{after}")
+                let lost = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
+                format!("has its {lost} again{after}")
             }
             (_, Condition::Trouble) => format!("works again{after}"),
             _ => format!("connected{after}"),
         };
-        format!("agent {} {what}", self.agents[agent].name)
+        format!("agent {} {description}", self.agents[agent].name)
     }
 
     fn describe_uplink_down(&self, agent: AgentNo) -> String {
-        let name = |row: &LiveRow| row.target.name.to_string();
-        let anchors = self.plan.anchors[agent].iter().map(|row| name(&self.rows[*row]));
-        let anchors: Vec<String> = anchors.collect();
+        let anchors: Vec<&str> = self.plan.anchors[agent]
+            .iter()
+            .map(|row| self.rows[*row].target.name.as_str())
+            .collect();
         if !anchors.is_empty() {
             return format!("lost its uplink: {} down", anchors.join(", "));
         }
-        let own = self.rows.iter().filter(|row| row.agent == self.agents[agent].name);
-        let silent: Vec<String> = own.filter(|row| !row.answers()).map(name).collect();
-        format!("lost its network: no answer from {}", listed(&silent, NAMED_MAX))
+
+        let unresponsive: Vec<&str> = self
+            .rows
+            .iter()
+            .filter(|row| row.agent == self.agents[agent].name && !row.answers())
+            .map(|row| row.target.name.as_str())
+            .collect();
+        format!("lost its network: no answer from {}", listed(&unresponsive, NAMED_MAX))
     }
 }
 
-/// What makes a target slow, by its rules: `over 300ms`, `packets lost in 12% of connections`.
-pub fn slowness(rules: &Rules, loss: Share, length: impl Fn(Duration) -> String) -> Vec<String> {
-    let over = rules.slow.map(|limit| format!("over {}", length(limit)));
-    let part = rules.loss.and_then(|_| loss.brief());
-    let lost = part.map(|part| format!("packets lost in {part} of connections"));
-    over.into_iter().chain(lost).collect()
+/// Describes an outage that was discovered only after it ended.
+fn describe_past_outage(change: &Change) -> String {
+    let [from, until] =
+        [change.was.since, change.is.since].map(|at| timestamp(at)[..19].replace('T', " "));
+    // Omit the end date if it equals the start date.
+    let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
+    let mut duration = latency_text(micros(change.lasted().unwrap_or_default()));
+    if change.uncounted_ms > 0 {
+        duration += ", not counting gaps";
+    }
+    format!("{} was down from {from} to {until} UTC ({duration})", change.subject.name())
 }
 
-/// How long something was not well: ` after 30s`, ` after 30s slow`; `, after 30s down` behind a cause.
-fn after(change: &Change) -> String {
+/// Lists the criteria by which a target is slow, such as `over 300ms` or `packets lost in 12% of
+/// connections`.
+pub fn slowness(
+    rules: &Rules,
+    loss: Share,
+    format_duration: impl Fn(Duration) -> String,
+) -> Vec<String> {
+    let mut criteria = Vec::new();
+    if let Some(limit) = rules.slow {
+        criteria.push(format!("over {}", format_duration(limit)));
+    }
+    if rules.loss.is_some() {
+        if let Some(share) = loss.brief() {
+            criteria.push(format!("packets lost in {share} of connections"));
+        }
+    }
+    criteria
+}
+
+/// Returns a suffix that states how long the previous problem lasted, such as ` after 30s`, ` after
+/// 30s slow` or, following a cause, `, after 30s down`.
+fn duration_suffix(change: &Change) -> String {
     let Change { was, is, .. } = change;
     let lasted = latency_text(micros(change.counted()));
     match (was.condition, is.condition) {
@@ -142,7 +172,8 @@ fn after(change: &Change) -> String {
     }
 }
 
-/// `from attic, cellar`, `from all 3 agents`.
+/// Names the agents that made an observation, out of `all`: `from attic, cellar` or `from all 3
+/// agents`.
 pub fn seen_from(agents: &[impl Borrow<str>], all: usize) -> String {
     match agents.len() {
         count if count == all && all > 1 => format!("from all {all} agents"),

@@ -1,7 +1,14 @@
-//! What a round of the judge has to look at: rows that have changed, and whatever may change with time alone.
-//! So a round costs as much as there are changes, however large the fleet is.
+//! Incremental evaluation of the board.
 //!
-//! Always: after a round, looking at everything finds nothing more. Tests check that now and then.
+//! The [`Agenda`] holds the dirty rows, along with timers for everything that can change through
+//! the passage of time alone, such as a row going stale or a certificate nearing expiry. A round
+//! evaluates only those, so its cost depends on the number of changes, not of targets.
+//!
+//! A round first recomputes the affected timelines, then updates the agents' conditions and the
+//! mute state, and finally announces the changes of each affected target.
+//!
+//! Invariant: a full evaluation directly after a round finds nothing new. Test builds check this
+//! periodically.
 
 use std::collections::BTreeSet;
 
@@ -15,43 +22,49 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
 use crate::model::maintenance::Pattern;
 
+/// The work that is pending for future rounds, and indexes of the targets that have problems.
 #[derive(Debug, Default)]
 pub(super) struct Agenda {
-    /// Rows that may have changed, each once.
+    /// The rows that may have changed, without duplicates.
     rows: Vec<RowNo>,
-    /// Targets to look at in the next round, whatever happens.
+    /// The targets that the next round must evaluate even if their rows are unchanged.
     targets: BTreeSet<TargetNo>,
-    /// When rows may be stale, and when certificates are nearer to their end by a step.
+    /// Timers for the earliest time at which each row can go stale.
     stale: BTreeSet<(Wall, RowNo)>,
+    /// Timers for each target's next certificate expiry threshold or partial outage deadline.
     steps: BTreeSet<(Wall, TargetNo)>,
-    /// What mutes targets; `None` if it has to be looked at.
+    /// The active mutes as of the last round, or `None` if they must be applied again.
     muted: Option<Vec<(Cause, Vec<Pattern>)>>,
-    /// Targets whose condition, or that of their certificate, is not fine.
+    /// The targets that have an announced problem, including certificate problems and partial
+    /// outages.
     pub failing: BTreeSet<TargetNo>,
     /// Targets that are stale or unknown.
     pub lost: BTreeSet<TargetNo>,
 }
 
 impl Agenda {
-    /// Notes that something has come for a row.
+    /// Marks a row dirty after new input, if its timeline may have changed.
     pub fn note(&mut self, no: RowNo, row: &mut LiveRow) {
         let may_have_changed = row.current().changed || row.is_stale;
-        if may_have_changed && !std::mem::replace(&mut row.is_noted, true) {
+        if may_have_changed && !row.is_noted {
+            row.is_noted = true;
             self.rows.push(no);
         }
     }
 }
 
 impl Board {
-    /// Works out the states of what has changed, and makes events of what is new. Call it when records
-    /// have come, and once a second. Returns whether there are new events.
+    /// Evaluates everything that has changed, emits the resulting events, and returns whether there
+    /// were any.
+    ///
+    /// Call this after records have arrived, and at least once a second.
     pub fn settle(&mut self, now: Wall, muted: &Muted<'_>) -> bool {
         if self.is_filling {
             return false;
         }
         let before = self.last_event();
-        self.round(now, muted);
-        // Not each time: what a round leaves for later has to be right, too.
+        self.run_round(now, muted);
+        // The check rebuilds the agenda, so running it every round would hide bugs in the timers.
         #[cfg(test)]
         if now.0 / 1_000 % 5 == 0 {
             self.check_round(now, muted);
@@ -59,7 +72,7 @@ impl Board {
         self.last_event() > before
     }
 
-    /// Has the next round look at everything.
+    /// Marks all rows and targets dirty.
     pub(super) fn look_at_all(&mut self) {
         let targets = TargetNo::all(&self.targets).collect();
         self.agenda = Agenda { targets, ..Agenda::default() };
@@ -69,72 +82,83 @@ impl Board {
         }
     }
 
-    /// Whether something has come that the next round looks at.
+    /// Returns whether any rows are dirty.
     pub fn has_changes(&self) -> bool {
         !self.agenda.rows.is_empty()
     }
 
-    /// When a round may find something though nothing has come; `None` if the next one may.
+    /// Returns the earliest time at which a round can change anything without new input, or `None`
+    /// if the next round already may.
     pub fn rests_until(&mut self) -> Option<Wall> {
-        let may_change = |agent: AgentNo| {
-            let is_down = self.verdicts.uplink_down(agent).is_some();
-            let was_down = self.agents[agent].uplink_down.is_some();
-            !self.plan.anchors[agent].is_empty() && is_down != was_down
-        };
-        let is_open = !self.agenda.targets.is_empty() || self.has_changes();
-        if is_open || AgentNo::all(&self.agents).any(may_change) {
+        if !self.agenda.targets.is_empty() || self.has_changes() {
             return None;
         }
-        // Most rows have had results since it was noted when they would be stale.
-        while let Some((at, row)) = self.agenda.stale.first().copied() {
-            let of = &mut self.rows[row];
-            of.look_at = Wall(0);
-            let Some(later) = of.look_again(at) else { break };
-            self.agenda.stale.pop_first();
-            self.agenda.stale.insert((later, row));
+        for agent in AgentNo::all(&self.agents) {
+            let is_down = self.verdicts.uplink_down(agent).is_some();
+            let was_down = self.agents[agent].uplink_down.is_some();
+            if !self.plan.anchors[agent].is_empty() && is_down != was_down {
+                return None;
+            }
         }
-        let stale = self.agenda.stale.first().map(|(at, _)| *at);
-        let step = self.agenda.steps.first().map(|(at, _)| *at);
-        Some(stale.into_iter().chain(step).min().unwrap_or(Wall::LAST))
+
+        // Most rows have had results since their stale timers were set. Postpone those timers.
+        while let Some((at, row_no)) = self.agenda.stale.first().copied() {
+            let row = &mut self.rows[row_no];
+            row.look_at = Wall(0);
+            let Some(later) = row.look_again(at) else { break };
+            self.agenda.stale.pop_first();
+            self.agenda.stale.insert((later, row_no));
+        }
+
+        let next_stale = self.agenda.stale.first().map_or(Wall::LAST, |(at, _)| *at);
+        let next_step = self.agenda.steps.first().map_or(Wall::LAST, |(at, _)| *at);
+        Some(next_stale.min(next_step))
     }
 
-    fn round(&mut self, now: Wall, muted: &Muted<'_>) {
+    fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
         let targets = self.changed_targets(now);
         for agent in AgentNo::all(&self.agents) {
             self.update_uplink(agent);
             self.announce_agent(agent, now);
         }
-        self.mute(now, muted);
+        self.update_mutes(now, muted);
         for target in targets {
-            self.look_at(target, now, muted);
+            self.evaluate_target(target, now, muted);
         }
     }
 
-    /// Announces what is new of a target, and notes when to look at it again though nothing has come.
-    fn look_at(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
+    /// Announces the changes of a target and schedules its next evaluation.
+    fn evaluate_target(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         self.update_sight(target, now);
         self.update_gaps(target, now, muted);
         let waits_for_backlog = self.note_ended(target, now, muted);
         // Another outage may have begun since the announced one ended.
         self.end_earlier(target, now);
+
         let condition = self.condition(target, now);
-        let is_held = condition.is_some_and(|is| self.is_held(target, is, now));
+        let is_held = condition.is_some_and(|fact| self.is_held(target, fact, now));
         let held_since = &mut self.targets[target].held_since;
-        *held_since = is_held.then(|| held_since.map_or(now, |since| since.min(now)));
-        self.announce(What::Target(target), condition.filter(|_| !is_held), now);
+        if is_held {
+            *held_since = Some(held_since.unwrap_or(now).min(now));
+        } else {
+            *held_since = None;
+            self.announce(What::Target(target), condition, now);
+        }
         self.announce(What::Certificate(target), self.certificate_condition(target, now), now);
         let (partly, partly_at) = self.partly(target, now);
         self.announce(What::Places(target), partly, now);
-        self.note_failing(target);
+        self.update_failing(target);
+
         if waits_for_backlog || is_held || self.verdicts.target(target).flapping(now).is_some() {
             self.agenda.targets.insert(target);
         }
         let days = self.plan.targets[target].rules.now.cert_days;
-        let next = self.certificate(target).and_then(|known| next_step(known, days, now));
-        self.look_again_at(target, next.into_iter().chain(partly_at).min());
+        let expiry_step = self.certificate(target).and_then(|cert| next_step(cert, days, now));
+        self.set_timer(target, expiry_step.into_iter().chain(partly_at).min());
     }
 
-    fn note_failing(&mut self, target: TargetNo) {
+    /// Updates whether a target is listed in [`Agenda::failing`].
+    fn update_failing(&mut self, target: TargetNo) {
         let known = &self.targets[target];
         let facts = [known.announced, known.certificate, known.partly];
         if facts.into_iter().flatten().all(Fact::is_fine) {
@@ -144,34 +168,44 @@ impl Board {
         }
     }
 
-    fn look_again_at(&mut self, target: TargetNo, next: Option<Wall>) {
-        let known = std::mem::replace(&mut self.targets[target].next_step, next);
-        known.iter().for_each(|at| _ = self.agenda.steps.remove(&(*at, target)));
-        self.agenda.steps.extend(next.map(|at| (at, target)));
+    /// Replaces a target's timer, or cancels it if `next` is `None`.
+    fn set_timer(&mut self, target: TargetNo, next: Option<Wall>) {
+        if let Some(previous) = std::mem::replace(&mut self.targets[target].next_step, next) {
+            self.agenda.steps.remove(&(previous, target));
+        }
+        if let Some(next) = next {
+            self.agenda.steps.insert((next, target));
+        }
     }
 
-    /// Updates the timelines of rows that have changed. Returns the targets to look at, in order.
+    /// Recomputes the timelines of dirty and newly stale rows, and returns the targets to evaluate.
     pub(super) fn changed_targets(&mut self, now: Wall) -> BTreeSet<TargetNo> {
         let mut targets = std::mem::take(&mut self.agenda.targets);
-        let rows = std::mem::take(&mut self.agenda.rows);
-        targets.extend(rows.iter().map(|row| self.plan.target_of(*row)));
-        let stale: Vec<RowNo> = due(&mut self.agenda.stale, now).collect();
-        stale.iter().for_each(|row| self.rows[*row].look_at = Wall(0));
-        for row in rows.into_iter().chain(stale) {
-            let of = &mut self.rows[row];
-            of.is_noted = false;
-            if let Some(timeline) = of.changed_timeline(now) {
-                self.verdicts.set_row(&self.plan, row, timeline);
-            }
-            self.agenda.stale.extend(of.look_again(now).map(|at| (at, row)));
+        let dirty = std::mem::take(&mut self.agenda.rows);
+        targets.extend(dirty.iter().map(|row| self.plan.target_of(*row)));
+
+        let expired: Vec<RowNo> = due(&mut self.agenda.stale, now).collect();
+        for &row_no in &expired {
+            self.rows[row_no].look_at = Wall(0);
         }
+        for row_no in dirty.into_iter().chain(expired) {
+            let row = &mut self.rows[row_no];
+            row.is_noted = false;
+            if let Some(timeline) = row.changed_timeline(now) {
+                self.verdicts.set_row(&self.plan, row_no, timeline);
+            }
+            if let Some(at) = row.look_again(now) {
+                self.agenda.stale.insert((at, row_no));
+            }
+        }
+
         targets.extend(self.verdicts.update(&self.plan, now));
         targets.extend(due(&mut self.agenda.steps, now));
         targets
     }
 
-    /// Notes which targets and agents are muted, if that is to change.
-    fn mute(&mut self, now: Wall, muted: &Muted<'_>) {
+    /// Updates which targets and agents are muted, if the set of active mutes has changed.
+    fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
         let open = muted.open.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
         if self.agenda.muted.as_ref() != Some(&open) {
             self.agenda.muted = Some(open);
@@ -189,6 +223,7 @@ impl Board {
         }
     }
 
+    /// Asserts that a full evaluation finds nothing that the incremental round missed.
     #[cfg(test)]
     fn check_round(&mut self, now: Wall, muted: &Muted<'_>) {
         let known = |board: &Board| {
@@ -204,7 +239,7 @@ impl Board {
         };
         let before = known(self);
         self.look_at_all();
-        self.round(now, muted);
+        self.run_round(now, muted);
         assert_eq!(known(self), before, "a round has missed something");
     }
 }

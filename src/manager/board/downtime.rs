@@ -1,7 +1,8 @@
-//! Makes an outage as long in a message as it is in a report.
+//! Keeps outage durations in notifications consistent with those in reports.
 //!
-//! A report counts neither the time in which nobody measured nor maintenance with `exclude`. The
-//! board's timelines reach back only a short way, so it keeps these gaps itself, also over a restart.
+//! Reports count neither unmeasured time nor maintenance windows with `exclude` as downtime. The
+//! board's timelines cover only the recent past, so the board tracks these gaps separately and
+//! saves them across restarts.
 
 use super::{Board, Condition, State};
 use crate::manager::evaluate::layout::TargetNo;
@@ -12,7 +13,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
-/// Maximum number of gaps that are kept for a target. The oldest are dropped.
+/// Maximum number of gaps kept per target. The oldest are dropped first.
 const GAPS_MAX: usize = 256;
 
 impl Board {
@@ -25,7 +26,9 @@ impl Board {
         }
         let first_result = timeline.changes.iter().find(|(_, state)| state.answers().is_some());
         let Some((first_result, _)) = first_result else { return };
-        // From here on the timeline is complete, and late results may have filled a gap.
+
+        // The timeline is complete from `horizon` on. Recompute the gaps after that point, because
+        // late results may have filled some of them.
         let horizon = self.replayed_from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in known.iter().filter(|gap| gap.from < horizon) {
@@ -33,11 +36,12 @@ impl Board {
             gaps.push(if is_open { Span { until: horizon, ..*gap } } else { *gap });
         }
         let complete = Span { from: horizon, until: Wall::LAST };
-        gaps.extend(unmeasured(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
+        gaps.extend(unmeasured_spans(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
         for outage in timeline.outages() {
             let so_far = Span { until: outage.until.min(now), ..outage };
             gaps.extend(muted.excluded(self.called(target), so_far));
         }
+
         let mut gaps = Vec::from(Spans::new(gaps));
         gaps.drain(..gaps.len().saturating_sub(GAPS_MAX));
         if gaps != *known {
@@ -46,17 +50,18 @@ impl Board {
         }
     }
 
-    /// Returns how many milliseconds of a span don't count towards a target's outages.
+    /// Returns how many milliseconds of `span` don't count as downtime of `target`.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
         let Some(target) = self.plan.target_no(target) else { return 0 };
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// Takes the gaps out of the length of a problem that has ended.
+    /// Excludes gaps from the duration of a change that ends a down or slow period.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
+        let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
             && change.is.condition != change.was.condition;
-        if let (Subject::Target(target), true) = (&change.subject, has_ended) {
+        if has_ended {
             let span = Span { from: change.was.since, until: change.is.since };
             change.uncounted_ms = self.uncounted_ms(target, span);
         }
@@ -68,8 +73,8 @@ fn is_problem(state: State) -> bool {
     matches!(state, State::Down | State::Slow)
 }
 
-/// Returns the stretches without a known state that interrupt or end a problem.
-fn unmeasured(timeline: &Timeline) -> Vec<Span> {
+/// Returns the periods without a known state that interrupt or follow a down or slow period.
+fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut has_problem = false;
     for (span, state) in timeline.stretches() {

@@ -1,15 +1,18 @@
-//! Events: one line each, shown in the live view, on the page and in the log. They are saved with
-//! the conditions that they announced, so that a restart repeats nothing.
+//! The event log, the record of finished outages, and their persistence.
 //!
-//! Each outage that is over is noted once, so that a receiver of alerts can be notified of those that it has missed.
-//! Always: one that was not announced while it lasted waits until the target's agents have delivered their
-//! backlogs, as these may say otherwise.
+//! An event is one line of text that appears in the live view, on the status page and in the log.
+//! Events are saved together with the conditions they announced, so that a restart repeats none.
+//!
+//! Each finished outage is also recorded once, with a sequence number, so that an alert receiver
+//! can be notified of the outages it missed. An outage that is discovered only after it ended is
+//! not recorded until the target's agents have delivered their backlogs, because those results may
+//! show that the target was up after all.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::announce::{AnnouncedTarget, Ended, What};
-use super::{Board, Condition, Fact, LinkState, State};
+use super::{Board, Condition, Fact, State};
 use crate::base::json::object_fields;
 use crate::base::text::cut;
 use crate::manager::evaluate::layout::TargetNo;
@@ -18,48 +21,50 @@ use crate::model::alert::Change;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-/// Events kept for the view and for `events_after`.
+/// Maximum number of events kept for display and for [`Board::events_after`].
 pub const EVENTS_MAX: usize = 200;
-/// Most outages kept of a target.
+/// Maximum number of finished outages kept per target.
 const ENDED_MAX: usize = 64;
-/// When an agent connects, others may follow within this time.
+/// How long after an agent connects to wait for other agents to connect with their backlogs.
 const OTHERS_WITHIN: Duration = Duration::from_secs(60);
-/// Most outages kept of targets that have left.
+/// Maximum total number of finished outages kept for removed targets.
 const LEFT_MAX: usize = 1_000;
-/// Longest text of one, in bytes: it may hold what an agent said.
+/// Maximum length of an event's text in bytes. The text may include input from an agent.
 const EVENT_LEN_MAX: usize = 2_000;
 
+/// An entry in the event log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// Counts from 1.
+    /// The sequence number, starting at 1.
     pub no: u64,
-    /// When the manager noticed.
+    /// When the manager emitted the event.
     pub at: Wall,
-    /// One line. It may contain text from outside: escape it.
+    /// A one-line description. It may contain untrusted text and must be escaped for display.
     pub text: String,
-    /// `None` for something else that the manager has noticed.
+    /// The change that the event announces, or `None` for an informational event.
     pub change: Option<Change>,
 }
 
-/// What was announced: the file `events.json`.
+/// The announcement state that survives a restart, stored in `events.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Announced {
-    /// The latest events, oldest first.
+    /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
-    /// Those that are not fine. Earlier versions also wrote the others.
+    /// The announced conditions other than fine. Earlier versions also wrote fine ones.
     pub targets: Vec<TargetState>,
-    /// Outages that are over, and how many were noted.
+    /// The most recent finished outages of each target.
     pub outages: Vec<(Name, Ended)>,
+    /// The sequence number of the last finished outage.
     pub ended: u64,
-    /// Agents whose uplink is down, and since when.
+    /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// Targets are called as they were then.
+    /// The time at which the target names here were current, used to apply later renames.
     pub named_at: Option<Wall>,
-    /// The start and end of each time within an outage that reports don't count.
+    /// The start and end of each period within an outage that reports don't count as downtime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
 }
 
-/// The condition of a target that was announced last.
+/// The last announced condition of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetState {
     pub target: Name,
@@ -72,45 +77,56 @@ object_fields!(Announced: events, targets, outages, ended, uplink_down, named_at
 object_fields!(TargetState: target, condition, since);
 
 impl Board {
-    /// A board without a fleet, after a restart.
+    /// Creates a board without a fleet from the state saved before a restart.
     pub fn after(mut before: Announced) -> Board {
         let events = std::mem::take(&mut before.events).into();
         Board { events, ended: before.ended, before: Some(before), ..Board::default() }
     }
 
+    /// Returns the announcement state to save for [`Board::after`].
     pub fn announced(&self) -> Announced {
-        // Without a fleet, what was announced before the restart still holds.
-        let mut all = self.before.clone().unwrap_or_default();
-        (all.events, all.ended) = (self.events_after(0), self.ended);
+        // Until a fleet is set, the state from before the restart still applies.
+        let mut saved = self.before.clone().unwrap_or_default();
+        saved.events = self.events_after(0);
+        saved.ended = self.ended;
         if !self.targets.is_empty() {
-            all.named_at = Some(self.edits.latest);
+            saved.named_at = Some(self.edits.latest);
         }
-        all.outages.extend(self.left.iter().cloned());
-        for (target, known) in TargetNo::all(&self.targets).zip(&self.targets) {
-            let target = &self.configured(target).name;
-            let all_known = [known.announced, known.certificate, known.partly];
-            let failing = all_known.into_iter().flatten().filter(|is| !is.is_fine());
+        saved.outages.extend(self.left.iter().cloned());
+
+        for (target_no, target) in TargetNo::all(&self.targets).zip(&self.targets) {
+            let name = &self.configured(target_no).name;
+            let facts = [target.announced, target.certificate, target.partly];
+            let failing = facts.into_iter().flatten().filter(|fact| !fact.is_fine());
             for Fact { condition, since } in failing {
-                all.targets.push(TargetState { target: target.clone(), condition, since });
+                saved.targets.push(TargetState { target: name.clone(), condition, since });
             }
-            for gap in &known.gaps {
-                all.gaps.get_or_insert_default().push((target.clone(), (gap.from, gap.until)));
+            for gap in &target.gaps {
+                saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
             }
-            all.outages.extend(known.ended.iter().map(|ended| (target.clone(), *ended)));
+            saved.outages.extend(target.ended.iter().map(|ended| (name.clone(), *ended)));
         }
-        let down = self.agents.iter().filter_map(|a| Some((a.name.clone(), a.uplink_down?)));
-        all.uplink_down.extend(down);
-        all
+        for agent in &self.agents {
+            if let Some(since) = agent.uplink_down {
+                saved.uplink_down.push((agent.name.clone(), since));
+            }
+        }
+        saved
     }
 
-    /// Has the targets and agents of the first fleet go on from what was announced of them.
+    /// Applies the state saved before a restart to the current fleet, and returns finished outages
+    /// to targets that were added back.
     pub(super) fn restore_announced(&mut self) {
-        let (before, edits) = (self.before.take(), Arc::clone(&self.edits));
+        let before = self.before.take();
+        let edits = Arc::clone(&self.edits);
         if before.is_some() {
-            self.targets.iter_mut().for_each(|target| target.is_new = false);
+            for target in &mut self.targets {
+                target.is_new = false;
+            }
         }
         let before = before.unwrap_or_default();
         let named_at = before.named_at.unwrap_or_default();
+
         for known in before.targets {
             if let Some(target) = self.plan.target_no(edits.names.now(&known.target, named_at)) {
                 let target = &mut self.targets[target];
@@ -127,16 +143,20 @@ impl Board {
                 self.targets[target].gaps.push(Span { from, until });
             }
         }
+
         let left = std::mem::take(&mut self.left).into_iter();
-        let noted = before.outages.into_iter();
-        let noted = noted.map(|(name, ended)| (edits.names.now(&name, named_at).clone(), ended));
-        for (name, ended) in left.chain(noted) {
+        let saved = before
+            .outages
+            .into_iter()
+            .map(|(name, ended)| (edits.names.now(&name, named_at).clone(), ended));
+        for (name, ended) in left.chain(saved) {
             match self.plan.target_no(&name) {
                 Some(target) => self.targets[target].ended.push(ended),
                 None => self.left.push((name, ended)),
             }
         }
         self.left.drain(..self.left.len().saturating_sub(LEFT_MAX));
+
         for (agent, since) in before.uplink_down {
             if let Some(agent) = self.agent_mut(&agent) {
                 agent.uplink_down = Some(since);
@@ -145,132 +165,150 @@ impl Board {
         }
     }
 
-    /// The numbers of the last event, and of the last outage that is over. An outage may be noted as over
-    /// without an event.
+    /// Returns the sequence numbers of the last event and the last finished outage.
+    ///
+    /// Both are needed to detect changes, because an outage can be recorded without an event.
     pub fn last_noted(&self) -> (u64, u64) {
         (self.last_event(), self.ended)
     }
 
+    /// Returns the sequence number of the last event, or 0 if there is none.
     pub fn last_event(&self) -> u64 {
         self.events.back().map_or(0, |event| event.no)
     }
 
-    /// The events after number `since_no`, oldest first, as far as they are still kept.
+    /// Returns the retained events with a sequence number greater than `since_no`, oldest first.
     pub fn events_after(&self, since_no: u64) -> Vec<Arc<Event>> {
         let skip = self.events.partition_point(|e| e.no <= since_no);
         self.events.iter().skip(skip).cloned().collect()
     }
 
-    /// Adds an event that is no change of a state.
+    /// Adds an informational event, which announces no change of condition.
     pub fn note(&mut self, text: String, now: Wall) {
         self.push_event(text, None, now);
     }
 
-    /// Adds an event for a change. It says why its target is muted.
+    /// Adds an event for a change. If the target is muted, the reason is appended to the text.
     pub(super) fn push_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
         let mut text = self.text(&change, now);
-        if let Some(target) = self.find(&change.subject).and_then(What::target) {
-            let muted = self.targets[target].muted.map(|cause| format!(" ({cause})"));
-            text += &muted.unwrap_or_default();
+        let target = self.find(&change.subject).and_then(What::target);
+        if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
+            text += &format!(" ({cause})");
         }
         self.push_event(text, Some(change), now);
     }
 
     fn push_event(&mut self, text: String, change: Option<Change>, at: Wall) {
-        let (no, text) = (self.last_event() + 1, cut(&text, EVENT_LEN_MAX).to_string());
+        let no = self.last_event() + 1;
+        let text = cut(&text, EVENT_LEN_MAX).to_string();
         if self.events.len() == EVENTS_MAX {
             self.events.pop_front();
         }
         self.events.push_back(Arc::new(Event { no, at, text, change }));
     }
 
-    /// Notes the outages of a target that are over. Returns whether there are others, which have to wait
+    /// Records a target's newly finished outages, and returns whether any others must still wait
     /// for a backlog.
     pub(super) fn note_ended(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) -> bool {
         let known = &self.targets[target];
         let mut new = self.verdicts.target(target).outages();
-        new.retain(|outage| outage.until < Wall(u64::MAX) && !known.knows(outage));
-        let (certain, others): (Vec<Span>, Vec<Span>) =
+        new.retain(|outage| outage.until < Wall(u64::MAX) && !known.has_recorded(outage));
+        let (certain, pending): (Vec<Span>, Vec<Span>) =
             new.into_iter().partition(|outage| self.is_certain(target, outage, now));
         for outage in certain {
-            self.note_outage(target, outage, now, muted);
+            self.record_outage(target, outage, now, muted);
         }
         self.targets[target].is_new = false;
-        !others.is_empty()
+        !pending.is_empty()
     }
 
-    /// Whether records that are still to come can't change an outage, or it need not wait for them: it was
-    /// announced, or nobody is notified of it.
+    /// Returns whether a finished outage can be recorded now: outstanding records can't change it,
+    /// it was already announced, or it triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
-        // What was so already when the timeline began may have begun at any time before.
+        // An outage at the very start of the timeline may have begun at any earlier time.
         let has_beginning = self.verdicts.target(target).changes[0].0 < outage.from;
         let down_since = self.targets[target].announced_down();
         (has_beginning && !self.has_backlog(target, now))
             || down_since.is_some_and(|announced| announced < outage.until)
-            || self.is_silent(target, outage)
+            || self.is_suppressed(target, outage)
     }
 
-    /// Whether nobody is notified of an outage: see [`AnnouncedTarget::is_new`], or the target was flapping.
-    fn is_silent(&self, target: TargetNo, outage: &Span) -> bool {
+    /// Returns whether an outage triggers no notification, because the target was flapping or
+    /// [`AnnouncedTarget::is_new`] is set.
+    fn is_suppressed(&self, target: TargetNo, outage: &Span) -> bool {
         self.targets[target].is_new || self.verdicts.target(target).flapped_before(outage.from)
     }
 
-    fn note_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
+    /// Records a finished outage, and emits an event for it if it was never announced.
+    fn record_outage(&mut self, target: TargetNo, outage: Span, now: Wall, muted: &Muted<'_>) {
         let Span { from, until } = outage;
-        // People are notified of its end.
-        let at_last = until.before(Duration::from_millis(1));
-        let is_muted = muted.cause(self.called(target), at_last).is_some();
-        let is_reported = !is_muted && !self.is_silent(target, &outage);
-        self.ended += u64::from(is_reported);
-        let ended = Ended { no: if is_reported { self.ended } else { 0 }, from, until };
-        if is_reported && self.targets[target].announced_down().is_none_or(|since| since >= until) {
-            self.push_change(self.ended_change(target, &ended), now);
+        // The notification is due when the outage ends, so the mute state at that moment decides.
+        let last_moment = until.before(Duration::from_millis(1));
+        let is_muted = muted.cause(self.called(target), last_moment).is_some();
+
+        let mut ended = Ended { no: 0, from, until };
+        if !is_muted && !self.is_suppressed(target, &outage) {
+            self.ended += 1;
+            ended.no = self.ended;
+            if self.targets[target].announced_down().is_none_or(|since| since >= until) {
+                self.push_change(self.ended_change(target, &ended), now);
+            }
         }
-        let all = &mut self.targets[target].ended;
-        all.drain(..(all.len() + 1).saturating_sub(ENDED_MAX));
-        all.push(ended);
+
+        let outages = &mut self.targets[target].ended;
+        outages.drain(..(outages.len() + 1).saturating_sub(ENDED_MAX));
+        outages.push(ended);
     }
 
-    /// If an outage lasts, and the announced one was an earlier one, its end is an event.
+    /// Announces the end of the previously announced outage if the target is already in a new one.
     pub(super) fn end_earlier(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.verdicts.target(target);
-        let is_down = timeline.state() == State::Down && timeline.flapping(now).is_none();
-        let Some((_, from)) = timeline.latest().filter(|_| is_down) else { return };
+        if timeline.state() != State::Down || timeline.flapping(now).is_some() {
+            return;
+        }
+        let Some((_, current_start)) = timeline.latest() else { return };
         let known = &mut self.targets[target];
-        let Some(since) = known.announced_down() else { return };
-        let is_earlier = |ended: &&Ended| since < ended.until && ended.until <= from;
-        if let Some(ended) = known.ended.iter().rfind(is_earlier).copied() {
+        let Some(announced_start) = known.announced_down() else { return };
+
+        let earlier = known
+            .ended
+            .iter()
+            .rfind(|ended| announced_start < ended.until && ended.until <= current_start);
+        if let Some(ended) = earlier.copied() {
             known.announced = Some(Condition::Fine.since(ended.until));
             self.push_change(self.ended_change(target, &ended), now);
         }
     }
 
-    /// Whether an agent of the target delivers older records, or may soon do so.
+    /// Returns whether one of the target's agents is delivering a backlog, or connected so recently
+    /// that more backlogs may follow.
     fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
-        agents.any(|agent| {
-            let is_new = |link: &LinkState| now.since(link.since) < OTHERS_WITHIN;
-            let link = agent.link.as_ref().filter(|link| link.connected);
-            link.is_some_and(|link| agent.behind.is_some() || is_new(link))
+        agents.any(|agent| match &agent.link {
+            Some(link) if link.connected => {
+                agent.behind.is_some() || now.since(link.since) < OTHERS_WITHIN
+            }
+            _ => false,
         })
     }
 
+    /// Returns the change that describes a finished outage.
     pub(super) fn ended_change(&self, target: TargetNo, ended: &Ended) -> Change {
         Change::outage(self.configured(target).name.clone(), ended.from, ended.until)
     }
 }
 
 impl AnnouncedTarget {
-    /// Since when it is down, if that was announced.
+    /// Returns the start of the announced outage, or `None` if the target is not announced as down.
     pub(super) fn announced_down(&self) -> Option<Wall> {
-        self.announced.filter(|is| is.condition == Condition::Down).map(|is| is.since)
+        self.announced.filter(|fact| fact.condition == Condition::Down).map(|fact| fact.since)
     }
 
-    /// Whether an outage was noted, or is older than those that are kept.
-    fn knows(&self, outage: &Span) -> bool {
+    /// Returns whether an outage overlaps a recorded one, or is older than all retained ones.
+    fn has_recorded(&self, outage: &Span) -> bool {
         let is_full = self.ended.len() == ENDED_MAX;
-        is_full && outage.until <= self.ended[0].until
+        (is_full && outage.until <= self.ended[0].until)
             || self.ended.iter().any(|e| e.from <= outage.until && outage.from <= e.until)
     }
 }

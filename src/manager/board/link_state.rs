@@ -1,4 +1,4 @@
-//! The state of the connection to an agent, and the agent's condition.
+//! The state of the connection to an agent, and the agent condition derived from it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,65 +9,72 @@ use crate::base::units::counted;
 use crate::model::config::Limitations;
 use crate::model::{Id, Name, Wall};
 
-/// If an agent's clock is off by more than this, in milliseconds, that is shown and its times are
+/// The clock skew, in milliseconds, above which it is displayed and the agent's timestamps are
 /// corrected.
 pub const CLOCK_OFF_MS: i64 = 2_000;
-/// An agent that was not reached since the start counts as away after this time.
+/// How long an agent may take to connect for the first time before it is announced as away.
 const AWAY_AFTER: Duration = Duration::from_secs(60);
 
+/// The state of the connection to an agent, and the status that the agent last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LinkState {
     pub connected: bool,
-    /// Since when it is connected or away.
+    /// When the agent connected or disconnected.
     pub since: Wall,
-    /// The last error while away; empty when there was none yet.
+    /// The last connection error while disconnected, or empty if there has been none.
     pub text: String,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
-    /// The agent's clock minus the manager's, as of this session.
+    /// The agent's clock minus the manager's, as measured in this session.
     pub clock_offset_ms: Option<i64>,
-    /// Records that the agent holds and the manager does not yet.
+    /// The number of records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
-    /// Records that the agent holds, fetched or not.
+    /// The number of records in the agent's spool, whether fetched or not.
     pub held: u64,
-    /// What is applied on the agent; empty when nothing is.
+    /// The revision of the agent's active configuration, or empty if it has none.
     pub revision: String,
-    /// A configuration waits to be applied.
+    /// Whether a new configuration is waiting to be applied.
     pub pending: bool,
+    /// The reason why the agent rejected its configuration, if it did.
     pub rejected: Option<String>,
     /// The targets that the agent can't check as configured. `None` while it is disconnected.
     pub limitations: Option<Arc<Limitations>>,
-    /// The agent's own trouble with its spool; empty when there is none.
+    /// The error that the agent reports for its spool, or empty if there is none.
     pub spool: String,
-    /// As in [`crate::net::link::protocol::Status`].
+    /// When the agent lost its network, as in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
-    /// Since when the manager can't store its results, and why.
+    /// A description of since when and why the manager can't store the agent's results.
     pub unstored: Option<String>,
     /// The number of targets whose host names no name server resolves, including `stale` ones.
     pub unresolved: u64,
-    /// Unresolved targets that the agent still probes at cached addresses. The list may be cut off.
+    /// Unresolved targets that the agent still probes at cached addresses. The list may be
+    /// truncated.
     pub stale: Vec<Name>,
-    /// The agent's version, if the manager has another one.
+    /// The agent's version, if it differs from the manager's.
     pub version: Option<String>,
 }
 
 impl LinkState {
-    /// How far the agent's clock is off, when that is worth saying.
+    /// Returns the agent's clock offset if it exceeds [`CLOCK_OFF_MS`] in either direction.
     pub fn clock_off_ms(&self) -> Option<i64> {
-        let far = |ms: &i64| ms.unsigned_abs() > CLOCK_OFF_MS.unsigned_abs();
-        self.clock_offset_ms.filter(far)
+        self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > CLOCK_OFF_MS.unsigned_abs())
     }
 
-    /// What keeps the agent from doing its work, the worst first, each with its cause.
+    /// Describes each problem that keeps the agent from working properly, most severe first.
     pub fn troubles(&self) -> impl Iterator<Item = String> {
-        let spool = Some(&*self.spool).filter(|text| !text.is_empty());
-        let spool = spool.map(|cause| with_cause("cannot store results", cause));
-        let unstored = self.unstored.as_ref().map(|cause| format!("keeps its results {cause}"));
-        let rejected = self.rejected.as_deref();
-        let rejected = rejected.map(|cause| with_cause("rejected its configuration", cause));
-        let unresolved = self.describe_unresolved();
-        let outdated = self.limitations.as_deref().and_then(Limitations::describe);
-        spool.into_iter().chain(unstored).chain(rejected).chain(unresolved).chain(outdated)
+        let mut troubles = Vec::new();
+        if !self.spool.is_empty() {
+            troubles.push(with_cause("cannot store results", &self.spool));
+        }
+        if let Some(cause) = &self.unstored {
+            troubles.push(format!("keeps its results {cause}"));
+        }
+        if let Some(cause) = &self.rejected {
+            troubles.push(with_cause("rejected its configuration", cause));
+        }
+        troubles.extend(self.describe_unresolved());
+        troubles.extend(self.limitations.as_deref().and_then(Limitations::describe));
+        troubles.into_iter()
     }
 
     fn describe_unresolved(&self) -> Option<String> {
@@ -85,7 +92,8 @@ impl LinkState {
         Some(text)
     }
 
-    /// Describes why the agent's results for `target` fall short, to complete "agent NAME ...".
+    /// Describes any limitation of the agent's results for `target`, as a phrase that completes
+    /// "agent NAME ...".
     pub(crate) fn caveat_for(&self, target: &Name) -> Option<String> {
         if self.connected && self.stale.contains(target) {
             return Some("cannot resolve the name, and probes its last known address".to_string());
@@ -95,18 +103,18 @@ impl LinkState {
 }
 
 impl LiveAgent {
-    /// Its condition, and since when it is so; `None` until the first try to reach it has ended.
+    /// Returns the agent's condition, or `None` until the first connection attempt has finished.
     pub(super) fn condition(&self, now: Wall) -> Option<Fact> {
         let link = self.link.as_ref()?;
         if !link.connected {
             let is_known = !link.text.is_empty() || now.since(link.since) >= AWAY_AFTER;
             return is_known.then_some(Condition::Away.since(link.since));
         }
-        let was = self.announced.map(|was| was.condition);
+        let previous = self.announced.map(|fact| fact.condition);
         Some(match self.uplink_down {
             Some(since) => Condition::UplinkDown.since(since),
             None if link.troubles().next().is_some() => Condition::Trouble.since(now),
-            None if matches!(was, Some(Condition::UplinkDown | Condition::Trouble)) => {
+            None if matches!(previous, Some(Condition::UplinkDown | Condition::Trouble)) => {
                 Condition::Fine.since(now)
             }
             None => Condition::Fine.since(link.since),

@@ -1,8 +1,17 @@
-//! The board: the current state of all targets, rows and agents.
+//! The board: the manager's in-memory view of the current state of all targets and agents.
 //!
-//! Pure. It takes records, the agents' latest states and changes of their links. [`Board::settle`]
-//! works out the timelines and makes events of what is new. All times are the manager's: times of
-//! an agent whose clock is off are corrected.
+//! The board has one *row* for each pair of a target and an agent that probes it. Its inputs are
+//! the agents' records ([`Board::record`]), the latest results that an agent sends ahead of its
+//! backlog ([`Board::now_message`]) and changes in the agents' connections ([`Board::set_link`]).
+//! Records and results only update their rows and mark them dirty.
+//!
+//! Decisions about targets are made in evaluation rounds. [`Board::settle`] recomputes the
+//! timelines of the dirty rows, combines them into a state per target according to its quorum rule,
+//! and emits an [`Event`] for each condition that differs from the one last announced. Displays
+//! read the outcome as a [`Snapshot`], and alert receivers read it through [`Facts`].
+//!
+//! The board performs no I/O and takes the time as an argument. Unless noted otherwise, times are
+//! on the manager's clock: an agent's timestamps are corrected for clock skew on the way in.
 
 mod announce;
 mod change_text;
@@ -46,69 +55,78 @@ pub use partial_outage::PARTLY_AFTER;
 pub(crate) use sight::{BlindSpot, Sight};
 pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
 
-/// Latest results of a row, for its figures and its sparkline.
+/// Maximum number of recent results that a row keeps for its statistics and sparkline.
 const RECENT_MAX: usize = 128;
 
-/// An agent, beside its rows.
+/// The state of an agent that is not specific to any of its rows.
 #[derive(Debug, Default)]
 struct LiveAgent {
     name: Name,
-    /// The groups that it belongs to, and why one of them is muted.
+    /// The groups that the agent belongs to.
     groups: Vec<Name>,
+    /// The reason why one of the agent's groups is muted, if any is.
     muted: Option<Cause>,
     link: Option<LinkState>,
-    /// The condition that was announced last.
+    /// The condition that was last announced for the agent.
     announced: Option<Fact>,
+    /// Routes the agent's records to its rows.
     records: RowSorter,
+    /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
-    /// Its latest states are as of this record, and older records have not come yet.
+    /// The record as of which the agent sent its latest results, while the backlog up to that
+    /// record is still outstanding.
     behind: Option<(Epoch, u64)>,
-    /// Since when its uplink is down. It is up again with the first answer of an anchor.
+    /// When the agent's uplink went down. Cleared as soon as an anchor is up again.
     uplink_down: Option<Wall>,
-    /// Whether the outcome of a probe has arrived since it was last disconnected.
+    /// Whether any probe outcome has arrived since the agent was last disconnected.
     has_delivered: bool,
-    /// When its latest result arrived.
+    /// When the agent's most recent result arrived.
     result_at: Option<Wall>,
-    /// When it last came back from being away or without an uplink, or the manager woke from sleep.
+    /// When the agent last reconnected or regained its uplink, or the manager woke from sleep.
     resumed_at: Wall,
 }
 
+/// The current state of all targets, rows and agents, and the most recent events.
 #[derive(Debug, Default)]
 pub struct Board {
-    /// In the fleet's order.
+    /// The agents, in fleet file order.
     agents: Vec<LiveAgent>,
     agent_nos: HashMap<Name, AgentNo>,
-    /// Sorted by target, then agent.
+    /// The rows, sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
-    /// In the plan's order, which is by name.
+    /// The announcement state of each target, sorted by name as in `plan`.
     targets: Vec<AnnouncedTarget>,
     plan: Plan,
     verdicts: Verdicts,
     agenda: Agenda,
-    /// The latest, oldest first.
+    /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
-    /// How many outages were noted that are over.
+    /// The number of finished outages recorded for notification so far.
     ended: u64,
-    /// What was announced before a restart, until there is a fleet; `None` if nothing is known of that.
+    /// The state saved before a restart, held until the first fleet is set. `None` if no state was
+    /// saved.
     before: Option<Announced>,
     edits: Arc<Edits>,
-    /// Noted outages of targets that have left. If one comes back, they are no news.
+    /// Finished outages of removed targets, kept so that they are not announced again if the target
+    /// is added back.
     left: Vec<(Name, Ended)>,
-    /// Histories are being read: nothing is decided from a part of them.
+    /// Whether histories are still being replayed. Rounds are skipped meanwhile, so that nothing is
+    /// decided from partial data.
     pub is_filling: bool,
-    /// Whether each receiver of alerts takes messages, as far as that is known, and why not.
+    /// The delivery condition of each alert receiver, if known, and the reason if it is failing.
     pub receivers: BTreeMap<Name, (Option<Fact>, String)>,
-    /// The manager's name, while it stores what comes.
+    /// The manager's name, or `None` while the manager is not storing incoming results.
     pub storing: Option<Name>,
-    /// When it got its first fleet.
+    /// When the first fleet was set.
     began: Wall,
-    /// When the latest result came, and the shortest interval of those before it.
+    /// When the last usable result arrived, and the shortest probe interval among the results
+    /// leading up to it.
     fed: (Wall, Duration),
-    /// The records are replayed from histories instead of arriving live.
+    /// Whether records are replayed from histories instead of arriving live.
     pub(crate) is_rehearsal: bool,
-    /// The timelines lack the results from before this time.
+    /// The time before which the timelines are missing results.
     replayed_from: Wall,
-    /// Gaps in outages have changed since [`Board::announced`] was last saved.
+    /// Whether any outage's gaps have changed since [`Board::announced`] was last saved.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -117,14 +135,17 @@ impl Board {
         Some(&mut self.agents[*self.agent_nos.get(name)?])
     }
 
-    /// The agent that was last seen with this id.
+    /// Returns the name of the agent that last connected with `id`.
     pub fn agent_with(&self, id: Id) -> Option<&Name> {
-        let has = |agent: &&LiveAgent| agent.link.as_ref().is_some_and(|link| link.id == Some(id));
-        self.agents.iter().find(has).map(|agent| &agent.name)
+        self.agents
+            .iter()
+            .find(|agent| agent.link.as_ref().is_some_and(|link| link.id == Some(id)))
+            .map(|agent| &agent.name)
     }
 
-    /// Takes the latest states that an agent knows as of its record `seq`. Does nothing if newer
-    /// records have come.
+    /// Applies an agent's latest result for each target, as of its record `seq`.
+    ///
+    /// The message is ignored if newer records have already arrived.
     pub fn now_message(
         &mut self,
         name: &Name,
@@ -135,7 +156,7 @@ impl Board {
     ) {
         let Some(agent) = self.agent_mut(name) else { return };
         let is_behind = match agent.newest {
-            Some((same, newest)) if same == epoch && newest > seq => return,
+            Some((known, newest)) if known == epoch && newest > seq => return,
             newest => newest != Some((epoch, seq)),
         };
         agent.behind = is_behind.then_some((epoch, seq));
@@ -159,7 +180,9 @@ impl Board {
         }
     }
 
-    /// Takes a new record of an agent. `manager_time` converts the agent's times.
+    /// Applies a live record from an agent.
+    ///
+    /// `manager_time` converts the agent's timestamps to the manager's clock.
     pub fn record(
         &mut self,
         name: &Name,
@@ -174,8 +197,11 @@ impl Board {
             let connected = link.is_some_and(|link| link.connected);
             let row = &mut self.rows[row];
             row.reported = true;
-            // It proves the target measured now, whatever the agent's clock says.
-            row.seen = row.seen.max(Some(now).filter(|_| connected));
+            if connected {
+                // A live record shows that the target is being probed right now, even if the
+                // agent's clock is wrong.
+                row.seen = row.seen.max(Some(now));
+            }
         }
         self.record_delivery(name, &record.body, now);
         if let Body::Result(sample) = &record.body {
@@ -186,7 +212,10 @@ impl Board {
         }
     }
 
-    /// The same for a record from a history. Returns the row of a result, unless newer ones were known.
+    /// Applies a record to the rows without treating it as live, as when reading a history.
+    ///
+    /// If the record is a probe result, returns its row, unless the record is part of a backlog and
+    /// newer results are already known.
     pub fn replay(
         &mut self,
         name: &Name,
@@ -195,36 +224,46 @@ impl Board {
         mut manager_time: impl FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
-        let of = *self.agent_nos.get(name)?;
-        let (rows, plan, agent) = (&mut self.rows, &self.plan, &mut self.agents[of]);
-        let (agenda, names, made) = (&mut self.agenda, &self.edits.names, manager_time(record.at));
+        let agent_no = *self.agent_nos.get(name)?;
+        let agent = &mut self.agents[agent_no];
+        let plan = &self.plan;
+        let recorded_at = manager_time(record.at);
         agent.newest = Some((epoch, record.seq));
-        let mut own = None;
-        let mut each = |no: RowNo, at: Wall, said, sample: Option<&Sample>| {
-            let row = &mut rows[no];
-            row.take_record(at.min(now), said);
-            if let Some(sample) = sample {
-                row.take_sample(sample);
-                own = Some(no);
-            }
-            agenda.note(no, row);
-        };
-        let find = |target: &Name, then| plan.row(of, names.now(target, then));
-        let host_of = |row| plan.targets[plan.target_of(row)].host;
-        let has_restarted = agent.records.take(record, manager_time, find, host_of, &mut each);
+
+        let mut result_row = None;
+        let has_restarted = agent.records.take(
+            record,
+            manager_time,
+            |target: &Name, at| plan.row(agent_no, self.edits.names.now(target, at)),
+            |row| plan.targets[plan.target_of(row)].host,
+            &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
+                let row = &mut self.rows[row_no];
+                row.take_record(at.min(now), row_record);
+                if let Some(sample) = sample {
+                    row.take_sample(sample);
+                    result_row = Some(row_no);
+                }
+                self.agenda.note(row_no, row);
+            },
+        );
+
         let was_behind = agent.behind.is_some();
-        let caught_up = |(of, mark): &mut (Epoch, u64)| *of == epoch && record.seq >= *mark;
-        let has_caught_up = agent.behind.take_if(caught_up).is_some();
+        let has_caught_up =
+            agent.behind.is_some_and(|(awaited, seq)| awaited == epoch && record.seq >= seq);
+        if has_caught_up {
+            agent.behind = None;
+        }
+
         if has_restarted {
-            self.each_row_of(name, |row| row.timeline.silent_until(made.min(now)));
+            self.update_rows_of(name, |row| row.timeline.silent_until(recorded_at.min(now)));
         }
         if has_caught_up {
-            self.each_row_of(name, LiveRow::caught_up);
+            self.update_rows_of(name, LiveRow::caught_up);
         }
-        own.filter(|_| !was_behind)
+        if was_behind { None } else { result_row }
     }
 
-    /// Takes the new state of an agent's link, and makes an event of it if that is one.
+    /// Updates the state of an agent's connection, and emits an event if its condition changed.
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
         if let Some(agent) = self.agent_nos.get(agent).copied() {
             self.agents[agent].has_delivered &= link.connected;
@@ -234,13 +273,14 @@ impl Board {
         }
     }
 
-    /// All records that follow of an agent are from `since` or later.
+    /// Declares that the records that follow for `agent` start no earlier than `since`.
     pub fn covers_from(&mut self, agent: &Name, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);
-        self.each_row_of(agent, |row| row.timeline.covers_from(since));
+        self.update_rows_of(agent, |row| row.timeline.covers_from(since));
     }
 
-    fn each_row_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
+    /// Applies `change` to each of an agent's rows and marks them dirty.
+    fn update_rows_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
         let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
         for (no, row) in rows {
             change(row);
@@ -248,9 +288,9 @@ impl Board {
         }
     }
 
-    /// Restores a row's state of `then`, from before a restart.
-    pub fn restore(&mut self, agent: &Name, state: &RowState, then: Wall) {
-        if let Some(row) = self.row_of(agent, self.edits.names.now(&state.target, then)) {
+    /// Restores the state of a row that was saved at `saved_at`, before a restart.
+    pub fn restore(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
+        if let Some(row) = self.row_of(agent, self.edits.names.now(&state.target, saved_at)) {
             let timeline = &mut self.rows[row].timeline;
             timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
             timeline.restore(state.verdict, state.since);
@@ -258,40 +298,57 @@ impl Board {
         }
     }
 
-    /// The states of an agent's rows, for [`Board::restore`].
+    /// Returns the states of an agent's rows, to be saved for [`Board::restore`].
     pub fn known(&self, agent: &Name) -> Vec<RowState> {
         self.rows.iter().filter(|row| row.agent == *agent).filter_map(LiveRow::known).collect()
     }
 
-    /// Moves all times by as much as the manager's clock was set, so that ages stay right. A host without a
-    /// clock of its own starts with an old time: what was known then is right.
+    /// Shifts the stored times after the manager's clock was stepped by `by_ms`, so that ages stay
+    /// correct.
+    ///
+    /// A forward step leaves times from before the manager's start unchanged. A host without a
+    /// real-time clock boots with a time in the past, but the times it saved earlier are correct.
     pub fn move_times(&mut self, by_ms: i64) {
         let since = if by_ms > 0 { self.began } else { Wall(0) };
-        self.rows.iter_mut().for_each(|row| row.move_times(since, by_ms));
-        let agents = self.agents.iter_mut().flat_map(|agent| {
-            let announced = agent.announced.iter_mut().map(|is| &mut is.since);
-            let delivery = agent.result_at.iter_mut().chain([&mut agent.resumed_at]);
-            announced.chain(&mut agent.uplink_down).chain(delivery)
-        });
-        let targets = self.targets.iter_mut().flat_map(|target| {
-            let announced = target.announced.iter_mut().map(|is| &mut is.since);
-            // Else they would count as new.
-            let ended = target.ended.iter_mut().flat_map(|o| [&mut o.from, &mut o.until]);
-            let gaps = target.gaps.iter_mut().flat_map(|gap| [&mut gap.from, &mut gap.until]);
-            let sight = [&mut target.visible_at, &mut target.unmuted_at];
-            let sight = target.lost_at.iter_mut().chain(sight);
-            announced.chain(&mut target.held_since).chain(ended).chain(gaps).chain(sight)
-        });
-        let own = agents.chain(targets).chain([&mut self.began]);
-        // Zero stands for "never".
-        own.filter(|at| **at >= since && **at > Wall(0)).for_each(|at| *at = at.moved(by_ms));
+        for row in &mut self.rows {
+            row.move_times(since, by_ms);
+        }
+
+        let mut times = vec![&mut self.began];
+        for agent in &mut self.agents {
+            times.extend(agent.announced.as_mut().map(|fact| &mut fact.since));
+            times.extend(&mut agent.uplink_down);
+            times.extend(&mut agent.result_at);
+            times.push(&mut agent.resumed_at);
+        }
+        for target in &mut self.targets {
+            times.extend(target.announced.as_mut().map(|fact| &mut fact.since));
+            times.extend(&mut target.held_since);
+            times.extend(&mut target.lost_at);
+            times.extend([&mut target.visible_at, &mut target.unmuted_at]);
+            // Finished outages must move with the timelines, or they would be announced again.
+            for outage in &mut target.ended {
+                times.extend([&mut outage.from, &mut outage.until]);
+            }
+            for gap in &mut target.gaps {
+                times.extend([&mut gap.from, &mut gap.until]);
+            }
+        }
+        for time in times {
+            // Zero stands for "never".
+            if *time >= since && *time > Wall(0) {
+                *time = time.moved(by_ms);
+            }
+        }
         self.look_at_all();
     }
 }
 
 impl LiveAgent {
-    /// Turns the agent's time into the manager's, never in the future. Small offsets of its clock
-    /// count as none, so that times agree with those in records.
+    /// Returns a function that converts the agent's timestamps to the manager's clock, capped at
+    /// `now`.
+    ///
+    /// Small clock offsets are ignored, so that displayed times match those in the records.
     fn clock(&self, now: Wall) -> impl Fn(Wall) -> Wall + use<> {
         let ahead_ms = self.link.as_ref().and_then(LinkState::clock_off_ms).unwrap_or(0);
         move |at| at.moved(ahead_ms.saturating_neg()).min(now)

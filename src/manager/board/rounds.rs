@@ -1,6 +1,9 @@
-//! The rounds of the judge. In each, the board works out what has changed, and the receivers of alerts look at it.
+//! Schedules evaluation rounds.
 //!
-//! Pure. A running manager, a rehearsal and a simulated fleet have the same rounds.
+//! In each round the board evaluates whatever has changed. The alert receivers then inspect the
+//! board if there are new events or one of their timers is due, and at least once per [`EVERY`].
+//!
+//! This module performs no I/O, so a running manager, a rehearsal and a simulated fleet share it.
 
 use std::time::Duration;
 
@@ -8,23 +11,26 @@ use super::{Board, Look};
 use crate::manager::silences::Muted;
 use crate::model::Wall;
 
-/// Least and longest time between two rounds.
+/// Minimum time between two rounds.
 pub const GAP: Duration = Duration::from_millis(100);
+/// Maximum time between two rounds.
 pub const EVERY: Duration = Duration::from_secs(1);
-/// A longer time between two rounds means that the manager's host was asleep or paused.
+/// Minimum time between two rounds that indicates that the manager's host was asleep or paused.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 
+/// Runs evaluation rounds and tracks when the next one is due.
 #[derive(Debug, Default)]
 pub struct Rounds {
-    /// When receivers look again though nothing has happened.
+    /// When the receivers must next inspect the board, even without new events.
     observe_at: Wall,
     /// When the previous round took place.
     previous: Option<Wall>,
 }
 
 impl Rounds {
-    /// One round. `observe` has all receivers look at the board, and returns until when the first of them waits.
-    /// Returns whether there are new events.
+    /// Runs one round and returns whether it produced new events.
+    ///
+    /// `observe` lets all receivers inspect the board and returns the earliest of their deadlines.
     pub fn turn(
         &mut self,
         board: &mut Board,
@@ -38,15 +44,15 @@ impl Rounds {
             board.wake(now);
         }
         let has_events = board.settle(now, muted);
-        let latest = now.after(EVERY);
-        let was_set_back = latest < self.observe_at;
-        if has_events || now >= self.observe_at || was_set_back {
-            self.observe_at = observe(&Look { board, now }).unwrap_or(latest).min(latest);
+        let deadline = now.after(EVERY);
+        let clock_went_back = deadline < self.observe_at;
+        if has_events || now >= self.observe_at || clock_went_back {
+            self.observe_at = observe(&Look { board, now }).unwrap_or(deadline).min(deadline);
         }
         has_events
     }
 
-    /// How long to rest if nothing comes.
+    /// Returns how long to wait before the next round if no input arrives.
     pub fn rest(&self, now: Wall) -> Duration {
         EVERY.min(self.observe_at.since(now))
     }
