@@ -49,6 +49,8 @@ fn start_job(name: &str, stack_bytes: usize, work: Task) -> Result<Thread> {
     if crate::sys::clock::simulated::is_on() {
         return Ok(Thread(None));
     }
+    // Unoptimized code keeps every temporary on the stack, and needs several times as much of it.
+    let stack_bytes = if cfg!(debug_assertions) { 4 * stack_bytes } else { stack_bytes };
     let builder = Builder::new().name(name.to_string()).stack_size(stack_bytes);
     let handle = builder.spawn(work).context(|| format!("start the thread {name}"))?;
     Ok(Thread(Some(handle)))
