@@ -1,4 +1,9 @@
-//! One row of the board: a target as one agent sees it, with its figures.
+//! One row of the board: the state and recent statistics of a target as seen by one agent.
+//!
+//! A row builds its timeline from the agent's records, in order. An agent that reconnects with a
+//! backlog first sends its latest result for each target, so that the display is current at once.
+//! Those results go into a provisional copy of the timeline, which is used until the records have
+//! caught up.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
@@ -13,29 +18,32 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Brief;
 use crate::model::{Certificate, FailureKind, Name, Sample, Target, Wall, Watched, millis};
 
-/// Changes kept of a row: enough for the outages in a night's backlog.
+/// Maximum number of state changes kept per row, enough for the outages in an overnight backlog.
 const CHANGES_MAX: usize = 60;
 
-/// The state of one row, which is saved with its agent's.
+/// The state of a row, saved with its agent's state so that it survives a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RowState {
     pub target: Name,
     pub verdict: State,
     pub since: Wall,
-    /// How often it is probed, if the fleet file says otherwise: the agent may have its configuration from somebody else.
+    /// The actual probe interval if it differs from the fleet file's, as it can when another
+    /// manager configures the agent.
     pub interval_ms: Option<u64>,
 }
 
 object_fields!(RowState: target, verdict, since, interval_ms);
 
-/// The result of one probe, as far as a row shows it.
+/// The parts of a probe result that a row displays.
 #[derive(Debug, Clone)]
 pub(super) struct Finding {
-    /// In the agent's time, as its record says.
+    /// When the probe started, on the agent's clock.
     pub at: Wall,
+    /// The duration of the probe in microseconds.
     pub us: u64,
-    /// Why it failed; `None` when it was answered.
+    /// The kind of failure, or `None` if the probe succeeded.
     pub why: Option<FailureKind>,
+    /// The error message, or empty if the probe succeeded.
     pub text: Box<str>,
 }
 
@@ -46,35 +54,41 @@ impl Finding {
     }
 }
 
+/// The live state of one target as seen by one agent.
 #[derive(Debug, Default)]
 pub(super) struct LiveRow {
     pub agent: Name,
-    /// As the fleet has it.
+    /// The target as configured in the fleet file.
     pub target: Target,
-    /// From its records.
+    /// The timeline built from the agent's records.
     pub timeline: RowTimeline,
-    /// The same with the agent's current states, while its records lag behind.
+    /// A provisional timeline that includes the agent's latest results, while its records lag
+    /// behind.
     present: Option<Box<RowTimeline>>,
+    /// The most recent result.
     pub last: Option<Finding>,
-    /// What it showed last, if it speaks TLS.
+    /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
-    /// When its state was last confirmed, and when it last answered.
+    /// When a result last confirmed the row's state.
     pub seen: Option<Wall>,
+    /// When a probe last succeeded.
     pub answered: Option<Wall>,
-    /// When the row was made, and whether its agent has reported on it since.
+    /// When the row was created.
     pub born: Wall,
+    /// Whether the agent has reported on the row since it was created.
     pub reported: bool,
     pub is_stale: bool,
     /// When probing began with the current settings, as far as this process knows.
     pub started_at: Wall,
-    /// When the latest result began that said something about the target.
+    /// The start of the latest probe that gave a usable result.
     pub usable_at: Wall,
-    /// The agent's host lacked the resources for the latest probe.
+    /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
-    /// Whether the next round looks at it, and when one does though nothing has come.
+    /// Whether the row is queued for the next round.
     pub is_noted: bool,
+    /// When the row's stale timer fires, or zero if none is set.
     pub look_at: Wall,
-    /// The latest results, oldest first.
+    /// The most recent results, oldest first.
     pub recent: VecDeque<Brief>,
 }
 
@@ -86,22 +100,23 @@ impl LiveRow {
         LiveRow { agent, target, timeline, born: now, started_at: now, ..LiveRow::default() }
     }
 
-    /// The row as the fleet has it now; what it knew stays.
+    /// Applies new settings from the fleet file, keeping the row's history.
     pub fn renewed(mut self, watched: Watched) -> LiveRow {
         for timeline in self.timelines() {
             timeline.rules = watched.rules.clone();
-            // The agent says when it begins with a shorter one.
+            // A shorter interval takes effect only once the agent reports that it uses it.
             timeline.interval = timeline.interval.max(watched.target.interval);
         }
-        let certificate = self.certificate.filter(|_| watched.target.script.has_tls());
+        let certificate = if watched.target.script.has_tls() { self.certificate } else { None };
         LiveRow { target: watched.target, certificate, ..self }
     }
 
-    /// What rows are sorted by.
+    /// Returns the target and agent names, which are the sort key for rows.
     pub fn names(&self) -> (&Name, &Name) {
         (&self.target.name, &self.agent)
     }
 
+    /// Returns the provisional timeline if there is one, and the recorded timeline otherwise.
     pub(super) fn current(&self) -> &RowTimeline {
         self.present.as_deref().unwrap_or(&self.timeline)
     }
@@ -110,38 +125,46 @@ impl LiveRow {
         [&mut self.timeline].into_iter().chain(self.present.as_deref_mut())
     }
 
-    pub fn take_record(&mut self, at: Wall, said: RowRecord) {
-        self.timeline.take_record(at, said);
+    /// Applies one of the agent's records. `at` is on the manager's clock.
+    pub fn take_record(&mut self, at: Wall, record: RowRecord) {
+        self.timeline.take_record(at, record);
         self.timeline.keep_latest(CHANGES_MAX);
-        if self.present.is_none() && matches!(said, RowRecord::Result { .. } | RowRecord::Unknown) {
-            self.prove(at, matches!(said, RowRecord::Result { answered_us: Some(_), .. }));
+        if self.present.is_none() && matches!(record, RowRecord::Result { .. } | RowRecord::Unknown)
+        {
+            self.mark_seen(at, matches!(record, RowRecord::Result { answered_us: Some(_), .. }));
         }
-        match said {
+        match record {
             RowRecord::Began { resumed: false, .. } => self.started_at = self.started_at.max(at),
             RowRecord::Result { .. } | RowRecord::Unknown => self.is_skipped = false,
             RowRecord::Began { .. } | RowRecord::Ended => {}
         }
-        if let RowRecord::Result { answered_us, .. } = said {
+        if let RowRecord::Result { answered_us, .. } = record {
             self.usable_at = at;
             let surplus = (self.recent.len() + 1).saturating_sub(RECENT_MAX);
             self.recent.drain(..surplus);
-            let brief = |us| NonZeroU32::new(u32::try_from(us).unwrap_or(u32::MAX).max(1));
-            self.recent.push_back(answered_us.and_then(brief));
+            let latency = answered_us.map(|us| u32::try_from(us).unwrap_or(u32::MAX).max(1));
+            self.recent.push_back(latency.and_then(NonZeroU32::new));
         }
     }
 
-    fn prove(&mut self, at: Wall, ok: bool) {
+    fn mark_changed(&mut self) {
+        for timeline in self.timelines() {
+            timeline.changed = true;
+        }
+    }
+
+    fn mark_seen(&mut self, at: Wall, ok: bool) {
         self.seen = self.seen.max(Some(at));
         if ok {
             self.answered = self.answered.max(Some(at));
         }
     }
 
-    /// Takes what a result says beside the state, unless a later one is known.
+    /// Stores a result's certificate and, unless a newer result is known, its latency and error.
     pub fn take_sample(&mut self, sample: &Sample) {
         if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
             self.certificate.clone_from(&tls.certificate);
-            self.timelines().for_each(|timeline| timeline.changed = true);
+            self.mark_changed();
         }
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
@@ -149,9 +172,11 @@ impl LiveRow {
         }
     }
 
-    /// Takes the agent's latest result. If it has been the same since `began`, it counts for as many
-    /// results as fit in between, minus those that are known. `manager_time` converts the agent's
-    /// times. If the agent's records lag behind, it counts only until they have come.
+    /// Applies the latest result that an agent sent outside its record stream.
+    ///
+    /// The outcome has been the same since `began`, so a failure counts once for each interval
+    /// since then that the row has not seen yet. `manager_time` converts the agent's timestamps. If
+    /// `is_behind` is set, the result is provisional until the agent's records have caught up.
     pub fn take_latest(
         &mut self,
         finding: Finding,
@@ -159,38 +184,51 @@ impl LiveRow {
         manager_time: impl Fn(Wall) -> Wall,
         is_behind: bool,
     ) {
-        let (seen, ok) = (manager_time(finding.at), finding.why.is_none());
+        let seen = manager_time(finding.at);
+        let ok = finding.why.is_none();
         self.reported = true;
-        // A clock that stands still gives different results the same time.
-        let same = |known: &Finding| (known.at, known.why.is_none()) == (finding.at, ok);
-        if self.last.as_ref().is_some_and(same) {
+
+        // Compare the outcome too, because a stopped clock gives different results the same time.
+        let is_duplicate = self
+            .last
+            .as_ref()
+            .is_some_and(|last| last.at == finding.at && last.why.is_none() == ok);
+        if is_duplicate {
             self.seen = self.seen.max(Some(seen));
             return;
         }
-        let fits = |from| fitting(millis(finding.at.since(from)), millis(self.target.interval));
-        let known = self.last.as_ref().map(|last| last.at);
-        let (results, since) = match known.filter(|at| (began..finding.at).contains(at)) {
-            Some(at) => (fits(at), finding.at),
-            // The one at `began` is new, too.
-            None => (fits(began).saturating_add(1), began),
+
+        let interval = self.target.interval;
+        let (new_results, since) = match &self.last {
+            Some(last) if (began..finding.at).contains(&last.at) => {
+                (count_intervals(finding.at.since(last.at), interval), finding.at)
+            }
+            // The result at `began` is new as well.
+            _ => (count_intervals(finding.at.since(began), interval).saturating_add(1), began),
         };
-        let (answered_us, since) = (ok.then_some(finding.us), manager_time(since));
-        // Only of the last answer is it known how fast it was.
-        let times = if ok { 1 } else { results.max(1) };
+        let streak = Streak {
+            answered_us: ok.then_some(finding.us),
+            connect_us: None,
+            // Successes count only once, because only the last one's latency is known.
+            times: if ok { 1 } else { new_results.max(1) },
+            since: manager_time(since),
+        };
+
         if is_behind {
             self.present.get_or_insert_with(|| Box::new(self.timeline.clone()));
         }
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         match finding.why {
             Some(why) if why.is_agents() => timeline.unknown(seen),
-            _ => timeline.take(Streak { answered_us, connect_us: None, times, since }, seen),
+            _ => timeline.take(streak, seen),
         }
         timeline.keep_latest(CHANGES_MAX);
-        self.prove(seen, ok);
+        self.mark_seen(seen, ok);
         self.last = Some(finding);
     }
 
-    /// The records have caught up with the agent's latest results.
+    /// Drops the provisional timeline once the agent's records have caught up, or adopts it if the
+    /// records contained no result.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
             if self.timeline.last.is_none() {
@@ -200,64 +238,75 @@ impl LiveRow {
         }
     }
 
-    /// Whether its latest result is an answer.
+    /// Returns whether the latest probe succeeded.
     pub fn answers(&self) -> bool {
         self.last.as_ref().is_some_and(|last| last.why.is_none())
     }
 
-    /// Whether its latest result is a failure of the target.
+    /// Returns whether the latest probe failed because of the target rather than the agent.
     pub fn fails(&self) -> bool {
         let why = self.last.as_ref().and_then(|last| last.why);
         why.is_some_and(|why| !why.is_agents())
     }
 
-    /// Its state, to be restored after a restart.
+    /// Returns the state to save across a restart, or `None` if the row has none yet.
     pub fn known(&self) -> Option<RowState> {
         let (verdict, since) = self.current().decided()?;
-        let interval = Some(self.timeline.interval).filter(|own| *own != self.target.interval);
-        let (target, interval_ms) = (self.target.name.clone(), interval.map(millis));
-        Some(RowState { target, verdict, since, interval_ms })
+        let interval = self.timeline.interval;
+        let interval_ms =
+            if interval == self.target.interval { None } else { Some(millis(interval)) };
+        Some(RowState { target: self.target.name.clone(), verdict, since, interval_ms })
     }
 
-    /// Moves all times from `since` on by as much as the manager's clock was set.
+    /// Shifts all times from `since` onwards by `by_ms`, after the manager's clock was stepped.
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
-        self.timelines().for_each(|timeline| timeline.move_times(since, by_ms));
-        let own = self.seen.iter_mut().chain(&mut self.answered).chain([&mut self.born]);
-        let own = own.chain([&mut self.started_at, &mut self.usable_at]);
-        own.filter(|at| **at >= since).for_each(|at| *at = at.moved(by_ms));
+        for timeline in self.timelines() {
+            timeline.move_times(since, by_ms);
+        }
+        let times = [&mut self.born, &mut self.started_at, &mut self.usable_at];
+        for time in times.into_iter().chain(&mut self.seen).chain(&mut self.answered) {
+            if *time >= since {
+                *time = time.moved(by_ms);
+            }
+        }
     }
 
-    /// Has the next round look at it as if all were new.
+    /// Marks the timelines as changed and resets the scheduling state, for a full evaluation.
     pub fn renew(&mut self) {
-        self.timelines().for_each(|timeline| timeline.changed = true);
-        (self.is_noted, self.look_at) = (false, Wall(0));
+        self.mark_changed();
+        self.is_noted = false;
+        self.look_at = Wall(0);
     }
 
-    /// When it is stale without another result.
+    /// Returns the time at which the row goes stale unless another result arrives.
     pub fn stale_at(&self) -> Wall {
         let interval = self.current().interval.max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
         self.seen.map_or(self.born, |seen| seen.after(after))
     }
 
-    /// When a round has to look at it though nothing has come, unless one does by then.
+    /// Sets the row's stale timer and returns its time, which the caller must schedule.
+    ///
+    /// Returns `None` if the row is already stale or a pending timer will fire in time.
     pub fn look_again(&mut self, now: Wall) -> Option<Wall> {
-        let at = Some(self.stale_at()).filter(|at| *at > now)?;
-        let is_known = self.look_at > now && self.look_at <= at;
-        (!is_known).then(|| {
-            self.look_at = at;
-            at
-        })
+        let stale_at = self.stale_at();
+        let has_timer = self.look_at > now && self.look_at <= stale_at;
+        if stale_at <= now || has_timer {
+            return None;
+        }
+        self.look_at = stale_at;
+        Some(stale_at)
     }
 
-    /// Its timeline as of now, if it may have changed since the last call.
+    /// Returns the row's timeline as of `now` if it may have changed since the last call, and
+    /// clears the change flag.
     pub fn changed_timeline(&mut self, now: Wall) -> Option<Timeline> {
         let stale_at = self.stale_at();
         let is_stale = stale_at <= now;
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         let changed = std::mem::take(&mut timeline.changed);
         let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // If it is stale, a late result changes until when it was not.
+        // A late result can move the point at which the row went stale.
         if !changed && !was_stale && !is_stale {
             return None;
         }
@@ -268,7 +317,7 @@ impl LiveRow {
         Some(timeline.finish())
     }
 
-    /// When `state` began; for a stale row, when its last result came.
+    /// Returns when `state` began or, for a stale row, when its last result arrived.
     pub fn since(&self, state: State, timeline: &Timeline) -> Option<Wall> {
         match state {
             State::Stale => self.seen,
@@ -279,13 +328,14 @@ impl LiveRow {
     }
 }
 
-/// How many intervals fit into a time; a grid's ticks are a little off.
-fn fitting(ms: u64, interval_ms: u64) -> u32 {
-    let fits = ms.saturating_add(interval_ms / 2) / interval_ms.max(1);
-    u32::try_from(fits).unwrap_or(u32::MAX)
+/// Returns the number of intervals in `elapsed`, rounded to the nearest because probe times jitter.
+fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
+    let interval_ms = millis(interval);
+    let count = millis(elapsed).saturating_add(interval_ms / 2) / interval_ms.max(1);
+    u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// The latest result of any of these rows.
+/// Returns the most recent result among `rows`.
 pub(super) fn latest<'r>(rows: &[&'r LiveRow]) -> Option<&'r Finding> {
     rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
 }

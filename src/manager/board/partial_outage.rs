@@ -1,5 +1,8 @@
-//! Places that disagree: a target is up by its rule, while some of its agents can't reach it for long, or
-//! see another certificate. The cause is on the way: a route, a firewall, or somebody in between.
+//! Detects partial outages.
+//!
+//! In a partial outage, a target is up according to its quorum rule, but for a sustained period
+//! some of its agents can't reach it or see a different certificate. That points to a problem on
+//! the network path, such as a route, a firewall or a man in the middle.
 
 use std::time::Duration;
 
@@ -11,75 +14,99 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
 
-/// How long places have to differ.
+/// How long agents must disagree before a partial outage is announced.
 pub const PARTLY_AFTER: Duration = Duration::from_secs(600);
 
 impl Board {
-    /// Whether a target is up from all places, and when to look again though nothing has come. `None`
-    /// while that is not known.
+    /// Evaluates whether a target has a partial outage, and tracks certificate mismatches.
+    ///
+    /// Returns the condition, or `None` if it is not known, and the future time at which a current
+    /// disagreement reaches [`PARTLY_AFTER`].
     pub(super) fn partly(&mut self, target: TargetNo, now: Wall) -> (Option<Fact>, Option<Wall>) {
         if self.verdicts.target(target).state().answers() != Some(true) {
             return (None, None);
         }
-        let differs = !self.with_other_certificate(target).is_empty();
-        let known = self.targets[target].differs_since;
-        let differs_since = differs.then(|| known.unwrap_or(now));
-        self.targets[target].differs_since = differs_since;
+        if self.rows_with_other_certificate(target).is_empty() {
+            self.targets[target].differs_since = None;
+        } else {
+            self.targets[target].differs_since.get_or_insert(now);
+        }
+
+        let known = &self.targets[target];
+        let was_partial = known.partly.is_some_and(|fact| !fact.is_fine());
         let rows = self.plan.rows_of(target).map(|row| self.verdicts.row(row));
-        let failing = rows.clone().filter(|row| row.state() == State::Down);
-        let since = failing.filter_map(Timeline::latest).map(|(_, since)| since);
-        let was_partly = self.targets[target].partly.is_some_and(|was| !was.is_fine());
-        let Some(since) = since.chain(differs_since).min() else {
-            let may_fail = |row: &Timeline| match row.state() {
-                // After a restart, agents report one after the other.
-                State::Unknown => true,
-                State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
-                _ => false,
-            };
-            let is_open = was_partly && rows.clone().any(may_fail);
-            return (Some(Condition::Fine.since(now)).filter(|_| !is_open), None);
+        let disagree_since = rows
+            .clone()
+            .filter(|row| row.state() == State::Down)
+            .filter_map(Timeline::latest)
+            .map(|(_, since)| since)
+            .chain(known.differs_since)
+            .min();
+        let Some(since) = disagree_since else {
+            if was_partial && rows.clone().any(may_still_be_down) {
+                return (None, None);
+            }
+            return (Some(Condition::Fine.since(now)), None);
         };
+
         let due = since.after(PARTLY_AFTER);
-        let is = if due <= now || was_partly { Condition::Partly } else { Condition::Fine };
-        (Some(is.since(since)), Some(due).filter(|due| *due > now))
+        let condition = if due <= now || was_partial { Condition::Partly } else { Condition::Fine };
+        (Some(condition.since(since)), (due > now).then_some(due))
     }
 
-    /// What was announced of it last, unless it may have changed: the agent that can't reach it may be
-    /// away.
+    /// Returns the last announced partial outage condition, or `None` if it can't be confirmed, for
+    /// example because the agent that could not reach the target is disconnected.
     pub(super) fn known_partly(&self, target: TargetNo) -> Option<Fact> {
-        let is_up = self.verdicts.target(target).state().answers() == Some(true);
-        let differs = || {
-            let fails = !self.agreeing(target, Condition::Down).is_empty();
-            fails || !self.with_other_certificate(target).is_empty()
-        };
-        self.targets[target].partly.filter(|is| is_up && (is.is_fine() || differs()))
+        let fact = self.targets[target].partly?;
+        if self.verdicts.target(target).state().answers() != Some(true) {
+            return None;
+        }
+        let is_confirmed = fact.is_fine()
+            || !self.agreeing(target, Condition::Down).is_empty()
+            || !self.rows_with_other_certificate(target).is_empty();
+        is_confirmed.then_some(fact)
     }
 
-    /// How places differ: `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
+    /// Describes how the agents disagree, such as `not from attic: connect to 10.0.0.7:443: timed
+    /// out after 3s`.
     pub(super) fn apart(&self, target: TargetNo) -> String {
         let failing = self.agreeing(target, Condition::Down);
         if !failing.is_empty() {
             let cause = latest(&failing).map_or("", |last| &last.text);
-            return with_cause(&format!("not from {}", names(&failing)), cause);
+            return with_cause(&format!("not from {}", agent_names(&failing)), cause);
         }
-        format!("with another certificate from {}", names(&self.with_other_certificate(target)))
+        format!(
+            "with another certificate from {}",
+            agent_names(&self.rows_with_other_certificate(target))
+        )
     }
 
-    /// The rows that see another certificate than the first one that answers.
-    fn with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
+    /// Returns the responding rows whose certificate differs from that of the first such row.
+    fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
-        let first = rows.next().and_then(shown);
-        rows.filter(|row| shown(row) != first).collect()
+        let first = rows.next().and_then(certificate_identity);
+        rows.filter(|row| certificate_identity(row) != first).collect()
     }
 }
 
-/// What tells two certificates apart. Earlier agents tell no more.
-fn shown(row: &LiveRow) -> Option<(Wall, &str)> {
+/// Returns whether a row without a current state may still be unable to reach its target.
+fn may_still_be_down(row: &Timeline) -> bool {
+    match row.state() {
+        // After a restart, the agents don't all report at once.
+        State::Unknown => true,
+        State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
+        _ => false,
+    }
+}
+
+/// Returns the expiry time and issuer, which identify a row's certificate. Older agents report no
+/// other identifying fields.
+fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }
 
-fn names(rows: &[&LiveRow]) -> String {
+fn agent_names(rows: &[&LiveRow]) -> String {
     let names: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
     listed(&names, NAMED_MAX)
 }

@@ -1,4 +1,4 @@
-//! Makes the rows: one for each target of each agent in the fleet file.
+//! Rebuilds the board's agents, rows and targets when a fleet file is loaded.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,27 +12,36 @@ use crate::model::maintenance::Called;
 use crate::model::{self, Name, Wall};
 
 impl Board {
-    /// Follows a new fleet file. Agents keep what they know as long as their names stay, targets also under
-    /// new ones.
+    /// Applies a new fleet configuration.
+    ///
+    /// An agent keeps its state as long as its name is unchanged. A target also keeps its state
+    /// when it is renamed.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
         if self.began == Wall(0) {
             self.began = now;
         }
-        let edited = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
-        self.hide_forgotten(&fleet.edits.names);
-        let called = |name: &Name| fleet.edits.names.now(name, edited).clone();
-        let names = TargetNo::all(&self.targets).map(|no| called(&self.configured(no).name));
-        let targets =
-            names.collect::<Vec<Name>>().into_iter().zip(self.targets.drain(..)).collect();
-        let rows =
-            self.rows.drain(..).map(|row| ((row.agent.clone(), called(&row.target.name)), row));
-        let rows = rows.collect();
-        self.list_rows(fleet, rows, now);
-        self.index(fleet, targets);
+        let previous_edit = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
+        let renames = &fleet.edits.names;
+        self.redact_forgotten(renames);
+
+        // Key the existing state by each target's new name.
+        let new_names: Vec<Name> = TargetNo::all(&self.targets)
+            .map(|target| renames.now(&self.configured(target).name, previous_edit).clone())
+            .collect();
+        let old_targets = new_names.into_iter().zip(self.targets.drain(..)).collect();
+        let mut old_rows = HashMap::with_capacity(self.rows.len());
+        for row in self.rows.drain(..) {
+            let target = renames.now(&row.target.name, previous_edit).clone();
+            old_rows.insert((row.agent.clone(), target), row);
+        }
+
+        self.rebuild_rows(fleet, old_rows, now);
+        self.rebuild_targets(fleet, old_targets);
     }
 
-    /// Leaves nothing in events and noted outages of what was removed with its data.
-    fn hide_forgotten(&mut self, names: &NameHistory) {
+    /// Removes all traces of names that were deleted with their data from the events and finished
+    /// outages.
+    fn redact_forgotten(&mut self, names: &NameHistory) {
         for event in &mut self.events {
             let text = names.cut(&event.text, event.at);
             if text != event.text {
@@ -42,8 +51,14 @@ impl Board {
         self.left.retain(|(name, outage)| !names.has_forgotten(name, outage.from));
     }
 
-    /// Makes the agents of a fleet and their rows. `known` are the rows so far, by agent and target.
-    fn list_rows(&mut self, fleet: &Fleet, mut known: HashMap<(Name, Name), LiveRow>, now: Wall) {
+    /// Builds the fleet's agents and rows, reusing the `known` rows, which are keyed by agent and
+    /// target name.
+    fn rebuild_rows(
+        &mut self,
+        fleet: &Fleet,
+        mut known: HashMap<(Name, Name), LiveRow>,
+        now: Wall,
+    ) {
         let agents = std::mem::take(&mut self.agents).into_iter();
         let mut agents: HashMap<Name, LiveAgent> = agents.map(|a| (a.name.clone(), a)).collect();
         for FleetAgent { name, .. } in &fleet.agents {
@@ -62,21 +77,23 @@ impl Board {
         }
     }
 
-    /// Sorts the rows, finds them by agent and target, and begins their verdicts anew.
-    fn index(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
+    /// Sorts and indexes the rows, rebuilds the targets from the `known` ones, and schedules a full
+    /// evaluation.
+    fn rebuild_targets(&mut self, fleet: &Fleet, mut known: HashMap<Name, AnnouncedTarget>) {
         self.rows.shrink_to_fit();
-        let names = |row: &LiveRow| (row.target.name.clone(), row.agent.clone());
-        self.rows.sort_by_cached_key(names);
-        let names = self.agents.iter().map(|agent| agent.name.clone());
-        self.agent_nos = names.zip((0..).map(AgentNo)).collect();
+        self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
+        let agent_names = self.agents.iter().map(|agent| agent.name.clone());
+        self.agent_nos = agent_names.zip((0..).map(AgentNo)).collect();
         self.plan = Plan::new(fleet, self.rows.iter().map(LiveRow::names));
+
         for target in TargetNo::all(&self.plan.targets) {
-            let known = known.remove(&self.configured(target).name).unwrap_or_default();
-            self.targets.push(AnnouncedTarget { is_new: true, ..known });
+            let previous = known.remove(&self.configured(target).name).unwrap_or_default();
+            self.targets.push(AnnouncedTarget { is_new: true, ..previous });
         }
-        for (name, left) in known {
-            self.left.extend(left.ended.into_iter().map(|ended| (name.clone(), ended)));
+        for (name, removed) in known {
+            self.left.extend(removed.ended.into_iter().map(|ended| (name.clone(), ended)));
         }
+
         self.verdicts = Verdicts::new(&self.plan);
         self.restore_announced();
         self.look_at_all();
@@ -90,13 +107,14 @@ impl Board {
         self.plan.row(*self.agent_nos.get(agent)?, target)
     }
 
+    /// Returns a target's name and group, which silences and maintenance windows match against.
     pub(super) fn called(&self, target: TargetNo) -> Called<'_> {
         (&self.configured(target).name, self.plan.targets[target].group.as_ref())
     }
 
-    /// A target as the fleet has it.
+    /// Returns a target as configured in the fleet file.
     pub(super) fn configured(&self, target: TargetNo) -> &model::Target {
         let mut rows = self.plan.rows_of(target);
-        &self.rows[rows.next().expect("a target has rows")].target
+        &self.rows[rows.next().expect("every target has at least one row")].target
     }
 }

@@ -1,10 +1,14 @@
-//! Tracks the targets that have no state, and collects the evidence that [`diagnose`] needs.
+//! Tracks blind spots: targets that have no state because no agent delivers usable results.
+//!
+//! A stale or unknown target is neither up nor down, so it would never trigger an outage alert.
+//! This module records when each target loses and regains its state, and collects the evidence from
+//! which [`diagnose`] determines the cause and the grace period before it is reported.
 
 use std::collections::BTreeMap;
 
 use super::announce::What;
 use super::live_row::LiveRow;
-use super::{Board, Condition, LinkState, LiveAgent, State};
+use super::{Board, Condition, LiveAgent, State};
 use crate::base::units::counted;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, LatestProbe, diagnose};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
@@ -12,47 +16,54 @@ use crate::model::record::{Body, SkipReason};
 use crate::model::{FailureKind, Name, Wall};
 use crate::probe::schedule::FIRST_WITHIN;
 
-/// How the agent's own error texts begin if a lookup failed, or if its network is down.
+/// The prefix of an agent's error message for a failed DNS lookup.
 const UNRESOLVED_PREFIX: &str = "resolve";
+/// The prefix of an agent's error message when its network is down.
 const NO_NETWORK_PREFIX: &str = "no network";
 
-/// One agent's reason for giving no state to an unmuted target that no other agent can decide either.
+/// The reason why one agent provides no state for an unmuted target that is stale or unknown.
 #[derive(Debug, Clone, Copy)]
 pub struct BlindSpot<'a> {
     pub(crate) target: &'a Name,
     pub(crate) agent: &'a Name,
     pub(crate) cause: Blindness,
-    /// The cause in words. It may contain text from outside.
+    /// A description of the cause. It may contain untrusted text.
     pub(crate) reason: &'a str,
     /// When the target lost its state.
     pub(crate) since: Wall,
-    /// When the last of the target's agents runs out of excuses.
+    /// When the grace period has expired for all of the target's agents.
     pub(crate) due: Wall,
-    /// When the target last yielded a usable result, was added, or was unmuted. An earlier message
-    /// can't have been about it.
+    /// When the target last yielded a usable result, was added or was unmuted. Notifications sent
+    /// before this time can't have been about this blind spot.
     pub(crate) fine_at: Wall,
-    /// The agent's own condition (away, uplink down, trouble) explains it.
+    /// Whether the agent's own condition (away, uplink down or trouble) explains the blind spot.
     pub(crate) is_explained: bool,
 }
 
 /// Whether a target has a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sight {
-    /// It has had one since this time.
+    /// The target has had a state since this time.
     Visible(Wall),
+    /// The target is stale or unknown, or no agent has confirmed its state yet.
     Lost,
     Muted,
-    /// It is no longer in the fleet.
+    /// The target is no longer in the fleet.
     Removed,
 }
 
 impl Board {
-    /// Returns the blind spots of all unmuted targets, including those that are still excused.
+    /// Returns the blind spots of all unmuted targets, including those still within their grace
+    /// period.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.agenda.lost {
             let known = &self.targets[target];
-            let (Some(since), None) = (known.lost_at, known.muted) else { continue };
+            let Some(since) = known.lost_at else { continue };
+            if known.muted.is_some() {
+                continue;
+            }
+
             let first = spots.len();
             let mut due = since;
             for row in self.plan.rows_of(target) {
@@ -70,6 +81,7 @@ impl Board {
         spots
     }
 
+    /// Returns whether a cause found in a replayed history may have a harmless explanation.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
         // A target without any result may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
@@ -102,7 +114,7 @@ impl Board {
         Evidence {
             state,
             latest: row.latest_probe(state),
-            is_away: agent.is(Condition::Away),
+            is_away: agent.has_condition(Condition::Away),
             is_uplink_down: agent.uplink_down.is_some(),
             lost_at,
             started_at: row.started_at,
@@ -117,7 +129,7 @@ impl Board {
         }
     }
 
-    /// Records whether a target has a state.
+    /// Records when a target loses or regains its state.
     pub(super) fn update_sight(&mut self, target: TargetNo, now: Wall) {
         let is_lost = matches!(self.verdicts.target(target).state(), State::Stale | State::Unknown);
         let known = &mut self.targets[target];
@@ -166,8 +178,10 @@ impl Board {
         }
     }
 
-    /// Announces an agent's condition. One that was away stays so until its results arrive again,
-    /// because a link can be good enough to connect and yet too bad to deliver.
+    /// Announces an agent's condition.
+    ///
+    /// An agent that was away counts as away until its results arrive again, because a link can be
+    /// good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
         if self.awaits_results(index, now) {
             return;
@@ -176,22 +190,24 @@ impl Board {
         self.announce(What::Agent(index), self.agents[index].condition(now), now);
         let agent = &mut self.agents[index];
         if let Some(before @ (Condition::Away | Condition::UplinkDown)) = before {
-            if !agent.is(before) {
+            if !agent.has_condition(before) {
                 agent.resumed_at = now;
             }
         }
     }
 
+    /// Returns whether an agent has reconnected, but has stale rows and has delivered nothing yet.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         // A rejected configuration is the better explanation for missing results.
-        let is_ready = |link: &LinkState| link.connected && link.rejected.is_none();
-        let is_back = agent.is(Condition::Away) && agent.link.as_ref().is_some_and(is_ready);
+        let is_ready =
+            agent.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
+        let is_back = agent.has_condition(Condition::Away) && is_ready;
         if !is_back || agent.has_delivered {
             return false;
         }
         let mut rows = self.plan.agents.iter().zip(&self.rows);
-        rows.any(|(of, row)| *of == index && row.stale_at() <= now)
+        rows.any(|(owner, row)| *owner == index && row.stale_at() <= now)
     }
 
     /// Returns the unmuted targets of an agent that have no state.
@@ -201,7 +217,8 @@ impl Board {
         spots.map(|spot| spot.target.as_str()).collect()
     }
 
-    /// Returns, by agent, what it can't check and why, unless its other notes say so already.
+    /// Describes, for each agent, how many targets it can't check and why. Causes that the agent's
+    /// own condition explains are omitted.
     pub(super) fn blindness_notes(&self, now: Wall) -> BTreeMap<&Name, Vec<String>> {
         let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
         for spot in self.blind_spots() {
@@ -212,7 +229,7 @@ impl Board {
         let mut notes: BTreeMap<&Name, Vec<String>> = BTreeMap::new();
         for agent in &self.agents {
             let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
-            if is_connected && agent.is(Condition::Away) {
+            if is_connected && agent.has_condition(Condition::Away) {
                 notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
             }
         }
@@ -233,24 +250,29 @@ impl Board {
     }
 }
 
+/// Describes an agent that has reconnected but delivers no results.
 pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
 /// Maximum number of causes that are shown for one agent.
 const NOTES_MAX: usize = 3;
 
 impl LiveAgent {
-    fn is(&self, condition: Condition) -> bool {
-        self.announced.is_some_and(|is| is.condition == condition)
+    /// Returns whether `condition` is the one last announced for the agent.
+    fn has_condition(&self, condition: Condition) -> bool {
+        self.announced.is_some_and(|fact| fact.condition == condition)
     }
 
-    /// Returns whether a message about this agent's own condition explains why it can't check a target.
+    /// Returns whether a notification about the agent's own condition explains why it can't check
+    /// `target`.
     fn explains(&self, cause: Blindness, target: &Name) -> bool {
-        let (Some(announced), Some(link), None) = (self.announced, &self.link, self.muted) else {
+        let Some(announced) = self.announced else { return false };
+        let Some(link) = &self.link else { return false };
+        if self.muted.is_some() {
             return false;
-        };
+        }
         match announced.condition {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
-            // A message names only the worst trouble, which is one with storage if there is any.
+            // A notification names only the most severe problem, and storage problems come first.
             Condition::Trouble if !link.spool.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
@@ -265,7 +287,8 @@ impl LiveAgent {
 
 impl LiveRow {
     fn latest_probe(&self, state: State) -> LatestProbe {
-        let current = self.last.as_ref().filter(|_| state != State::Stale && !self.is_stale);
+        let is_stale = state == State::Stale || self.is_stale;
+        let current = if is_stale { None } else { self.last.as_ref() };
         let Some(last) = current else {
             return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
         };
@@ -281,7 +304,8 @@ impl LiveRow {
         }
     }
 
-    /// Returns the latest error without a leading "connect to HOST: ", so that targets can share it.
+    /// Returns the latest error without its leading "connect to HOST: ", so that targets with the
+    /// same error can be grouped.
     fn own_error(&self) -> Option<&str> {
         let text = &*self.last.as_ref()?.text;
         let host = self.target.address.host.to_string();

@@ -1,11 +1,13 @@
-//! The board at one moment, for drawing and for `status`: rows in the order in which
-//! they matter, down first. Percentiles are worked out only for the rows asked for.
+//! Point-in-time copies of the board, for the displays and the `status` command.
+//!
+//! Targets are ordered by severity, with down targets first. Row details are copied only for the
+//! requested page of targets, which keeps snapshots of a large fleet cheap.
 
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Board, Ended, Event, LinkState, LiveAgent, State};
+use super::{Board, Ended, Event, LinkState, State};
 use crate::base::text::with_cause;
 use crate::base::units::{HostPort, age_text, count_text, latency_text};
 use crate::manager::evaluate::certificate::worst;
@@ -15,83 +17,88 @@ use crate::model::stats::{Brief, Latest, Share};
 use crate::model::{Certificate, FailureKind, Name, Wall};
 use crate::probe::schedule::FIRST_WITHIN;
 
-/// An agent that is away for a shorter time may only have started again.
+/// How long an agent must be disconnected to count as lost. A shorter absence may be just a
+/// restart.
 pub const AWAY_MIN: Duration = Duration::from_secs(10);
 
-/// A target as one agent sees it.
+/// The status of a target as seen by one agent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RowStatus {
     pub target: Name,
-    /// The target's address as the fleet has it.
+    /// The target's address as configured in the fleet file.
     pub address: HostPort,
     pub agent: Name,
     pub interval: Duration,
-    /// How long a new target may be without a result.
+    /// The maximum time that a new target should take to produce its first result.
     pub first_within: Duration,
-    /// `unknown` while the agent's uplink is down.
+    /// The row's state, which is unknown while the agent's uplink is down.
     pub state: State,
-    /// When the state began; for a stale row, when its last result came. The manager's time.
+    /// When the state began or, for a stale row, when its last result arrived, on the manager's
+    /// clock.
     pub since: Option<Wall>,
-    /// It goes down and comes back again and again.
+    /// Whether the row is repeatedly going down and coming back up.
     pub flapping: bool,
-    /// When the latest probe started, in the agent's time.
+    /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
-    /// How long it took, answered or not.
+    /// The duration of the latest probe in microseconds, whether or not it succeeded.
     pub us: Option<u64>,
-    /// Why it failed; `None` when it was answered.
+    /// The kind of failure, or `None` if the latest probe succeeded.
     pub why: Option<FailureKind>,
-    /// Why it failed, for people; from outside, not escaped.
+    /// The error message of the latest probe. It is untrusted and must be escaped for display.
     pub text: Box<str>,
-    /// In how many of the latest connections a packet was repeated.
+    /// The share of recent connections that needed a retransmission.
     pub loss: Share,
-    /// The latest results, oldest first.
+    /// The most recent results, oldest first.
     pub recent: Vec<Brief>,
-    /// What it showed last in TLS.
+    /// The TLS certificate that the target last presented.
     pub certificate: Option<Certificate>,
     pub overall: Overall,
 }
 
-/// The state of a target, over all its agents.
+/// The state of a target, combined across all its agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Overall {
     pub state: State,
-    /// Since when; if that is not known, since when the agents' states are so.
+    /// When the state began. If the target's timeline doesn't show this, it is the latest time at
+    /// which one of its rows entered the state.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
-    /// Whether its certificate needs attention.
+    /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
-    /// Whether it answers, but not all agents.
+    /// Whether the target is responding overall but down for at least one agent.
     pub is_apart: bool,
-    /// Since when that is so, if it is so for long.
+    /// The start of the partial outage, if one has been announced.
     pub partly: Option<Wall>,
 }
 
+/// The status of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentStatus {
     pub name: Name,
-    /// `None` before the first try.
+    /// The state of the connection, or `None` before the first attempt.
     pub link: Option<LinkState>,
     pub uplink_down: Option<Wall>,
     pub has_reported: bool,
-    /// It sees nothing, as it has lost its network, or has been away for more than a moment.
+    /// Whether the agent's uplink is down or it has been disconnected for at least [`AWAY_MIN`].
     pub is_lost: bool,
-    /// What it can't check and why. This may contain text from outside.
+    /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
 }
 
-/// The board at one moment. Targets are counted by verdict.
+/// A point-in-time copy of the board, with the number of targets in each state.
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     pub now: Wall,
-    /// By target: down first, then unreachable, slow and flapping, stale, unknown, up, and up from everywhere;
-    /// by name within.
+    /// The rows, grouped by target. Targets are ordered by state (down, unreachable, slow or
+    /// flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
-    /// In the fleet's order.
+    /// The agents, in fleet file order.
     pub agents: Vec<AgentStatus>,
-    /// Agents that have not joined yet, and whether they still can. The board does not know them.
+    /// Invited agents that have not joined yet, and whether each invitation is still valid. The
+    /// board leaves this empty for the caller to fill in.
     pub invited: Vec<(Name, bool)>,
-    /// Oldest first.
+    /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
     pub up: usize,
     pub slow: usize,
@@ -99,20 +106,20 @@ pub struct Snapshot {
     pub total: usize,
 }
 
-/// A target as all its agents together see it.
+/// The status of a target, combined across all its agents.
 #[derive(Debug, Clone)]
 pub struct TargetStatus<'a> {
     pub name: &'a Name,
     pub address: &'a HostPort,
     pub overall: Overall,
-    /// The latest of the agents that agree.
+    /// The duration of the latest probe among the rows that share the target's state.
     pub last_us: Option<u64>,
-    /// Why that one failed; `None` where the target answers.
+    /// The kind of failure of that probe, or `None` if the target is responding.
     pub why: Option<FailureKind>,
     pub text: &'a str,
-    /// The one that matters most, if its agents see several.
+    /// The target's certificate, or the worst one if its agents see several.
     pub certificate: Option<&'a Certificate>,
-    /// That of all its agents.
+    /// Statistics over the recent results of all agents.
     pub latest: Latest,
     pub loss: Share,
     pub rows: Vec<&'a RowStatus>,
@@ -127,20 +134,21 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl Overall {
-    /// Whether something is to be done about it: it is not simply up, nor muted.
+    /// Returns whether the target needs attention: it is unmuted and not steadily up for all
+    /// agents.
     pub fn is_wrong(&self) -> bool {
         self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_apart)
     }
 }
 
 impl<'a> TargetStatus<'a> {
-    /// What the rows of a target say together; `None` without any.
+    /// Combines the rows of one target, or returns `None` if there are none.
     pub fn of(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
-        // One failure is no reason for an answering target's state.
-        let cause = last.filter(|_| !matches!(overall.state, State::Up | State::Slow));
+        // An isolated failure doesn't explain the state of a target that is responding.
+        let cause = if matches!(overall.state, State::Up | State::Slow) { None } else { last };
         Some(TargetStatus {
             name: target,
             address,
@@ -157,44 +165,65 @@ impl<'a> TargetStatus<'a> {
 }
 
 impl Board {
+    /// Returns a snapshot with the rows of all targets.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         self.snapshot_page(now, 0, usize::MAX)
     }
 
-    /// Everything, with the rows of at most `count` targets from number `first` on.
+    /// Returns a snapshot with the rows of at most `count` targets, starting at index `first` in
+    /// display order. The totals still cover all targets.
     pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        let all = TargetNo::all(&self.targets).map(|target| (target, self.overall(target, now)));
-        let mut order: Vec<(TargetNo, Overall)> = all.collect();
-        // Stable, and the targets are sorted by name.
-        let flapping = |of: &Overall| if of.flapping { State::Slow } else { State::Up };
-        order.sort_by_key(|(_, of)| (of.state.min(flapping(of)), !of.is_apart));
-        let count_of = |state| order.iter().filter(|(_, overall)| overall.state == state).count();
-        let (up, slow, down) = (count_of(State::Up), count_of(State::Slow), count_of(State::Down));
-        let rows_of = |(target, overall): &(TargetNo, Overall)| {
-            let (rows, overall) = (self.plan.rows_of(*target), *overall);
-            rows.map(move |row| self.row_at(row, overall, now))
-        };
-        let rows = order.iter().skip(first).take(count).flat_map(rows_of).collect();
-        let ((agents, events), invited, total) = (self.around(now), Vec::new(), order.len());
-        Snapshot { now, rows, agents, invited, events, up, slow, down, total }
+        let mut targets: Vec<(TargetNo, Overall)> = TargetNo::all(&self.targets)
+            .map(|target| (target, self.overall(target, now)))
+            .collect();
+        // The sort is stable, so targets of equal severity stay in name order.
+        targets.sort_by_key(|(_, overall)| {
+            let severity =
+                if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
+            (severity, !overall.is_apart)
+        });
+
+        let mut rows = Vec::new();
+        for &(target, overall) in targets.iter().skip(first).take(count) {
+            rows.extend(self.plan.rows_of(target).map(|row| self.row_status(row, overall, now)));
+        }
+
+        let (agents, events) = self.around(now);
+        let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
+        Snapshot {
+            now,
+            rows,
+            agents,
+            invited: Vec::new(),
+            events,
+            up: count_in(State::Up),
+            slow: count_in(State::Slow),
+            down: count_in(State::Down),
+            total: targets.len(),
+        }
     }
 
-    /// The agents, in the fleet's order, and the latest events, oldest first.
+    /// Returns the agents in fleet file order, and the most recent events, oldest first.
     pub fn around(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
-        let is_away = |link: &LinkState| !link.connected && now.since(link.since) >= AWAY_MIN;
         let mut blindness = self.blindness_notes(now);
-        let agent_row = |agent: &LiveAgent| AgentStatus {
-            blindness: blindness.remove(&agent.name).unwrap_or_default(),
-            name: agent.name.clone(),
-            link: agent.link.clone(),
-            uplink_down: agent.uplink_down,
-            has_reported: agent.newest.is_some() || agent.behind.is_some(),
-            is_lost: agent.uplink_down.is_some() || agent.link.as_ref().is_some_and(is_away),
-        };
-        (self.agents.iter().map(agent_row).collect(), self.events.iter().cloned().collect())
+        let mut agents = Vec::with_capacity(self.agents.len());
+        for agent in &self.agents {
+            let link = agent.link.as_ref();
+            let is_away =
+                link.is_some_and(|link| !link.connected && now.since(link.since) >= AWAY_MIN);
+            agents.push(AgentStatus {
+                name: agent.name.clone(),
+                link: agent.link.clone(),
+                uplink_down: agent.uplink_down,
+                has_reported: agent.newest.is_some() || agent.behind.is_some(),
+                is_lost: agent.uplink_down.is_some() || is_away,
+                blindness: blindness.remove(&agent.name).unwrap_or_default(),
+            });
+        }
+        (agents, self.events.iter().cloned().collect())
     }
 
-    /// The states of these targets; `None` where the board has no such target.
+    /// Returns the state of each of `targets`, with `None` for unknown names.
     pub fn states<'n>(
         &self,
         targets: impl Iterator<Item = &'n Name>,
@@ -203,20 +232,22 @@ impl Board {
         targets.map(|name| Some(self.overall(self.plan.target_no(name)?, now))).collect()
     }
 
-    /// The latest outages of a target that are over, oldest first.
+    /// Returns a target's most recent finished outages, in order of discovery.
     pub fn ended(&self, target: &Name) -> Vec<Ended> {
         let target = self.plan.target_no(target);
         target.map_or(Vec::new(), |target| self.targets[target].ended.clone())
     }
 
-    /// The rows of a target that is in this state; none where the board has no such target.
+    /// Returns the rows of a target, each with `overall` attached. The result is empty for an
+    /// unknown name.
     pub fn rows_of(&self, target: &Name, overall: Overall, now: Wall) -> Vec<RowStatus> {
         let rows = self.plan.target_no(target).map(|target| self.plan.rows_of(target));
-        rows.into_iter().flatten().map(|row| self.row_at(row, overall, now)).collect()
+        rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()
     }
 
-    fn row_at(&self, no: RowNo, overall: Overall, now: Wall) -> RowStatus {
-        let (row, timeline) = (&self.rows[no], self.verdicts.row(no));
+    fn row_status(&self, no: RowNo, overall: Overall, now: Wall) -> RowStatus {
+        let row = &self.rows[no];
+        let timeline = self.verdicts.row(no);
         let state = timeline.state();
         let last = row.last.as_ref();
         RowStatus {
@@ -228,10 +259,10 @@ impl Board {
             state,
             since: row.since(state, timeline),
             flapping: timeline.flapping(now).is_some(),
-            at: last.map(|l| l.at),
-            us: last.map(|l| l.us),
-            why: last.and_then(|l| l.why),
-            text: last.map(|l| l.text.clone()).unwrap_or_default(),
+            at: last.map(|last| last.at),
+            us: last.map(|last| last.us),
+            why: last.and_then(|last| last.why),
+            text: last.map(|last| last.text.clone()).unwrap_or_default(),
             loss: row.current().loss().share(),
             recent: row.recent.iter().copied().collect(),
             certificate: row.certificate.clone(),
@@ -242,20 +273,25 @@ impl Board {
     fn overall(&self, target: TargetNo, now: Wall) -> Overall {
         let timeline = self.verdicts.target(target);
         let state = timeline.state();
-        let latest = timeline.latest().filter(|(latest, _)| *latest == state).map(|(_, at)| at);
-        let fails = |row: RowNo| self.verdicts.row(row).state() == State::Down;
-        let since = |row: RowNo| {
-            let timeline = Some(self.verdicts.row(row)).filter(|row| row.state() == state)?;
-            self.rows[row].since(state, timeline)
+        let since = match timeline.latest() {
+            Some((latest, since)) if latest == state => Some(since),
+            _ => self
+                .plan
+                .rows_of(target)
+                .filter(|row| self.verdicts.row(*row).state() == state)
+                .filter_map(|row| self.rows[row].since(state, self.verdicts.row(row)))
+                .max(),
         };
+        let has_down_row =
+            self.plan.rows_of(target).any(|row| self.verdicts.row(row).state() == State::Down);
         Overall {
             state,
-            since: latest.or_else(|| self.plan.rows_of(target).filter_map(since).max()),
+            since,
             flapping: timeline.flapping(now).is_some(),
             muted: self.targets[target].muted,
-            is_apart: state.answers() == Some(true) && self.plan.rows_of(target).any(fails),
-            cert_due: self.targets[target].certificate.is_some_and(|is| !is.is_fine()),
-            partly: self.known_partly(target).filter(|is| !is.is_fine()).map(|is| is.since),
+            is_apart: state.answers() == Some(true) && has_down_row,
+            cert_due: self.targets[target].certificate.is_some_and(|fact| !fact.is_fine()),
+            partly: self.known_partly(target).filter(|fact| !fact.is_fine()).map(|fact| fact.since),
         }
     }
 }
@@ -265,7 +301,8 @@ impl AgentStatus {
         self.link.as_ref().is_some_and(|link| link.connected)
     }
 
-    /// Whether it needs attention, or is only away or busy.
+    /// Returns whether the agent needs attention. Being disconnected or having a backlog doesn't
+    /// count.
     pub fn is_troubled(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()
@@ -273,8 +310,10 @@ impl AgentStatus {
             || link.is_some_and(|link| link.troubles().count() > 0 || link.clock_off_ms().is_some())
     }
 
-    /// All that is to be said of it when not all is well, the worst first: `away 3m: connect to
-    /// 10.0.0.9:65432: refused`, `clock 5.0s behind`, `1,234 to fetch`.
+    /// Describes everything unusual about the agent, most severe first.
+    ///
+    /// Examples: `away 3m: connect to 10.0.0.9:65432: refused`, `clock 5.0s behind`, `1,234 to
+    /// fetch`.
     pub fn notes(&self, now: Wall) -> Vec<String> {
         let Some(link) = &self.link else {
             return vec!["not connected yet".to_string()];
@@ -293,9 +332,9 @@ impl AgentStatus {
             notes.push("configuration pending".to_string());
         }
         if let Some(ms) = link.clock_off_ms() {
-            let way = if ms > 0 { "ahead" } else { "behind" };
-            let off = latency_text(ms.unsigned_abs().saturating_mul(1000));
-            notes.push(format!("clock {off} {way}"));
+            let direction = if ms > 0 { "ahead" } else { "behind" };
+            let offset = latency_text(ms.unsigned_abs().saturating_mul(1000));
+            notes.push(format!("clock {offset} {direction}"));
         }
         notes.extend(link.version.as_ref().map(|version| format!("version {version}")));
         if link.to_fetch > 0 {
@@ -306,13 +345,13 @@ impl AgentStatus {
 }
 
 impl Snapshot {
-    /// The targets whose rows are here, in their order.
+    /// Returns the targets whose rows are in this snapshot, in display order.
     pub fn listed(&self) -> Vec<TargetStatus<'_>> {
         let targets = self.rows.chunk_by(|a, b| a.target == b.target);
         targets.filter_map(|rows| TargetStatus::of(rows.iter())).collect()
     }
 
-    /// The same by name.
+    /// Returns the targets whose rows are in this snapshot, sorted by name.
     pub fn targets(&self) -> Vec<TargetStatus<'_>> {
         let mut targets = self.listed();
         targets.sort_by_key(|target| target.name);

@@ -20,6 +20,7 @@ pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]
     })
 }
 
+/// Writes the fields of a target, including one entry for each agent that probes it.
 pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
     o.field("name", target.name)
         .field("address", target.address)
@@ -50,6 +51,7 @@ fn write_row(o: &mut Object<'_>, row: &RowStatus) {
         .field("flapping", &row.flapping);
 }
 
+/// Writes the fields of an agent.
 pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     let link = agent.link.clone().unwrap_or_default();
     let trouble = if link.spool.is_empty() {
@@ -85,8 +87,9 @@ fn write_export(o: &mut Object<'_>, (rule, progress): &ExportRow) {
     write_deliveries(o, progress.delivered_at, progress.failing.as_ref());
 }
 
+/// Writes the delivery status fields that alert receivers and exports have in common.
 fn write_deliveries(o: &mut Object<'_>, last: Option<Wall>, failing: Option<&(Wall, String)>) {
     o.or_null("delivered_at", last)
         .or_null("failing_since", failing.map(|(since, _)| *since))
-        .or_null("failing", failing.map(|(_, why)| why.clone()));
+        .or_null("failing", failing.map(|(_, reason)| reason.clone()));
 }

@@ -1,7 +1,8 @@
-//! The board as alerts see it: the condition of each target, certificate and agent.
+//! The view of the board that alert receivers use: the condition of each target, certificate and
+//! agent.
 //!
-//! For a target this is the condition that was announced last. So an outage that is held back or
-//! unreachable changes nothing here.
+//! A target's condition here is the one last announced, so it does not change while an outage is
+//! held back or the target is unreachable.
 
 use super::announce::What;
 use super::live_row::latest;
@@ -13,37 +14,41 @@ use crate::model::alert::{AgentView, AlertEvent, Change, Subject};
 use crate::model::config::Edits;
 use crate::model::{Name, Wall};
 
-/// What alerts need to know. Tests have their own.
+/// The information that alert receivers need from the board. Tests provide a fake implementation.
 pub trait Facts {
-    /// The condition of a target or an agent; `None` while it is muted or not known.
+    /// Returns a subject's condition, or `None` while it is muted or unknown.
     fn fact(&self, subject: &Subject) -> Option<Fact>;
-    /// Whether it is a target that answers now.
+    /// Returns whether the subject is a target that is currently responding.
     fn answers(&self, subject: &Subject) -> bool;
+    /// Returns whether the fleet has a target with this name.
     fn has_target(&self, name: &Name) -> bool;
-    /// All whose condition is not fine.
+    /// Returns all subjects whose condition is not fine.
     fn failing(&self) -> Vec<Subject>;
-    /// The outages that are over, of those noted after number `no`, in the order in which they began.
+    /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
     fn ended(&self, no: u64) -> Vec<AlertEvent>;
-    /// The number of the latest.
+    /// Returns the sequence number of the last finished outage.
     fn last_ended(&self) -> u64;
-    /// What targets were called before.
+    /// Returns the fleet's edit history, which includes the former names of targets.
     fn edits(&self) -> &Edits;
+    /// Builds the alert event for a change, with its description and each agent's view.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Why unmuted targets have no state, including the causes that are still excused.
+    /// Returns the reasons why unmuted targets have no state, including those still within their
+    /// grace period.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
+    /// Returns whether a target currently has a state.
     fn sight(&self, target: &Name) -> Sight;
 }
 
-/// The board at one moment, as of the last [`Board::settle`].
+/// A view of the board at time `now`, reflecting the last [`Board::settle`].
 pub struct Look<'b> {
     pub board: &'b Board,
     pub now: Wall,
 }
 
 impl Look<'_> {
-    /// The manager's name, if it gets usable results and stores them.
+    /// Returns the manager's name if it is receiving usable results and storing them.
     fn alive(&self) -> Option<&Name> {
-        self.board.storing.as_ref().filter(|_| self.board.is_fed(self.now))
+        if self.board.is_receiving_results(self.now) { self.board.storing.as_ref() } else { None }
     }
 }
 
@@ -71,34 +76,53 @@ impl Facts for Look<'_> {
 
     fn failing(&self) -> Vec<Subject> {
         let board = self.board;
-        let fails = |fact: Option<Fact>| fact.is_some_and(|fact| !fact.is_fine());
-        let targets = board.agenda.failing.iter().map(|target| (*target, &board.targets[*target]));
-        let certificates = targets.clone().filter(|(_, target)| fails(target.certificate));
-        let certificates = certificates.map(|(target, _)| board.subject(What::Certificate(target)));
-        let partly = targets.clone().filter(|(_, target)| fails(target.partly));
-        let partly = partly.map(|(target, _)| board.subject(What::Places(target)));
-        let targets = targets.filter(|(_, target)| fails(target.announced));
-        let targets = targets.map(|(target, _)| board.subject(What::Target(target)));
-        let agents = board.agents.iter().filter(|agent| fails(agent.announced));
-        let agents = agents.map(|agent| Subject::Agent(agent.name.clone()));
-        let manager = self.alive().map(|name| Subject::Manager(name.clone()));
-        let receivers = board.receivers.iter().filter(|(_, (fact, _))| fails(*fact));
-        let own = receivers.map(|(name, _)| Subject::Receiver(name.clone())).chain(manager);
-        targets.chain(certificates).chain(partly).chain(agents).chain(own).collect()
+        let mut targets = Vec::new();
+        let mut certificates = Vec::new();
+        let mut partial_outages = Vec::new();
+        for &target in &board.agenda.failing {
+            let known = &board.targets[target];
+            if is_failing(known.announced) {
+                targets.push(board.subject(What::Target(target)));
+            }
+            if is_failing(known.certificate) {
+                certificates.push(board.subject(What::Certificate(target)));
+            }
+            if is_failing(known.partly) {
+                partial_outages.push(board.subject(What::Places(target)));
+            }
+        }
+
+        let mut subjects = targets;
+        subjects.extend(certificates);
+        subjects.extend(partial_outages);
+        for agent in &board.agents {
+            if is_failing(agent.announced) {
+                subjects.push(Subject::Agent(agent.name.clone()));
+            }
+        }
+        for (name, (fact, _)) in &board.receivers {
+            if is_failing(*fact) {
+                subjects.push(Subject::Receiver(name.clone()));
+            }
+        }
+        if let Some(name) = self.alive() {
+            subjects.push(Subject::Manager(name.clone()));
+        }
+        subjects
     }
 
     fn ended(&self, no: u64) -> Vec<AlertEvent> {
         if no >= self.last_ended() {
             return Vec::new();
         }
-        let targets = &self.board.targets;
-        let ended = TargetNo::all(targets).zip(targets).flat_map(|(of, target)| {
-            let new = target.ended.iter().filter(move |ended| ended.no > no);
-            new.map(move |ended| self.event(self.board.ended_change(of, ended)))
-        });
-        let mut ended: Vec<AlertEvent> = ended.collect();
-        ended.sort_by_key(|event| event.began());
-        ended
+        let mut events = Vec::new();
+        for target in TargetNo::all(&self.board.targets) {
+            for ended in self.board.targets[target].ended.iter().filter(|ended| ended.no > no) {
+                events.push(self.event(self.board.ended_change(target, ended)));
+            }
+        }
+        events.sort_by_key(|event| event.began());
+        events
     }
 
     fn last_ended(&self) -> u64 {
@@ -118,50 +142,66 @@ impl Facts for Look<'_> {
     }
 
     fn event(&self, change: Change) -> AlertEvent {
-        let change = self.board.without_gaps(change);
-        let (board, text) = (self.board, self.board.text(&change, self.now));
+        let board = self.board;
+        let change = board.without_gaps(change);
+        let text = board.text(&change, self.now);
         let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
-        let what = board.find(&event.subject).filter(|_| event.is.condition != Condition::Gone);
-        if let Some(target) = what.and_then(What::target) {
-            event.address = Some(board.configured(target).address.clone());
+        if event.is.condition == Condition::Gone {
+            return event;
         }
-        if let Some(What::Target(target) | What::Places(target)) = what.filter(|_| !event.is_past())
-        {
-            event.agents = board.views(target);
+        let Some(what) = board.find(&event.subject) else { return event };
+        let Some(target) = what.target() else { return event };
+        event.address = Some(board.configured(target).address.clone());
+
+        // The agents' current views are irrelevant to a certificate or a past outage.
+        if matches!(what, What::Certificate(_)) || event.is_past() {
+            return event;
+        }
+        event.agents = board.agent_views(target);
+        if matches!(event.is.condition, Condition::Down | Condition::Partly) {
             let failing = board.agreeing(target, Condition::Down);
-            let has_cause = matches!(event.is.condition, Condition::Down | Condition::Partly);
-            let last = latest(&failing).filter(|_| has_cause);
-            event.why = last.and_then(|last| last.why);
+            event.why = latest(&failing).and_then(|last| last.why);
         }
         event
     }
 }
 
 impl Board {
-    /// Notes that a usable result has come, of this row if it is known and no older one.
+    /// Records the arrival of a usable result. `row` is `None` if the result is part of a backlog
+    /// or belongs to no row.
     pub(super) fn feed(&mut self, row: Option<RowNo>, now: Wall) {
-        if let Some(interval) = row.map(|row| self.rows[row].target.interval) {
-            self.fed.1 = if self.is_fed(now) { self.fed.1.min(interval) } else { interval };
+        let (_, mut shortest_interval) = self.fed;
+        if let Some(row) = row {
+            let interval = self.rows[row].target.interval;
+            shortest_interval = if self.is_receiving_results(now) {
+                shortest_interval.min(interval)
+            } else {
+                interval
+            };
         }
-        self.fed.0 = now;
+        self.fed = (now, shortest_interval);
     }
 
-    /// Whether results come as often as they did.
-    fn is_fed(&self, now: Wall) -> bool {
-        now.since(self.fed.0) < stale_after(self.fed.1)
+    /// Returns whether usable results are still arriving at the expected rate.
+    fn is_receiving_results(&self, now: Wall) -> bool {
+        let (last_result_at, shortest_interval) = self.fed;
+        now.since(last_result_at) < stale_after(shortest_interval)
     }
 
-    /// Whether a target is known to be up now.
+    /// Returns whether a target is currently known to be responding.
     pub fn is_up(&self, target: &Name) -> bool {
         self.plan.target_no(target).and_then(|target| self.answers(target)) == Some(true)
     }
 
-    /// Whether a target answers; `None` until an agent has reported on it since the start.
+    /// Returns whether a target is responding, or `None` if that is unknown or no agent has
+    /// reported on it since the manager started.
     fn answers(&self, target: TargetNo) -> Option<bool> {
         let is_reported = self.plan.rows_of(target).any(|row| self.rows[row].reported);
-        self.verdicts.target(target).state().answers().filter(|_| is_reported)
+        if is_reported { self.verdicts.target(target).state().answers() } else { None }
     }
 
+    /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
+    /// fleet.
     pub(super) fn find(&self, subject: &Subject) -> Option<What> {
         Some(match subject {
             Subject::Target(name) => What::Target(self.plan.target_no(name)?),
@@ -172,11 +212,13 @@ impl Board {
         })
     }
 
-    /// What was announced last, unless it is muted or may have changed since a restart.
+    /// Returns the last announced condition, or `None` if the subject is muted or the condition
+    /// can't be confirmed, as after a restart.
     fn fact(&self, what: What) -> Option<Fact> {
-        let is_muted = |target: TargetNo| self.targets[target].muted.is_some();
+        if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
+            return None;
+        }
         match what {
-            _ if what.target().is_some_and(is_muted) => None,
             What::Target(target) => self.answers(target).and(self.targets[target].announced),
             What::Certificate(target) => {
                 self.certificate(target).and(self.targets[target].certificate)
@@ -186,33 +228,50 @@ impl Board {
         }
     }
 
-    /// With anchors, nothing is known of its uplink until it reports on one, or while all of them are muted.
+    /// Returns an agent's last announced condition, or `None` if it is muted or can't be confirmed.
+    ///
+    /// If the agent has anchors, its uplink state is unknown until it reports on one. An uplink
+    /// outage is also withheld while all anchors are muted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<Fact> {
-        let (anchors, known) = (&self.plan.anchors[agent], &self.agents[agent]);
+        let announced = self.agents[agent].announced?;
+        if self.agents[agent].muted.is_some() {
+            return None;
+        }
+        let anchors = &self.plan.anchors[agent];
+        if anchors.is_empty() {
+            return Some(announced);
+        }
+
         let has_reported = anchors.iter().any(|row| self.rows[*row].reported);
         let mut targets = anchors.iter().map(|row| &self.targets[self.plan.target_of(*row)]);
-        let is_known = match known.announced?.condition {
-            _ if anchors.is_empty() => true,
+        let is_confirmed = match announced.condition {
             Condition::UplinkDown => has_reported && targets.any(|anchor| anchor.muted.is_none()),
             Condition::Fine => has_reported,
             _ => true,
         };
-        known.announced.filter(|_| is_known && known.muted.is_none())
+        is_confirmed.then_some(announced)
     }
 
-    /// How each agent sees a target that has told something of it.
-    fn views(&self, target: TargetNo) -> Vec<AgentView> {
-        let view = |row: RowNo| AgentView {
-            name: self.rows[row].agent.clone(),
-            state: self.verdicts.row(row).state().to_string(),
-            why: self.rows[row].last.as_ref().and_then(|last| last.why),
-        };
-        let rows = self.plan.rows_of(target);
-        let is_known = |row: &RowNo| {
-            self.rows[*row].last.is_some() || self.verdicts.row(*row).state() != State::Unknown
-        };
-        rows.filter(is_known).map(view).collect()
+    /// Returns each agent's view of a target, omitting agents that have reported nothing about it.
+    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
+        let mut views = Vec::new();
+        for row_no in self.plan.rows_of(target) {
+            let row = &self.rows[row_no];
+            let state = self.verdicts.row(row_no).state();
+            if row.last.is_some() || state != State::Unknown {
+                views.push(AgentView {
+                    name: row.agent.clone(),
+                    state: state.to_string(),
+                    why: row.last.as_ref().and_then(|last| last.why),
+                });
+            }
+        }
+        views
     }
+}
+
+fn is_failing(fact: Option<Fact>) -> bool {
+    fact.is_some_and(|fact| !fact.is_fine())
 }
 
 #[cfg(test)]
