@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the suites that the changes since the last release call for. A suite's line "# For:" names what it tests.
+# Prints the suites affected by changes since the last release. Each suite's "# For:" line lists the paths it covers.
 set -eu
 
 cd "$(dirname "$0")/.."

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Shows a few test targets on loopback in the live view:
 #   sh tests/demo.sh RELEASE_DIR
-# In a terminal, it runs until you press Enter. Otherwise it prints the first records, one JSON object a line.
-# At the end, it stops all programs and deletes their files.
+# In a terminal, it runs until you press Enter. Otherwise it prints the first records as JSON lines. On exit, it stops
+# all programs and deletes their files.
 set -eu
 
 release=${1:?usage: sh tests/demo.sh RELEASE_DIR}
@@ -22,7 +22,7 @@ server() {
     name=$1
     shift
     : >"$dir/$name"
-    # Its log would be in the middle of the live view.
+    # Keep the server's log out of the live view.
     "$release/tcpmon-server" --quiet --listen 127.0.0.1:0 "$@" >"$dir/$name" 2>"$dir/log" &
     pids="$pids $!"
     until address=$(sed -n 's/^listening on //p' "$dir/$name") && [ -n "$address" ]; do

@@ -4,20 +4,19 @@
 # It starts two test servers, two agents and a manager on free ports of loopback. The manager notifies a program,
 # and also a webhook if there is python3. This takes about half a minute. At the end, the drill prints a table, stops
 # all programs and deletes their files. If an alert is late, missing or duplicated, the exit code is 1.
-# On a busy machine, alerts may be late by LATE_MS.
+# LATE_MS is extra delay to tolerate on a busy machine.
 set -eu
 
 release=$(cd "${1:?usage: sh tests/drill.sh RELEASE_DIR [LATE_MS]}" && pwd) late=${2:-0}
 # Settings of the fleet file; times are in milliseconds.
 interval=2000 retry=500 down_after=3 up_after=2 group_wait=500
-# The first failure comes at most an interval after the break. Then come the rechecks and `group_wait`. Everything
-# else may take a second.
+# The first failed probe comes at most one interval after the fault, followed by the rechecks and `group_wait`. One
+# second is allowed for everything else.
 down_max=$((interval + (down_after - 1) * retry + group_wait + 1000))
 up_max=$((interval + (up_after - 1) * retry + group_wait + 1000))
-# The results of a killed agent count for three more intervals.
+# The results of a killed agent remain valid for three more intervals.
 alone_max=$((down_max + 3 * interval))
-# The manager notices a killed agent when the connection breaks. It notices that the agent is back when it next tries
-# to connect.
+# The manager detects a killed agent when the connection breaks, and its return at the next reconnect attempt.
 away_max=$((group_wait + 2000))
 back_max=$((group_wait + 15000))
 dir=$(mktemp -d "${TMPDIR:-/tmp}/tcpmon-drill.XXXXXX")
@@ -48,7 +47,7 @@ die() {
     exit 1
 }
 
-# If `date` has no milliseconds, times are whole seconds, and the limits a second longer.
+# If `date` lacks millisecond support, use whole seconds and extend the limits by one second.
 if [ "$(date +%N)" != N ] && [ -n "$(date +%N)" ]; then
     now_ms() { date +%s%3N; }
     slack=0
@@ -73,7 +72,7 @@ start() {
 stop() {
     kill -9 "$1"
     wait "$1" 2>/dev/null || :
-    # Forget the number: it may be another program's by the end.
+    # Forget the PID, which may be reused before cleanup.
     left=
     for pid in $pids; do [ "$pid" = "$1" ] || left="$left $pid"; done
     pids=$left
@@ -100,13 +99,13 @@ agent() {
     agent=$started
 }
 
-# arrivals RECEIVER: its alerts, one a line: the time of arrival in ms, and the subject.
+# arrivals RECEIVER: prints one line per alert, with the arrival time in ms and the subject.
 arrivals() { cat "$dir/$1.got" 2>/dev/null || :; }
 
 bad=0
 table=
 
-# expect RECEIVER LIMIT_MS PATTERN: waits for the receiver's next alert that matches. Its time counts from $broke.
+# expect RECEIVER LIMIT_MS PATTERN: waits for the receiver's next matching alert. The delay is measured from $broke.
 expect() {
     give_up=$((broke + $2 + slack + late + 10000))
     while :; do
@@ -121,7 +120,7 @@ expect() {
     took=$((${found%% *} - broke))
     verdict=ok
     [ "$took" -le $(($2 + slack + late)) ] || verdict=LATE
-    # An alert from before the break duplicates an earlier one.
+    # An alert that arrived before the fault is a duplicate.
     [ "$took" -ge "-$slack" ] || verdict=EARLY
     say "    $(printf '%6s' "$took") ms  $1: ${found#* }"
     seen "$1" "$3"
@@ -218,7 +217,7 @@ broke=$(now_ms)
 stop "$shop"
 for to in $receivers; do expect "$to" "$alone_max" "shop down"; done
 
-# If the manager is killed before it has saved a delivery, it sends the alert again: wait until all are saved.
+# Wait until all deliveries are saved, or the manager would resend those alerts after being killed.
 give_up=$(($(now_ms) + 20000 + 10 * late))
 for to in $receivers; do
     until grep -q '"delivered":4,' "$dir/data-manager/alerts/$to.json"; do

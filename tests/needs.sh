@@ -1,8 +1,8 @@
 #!/bin/sh
-# Prepares this machine for a suite, as the suite's line "# Needs:" says:
+# Prepares this machine for a suite, according to the suite's "# Needs:" line:
 #   sh tests/needs.sh SUITE
-# It installs missing Debian packages, but starts no services and removes no packages. Then it tests whether it has
-# the rights that the suite needs. If something is not available, it prints the reason, and exits with 1.
+# Installs missing Debian packages without starting services or removing packages, then checks for the required
+# privileges. If a requirement can't be met, prints the reason and exits with status 1.
 set -eu
 
 cd "$(dirname "$0")/.."

@@ -42,8 +42,8 @@ needs() {
     fi
 }
 
-# wait_for SECONDS WHAT COMMAND...: waits until the command succeeds. On a quiet machine that takes less than SECONDS.
-# After ten times as long, it ends the suite.
+# wait_for SECONDS WHAT COMMAND...: waits until the command succeeds. SECONDS is the expected maximum on an idle
+# machine; the suite is aborted after ten times that.
 wait_for() {
     give_up=$(($(now_ms) + $1 * 10000))
     what=$2
@@ -54,8 +54,7 @@ wait_for() {
     done
 }
 
-# start SPACE NAME PROGRAM ARG...: starts a program in a namespace, in the background. `ip` becomes the program, so
-# $! is the program's process.
+# start SPACE NAME PROGRAM ARG...: starts a background program in a namespace. `ip` execs the program, so $! is its PID.
 start() {
     space=$1 name=$2
     shift 2
@@ -65,7 +64,7 @@ start() {
     pids="$pids $!"
 }
 
-# two_spaces SPACE IP SPACE IP: makes two namespaces, and a cable between them.
+# two_spaces SPACE IP SPACE IP: creates two namespaces connected by a veth pair.
 two_spaces() {
     for space in "$1" "$3"; do
         ip netns add "$space" || die "cannot make a network namespace"

@@ -1,12 +1,12 @@
 # Alert rules for Prometheus. They use the manager's metrics: the manager decides which targets are down, and which
 # are muted. It can also send alerts itself (docs/guide.md). Use only one of the two, or you get each alert twice.
 #
-# As with the manager's own alerts, an outage has to last for half a minute, and a target that goes up and down causes one
-# alert: it ends when the target has been up for 5 minutes. [5m] also keeps alerts while the manager restarts.
+# As with the manager's own alerts, an outage must last 30 seconds, and a flapping target causes a single alert that
+# resolves once the target has been up for 5 minutes. The [5m] range also keeps alerts firing across manager restarts.
 groups:
   - name: tcpmon
     rules:
-      # While it is not known whether the target answers, the alert goes on.
+      # The alert keeps firing while the target's state is unknown.
       - alert: TcpmonTargetDown
         expr: |
           (
@@ -89,7 +89,7 @@ groups:
           severity: critical
         annotations:
           summary: "the manager at {{ $labels.instance }} does not answer"
-      # An agent that probes on demand, instead of blackbox_exporter.
+      # For an agent that replaces blackbox_exporter with on-demand probes.
       - alert: TcpmonAgentGone
         expr: up{job="tcpmon-agent"} == 0
         for: 1m

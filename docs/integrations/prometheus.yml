@@ -16,7 +16,7 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:8080"]
 
-  # This is a normal job for blackbox_exporter. Only the port is the agent's.
+  # A standard blackbox_exporter job, pointed at the agent's port.
   - job_name: tcp
     metrics_path: /probe
     params:
@@ -31,7 +31,7 @@ scrape_configs:
       - target_label: __address__
         replacement: 127.0.0.1:9115
 
-  # Whether that agent answers.
+  # The agent's own metrics, which show whether it is running.
   - job_name: tcpmon-agent
     static_configs:
       - targets: ["127.0.0.1:9115"]

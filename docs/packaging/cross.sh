@@ -1,10 +1,9 @@
 #!/bin/sh
 # Builds the programs for one of Debian's architectures:
 #   sh docs/packaging/cross.sh amd64|arm64|armhf [static|dynamic] [CARGO WORDS...]
-# It uses Debian's cross compilers, glibc, and Rust 1.85, the oldest supported version (debian-rust.sh). Programs
-# are static unless you say `dynamic`. Dynamic programs need Debian 12 or later. Static programs with musl are
-# smaller (static.sh). With CARGO WORDS, it runs this cargo command instead of the build. Last, it prints the
-# directory of the programs.
+# Uses Debian's cross compilers, glibc and Rust 1.85, the minimum supported version (see debian-rust.sh). Programs are
+# linked statically unless `dynamic` is given; dynamic ones require Debian 12 or later. For smaller musl builds, see
+# static.sh. CARGO WORDS replace the default build command. Prints the output directory when done.
 set -eu
 
 arch=${1:?usage: sh docs/packaging/cross.sh amd64|arm64|armhf [static|dynamic] [CARGO WORDS...]} kind=${2:-static}

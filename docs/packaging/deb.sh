@@ -1,9 +1,8 @@
 #!/bin/sh
-# Makes a Debian package:
+# Builds a Debian package:
 #   sh docs/packaging/deb.sh ARCH [BINS OUT]
-# It takes the programs from BINS, and writes the package to OUT. Without BINS, it first builds the programs, with
-# cross.sh if they are for another architecture. The fleet file is a conffile: dpkg asks before it replaces a
-# changed one.
+# Packages the programs in BINS and writes the result to OUT. Without BINS, builds the programs first, using cross.sh
+# for a foreign architecture. The fleet file is a conffile, so dpkg asks before replacing a modified one.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -13,7 +12,7 @@ if [ -z "$bins" ] && [ "$arch" = "$(dpkg --print-architecture)" ]; then
 fi
 [ -n "$bins" ] || bins=$(sh docs/packaging/cross.sh "$arch" dynamic)
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
-# Use the time of the last commit, so that the same sources make the same package.
+# Use the time of the last commit to make the package reproducible.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y Cargo.toml)}
 export SOURCE_DATE_EPOCH
 dir=$(mktemp -d)
@@ -28,7 +27,7 @@ printf 'tcpmon (%s) stable; urgency=medium\n\n  * See changelog.gz.\n\n -- tcpmo
     "$version" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$doc/changelog.Debian.gz"
 {
     printf 'Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/\nUpstream-Name: tcpmon\n\nFiles: *\n'
-    # This format indents the licence, and has a dot on each empty line.
+    # The copyright format requires indented text, with a dot for each blank line.
     sed -e '1,2d' -e 's/^Copyright (c)/Copyright:/; t' -e '4s/.*/License: Expat/; t' -e 's/^$/./; s/^/ /' docs/LICENSE
 } >"$doc/copyright"
 mkdir "$dir/DEBIAN"
@@ -53,7 +52,7 @@ cat >"$dir/DEBIAN/postinst" <<'END'
 set -e
 if [ "$1" = configure ] && [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    # This restarts services that run. It does not start others.
+    # Restart running services, but don't start stopped ones.
     systemctl try-restart tcpmon-agent.service tcpmon-manager.service
 fi
 END

@@ -1,11 +1,11 @@
-# Downloads Debian's Rust, and unpacks it into target/cross. It installs nothing. A script in the project's directory
-# sources this file. Then $cache is target/cross, and $cache/rustc the compiler. It has the standard library for this
-# machine, arm64 and armhf, and the library's source.
+# Downloads Debian's Rust and unpacks it into target/cross without installing anything. Source this file from the
+# project root. It sets $cache to target/cross; the compiler is $cache/rustc. The standard library is included as source
+# and prebuilt for the host, arm64 and armhf.
 cache=$PWD/target/cross
 version=1.85.0+dfsg3-1~deb12u3
 mkdir -p "$cache/debs" "$cache/lists/partial" "$cache/archives/partial"
 
-# apt ARG...: runs apt-get for three architectures. It has its own package lists, and leaves the system's unchanged.
+# apt ARG...: runs apt-get for three architectures, using private package lists instead of the system's.
 apt() {
     apt-get -qq -o Dir::State::lists="$cache/lists" -o Dir::Cache="$cache" -o Dir::Cache::archives="$cache/archives" \
         -o APT::Architecture=amd64 -o APT::Architectures::=amd64 -o APT::Architectures::=arm64 \

@@ -2,8 +2,8 @@
 # Builds everything for a release in target/dist: an archive of static programs for each type of machine, one for
 # Windows, the Debian packages, and SHA256SUMS:
 #   sh docs/packaging/dist.sh [TARGET]          with TARGET, builds only the archive for it
-# The same commit makes the same bytes in any directory (tests/suites/dist.sh), and no file has paths of this
-# machine. It needs Debian with cross compilers and mingw, rustup and zip.
+# The build is reproducible in any directory (see tests/suites/dist.sh) and embeds no local paths. Requires Debian with
+# cross compilers, mingw, rustup and zip.
 set -eu
 
 cd "$(dirname "$0")/../.."

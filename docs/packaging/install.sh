@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs tcpmon as a service of systemd or OpenRC. As root:
+# Installs tcpmon as a systemd or OpenRC service. Run as root:
 #   ./install.sh manager             installs the manager, which also probes from here
 #   ./install.sh agent               installs the agent
 #   ./install.sh agent 'tcpmon:…'    installs the agent, and joins the manager that printed this invitation
@@ -75,7 +75,7 @@ name=tcpmon-$1
 version=$("bin/$name" --version 2>/dev/null) ||
     fail "these programs are for another type of machine: take the archive for $(uname -m)"
 
-# Starts the program, and waits until it answers.
+# Starts the service and waits until it responds.
 start() {
     service restart
     for _ in 1 2 3 4 5 6 7 8 9 10; do
@@ -96,7 +96,7 @@ fi
 add_service
 start "$1"
 if [ -n "${2-}" ]; then
-    # The first start has created the data directory. `join` needs it for itself, so stop the service.
+    # The first start created the data directory. `join` needs exclusive access to it, so stop the service.
     service stop
     "$bin/$name" join "$2" --data "/var/lib/$name" --no-run && joined=yes || joined=
     start "$1"

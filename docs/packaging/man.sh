@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the man pages from docs/help, which has the output of --help, and from "The fleet file" in docs/reference.md:
+# Generates the man pages from the --help output in docs/help and from "The fleet file" in docs/reference.md:
 #   sh docs/packaging/man.sh DIR             writes to DIR/man1 and DIR/man5, which must exist
 set -eu
 
@@ -7,7 +7,7 @@ dir=$1
 docs=$(cd "$(dirname "$0")/.." && pwd)
 version="tcpmon $(sed -n 's/^version = "\(.*\)"/\1/p' "$docs/../Cargo.toml")"
 
-# plain() escapes a text for troff. verbatim() begins or ends a part that keeps its line breaks.
+# plain() escapes text for troff. verbatim() opens or closes a preformatted block.
 common='
 function plain(text) {
     gsub(/\\/, "\\(rs", text)

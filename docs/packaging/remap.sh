@@ -1,6 +1,5 @@
-# Makes a compiler that leaves no paths of this machine in the programs. A script in the project's directory sources
-# this file. If cargo had these options in its flags, the paths would change the names of symbols, and so the order
-# of linking.
+# Creates a rustc wrapper that strips local paths from the programs. Source this file from the project root. Passing the
+# options through cargo's flags instead would make symbol names, and thus link order, depend on the paths.
 #   remapped RUSTC DIR       writes DIR/rustc, a script that runs RUSTC with the options, and prints its path
 remapped() {
     mkdir -p "$2"
@@ -10,7 +9,7 @@ remapped() {
     done
     printf '#!/bin/sh\nexec %s "$@"%s\n' "'$1'" "$places" >"$2/rustc.new"
     chmod 755 "$2/rustc.new"
-    # Replace the script only if it differs: cargo builds everything again if the compiler is newer.
+    # Replace the wrapper only if it changed, because a newer compiler makes cargo rebuild everything.
     cmp -s "$2/rustc.new" "$2/rustc" || mv "$2/rustc.new" "$2/rustc"
     echo "$2/rustc"
 }

@@ -2,12 +2,12 @@
 # Installs the agent or the manager as a service on another machine, over ssh. That machine needs no Rust:
 #   sh docs/packaging/remote.sh HOST manager
 #   sh docs/packaging/remote.sh HOST agent ['tcpmon:…']
-# HOST is what ssh takes, such as pi@10.0.0.8. Run it again to upgrade. The unpacked archive stays in the home
-# directory there, for `sudo ./install.sh remove`.
+# HOST is an ssh destination, such as pi@10.0.0.8. Run the script again to upgrade. The unpacked archive stays in the
+# remote home directory, so that `sudo ./install.sh remove` is available later.
 set -eu
 
 host=${1:?name the machine, such as HOST=pi@10.0.0.8} program=$2 invitation=${3-}
-# The other machine's shell reads it, too.
+# The invitation is also interpreted by the remote shell.
 case $invitation in
 '' | tcpmon:*) letters=$invitation ;;
 *) letters="'" ;;

@@ -1,11 +1,12 @@
 #!/bin/sh
-# Builds small, static programs that run on any system of one type:
+# Builds small, statically linked programs for one target:
 #   sh docs/packaging/static.sh TARGET
-# The script also builds std, without backtraces and unwinding, and links only what the programs use. rustup
-# provides std's source, musl and the linker lld, so no C compiler is needed. For Windows, it needs Debian's mingw.
-# If rustup doesn't have these, as for MIPS, the compiler and std's source come from Debian (debian-rust.sh), musl
-# and a linker from zig (PyPI). Last, the script prints the directory of the programs.
-# With STD=rustup, it takes rustup's std: that needs stable Rust alone, but the programs are some hundred KB larger.
+# Rebuilds std without backtraces and unwinding, and links only the code that is used. rustup provides the std source,
+# musl and lld, so no C compiler is needed; Windows targets need Debian's mingw. Where rustup lacks these, as for MIPS,
+# the compiler and std source come from Debian (see debian-rust.sh), and musl and the linker from zig (PyPI). Prints the
+# output directory when done.
+#
+# STD=rustup uses the prebuilt std, which needs only stable Rust but adds a few hundred KB to each program.
 set -eu
 
 target=${1:?usage: sh docs/packaging/static.sh TARGET}
@@ -19,7 +20,7 @@ arm-unknown-linux-musleabihf) zig="arm-linux-musleabihf -mcpu=arm1176jzf_s" ;;
 x86_64-pc-windows-gnu) zig= ;;
 mips-unknown-linux-musl) zig="mips-linux-musl -mcpu=mips32r2+soft_float" ;;
 mipsel-unknown-linux-musl) zig="mipsel-linux-musl -mcpu=mips32r2+soft_float" ;;
-# Use glibc: its times have 64 bits, so these programs work after 2038 (docs/packaging/README.md).
+# Use glibc for its 64-bit time_t, so that these programs work after 2038 (see docs/packaging/README.md).
 armv7-unknown-linux-gnueabihf) exec sh docs/packaging/cross.sh armhf static ;;
 *)
     echo "static: $target: unknown target. There are:" >&2
@@ -28,7 +29,7 @@ armv7-unknown-linux-gnueabihf) exec sh docs/packaging/cross.sh armhf static ;;
     ;;
 esac
 
-# A sequence of instructions that occurs again becomes a function. LLVM does that by itself for ARM: 17 KiB on PCs.
+# Outline repeated instruction sequences, which saves 17 KiB on x86-64. LLVM does this by default on ARM.
 outlined="-C llvm-args=-enable-machine-outliner"
 small="-C force-unwind-tables=no -C link-arg=-Tdocs/packaging/static.ld"
 unstable=RUSTC_BOOTSTRAP=1 std="-Z build-std=std,panic_abort -Z build-std-features=optimize_for_size"

@@ -1,8 +1,9 @@
-//! Simulates faults that blind agents, and checks that no target is lost from sight in silence.
+//! Simulates faults that stop agents from checking targets, and verifies that they are reported.
 //!
-//! The invariant: within [`TOLD_WITHIN`] of any combination of faults, every target is either up and
-//! known to be, or the receiver has been told why not. No further message follows while the faults
-//! last, and every problem is reported as over once they end. A run without faults sends nothing.
+//! The invariant: within [`TOLD_WITHIN`] of any combination of faults, every target is either known
+//! to be up or the receiver has been notified of the problem. No further alert follows while the
+//! faults last, and every problem is reported as resolved once they end. A run without faults sends
+//! nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The faults of the simulation: which ones there are, and what each does to the fleet.
+//! The faults that the simulation injects, and their effects on the fleet.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,6 +1,7 @@
-//! The simulated fleet: its machines, its connections, and the main loop. Again and again, the loop
-//! sets the clock to the next moment at which something is due, and lets each agent, manager and
-//! connection do what is due then.
+//! The simulated fleet: its hosts, its connections and the main loop.
+//!
+//! Each iteration advances the clock to the next deadline, then lets every agent, manager and
+//! connection run the work that is due.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,8 +1,9 @@
-//! Fleets whose file is edited all the time, while their targets fail. Programs are stopped and started again, and
-//! agents are away during edits.
+//! Simulates continual edits to the fleet file while targets fail, programs restart and agents are
+//! offline.
 //!
-//! Afterwards: what a report once said of the past, it still says; what was announced is in it; pages, API and
-//! badges agree with it; and each target has all its results, whatever it was called.
+//! The checks are that reports on past periods never change, that they include every announced
+//! outage, that the pages, API and badges agree with them, and that renamed targets keep all their
+//! results.
 
 use std::time::Duration;
 

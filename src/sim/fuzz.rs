@@ -1,6 +1,8 @@
-//! Fuzzing: sample inputs with bytes changed, removed, repeated and moved. A parser has to accept
-//! or reject each of them. It must never panic or read more than its limit. What it accepts, it has
-//! to write again with the same meaning.
+//! Mutation fuzzing of the parsers.
+//!
+//! Bytes of sample inputs are changed, removed, repeated and moved. A parser may accept or reject
+//! each input, but must never panic or read past its limit. Accepted input must survive a round
+//! trip through serialization.
 
 use std::io::{Cursor, Write};
 use std::net::Ipv4Addr;

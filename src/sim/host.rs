@@ -1,5 +1,4 @@
-//! A machine of the simulated fleet. It has a directory, a wall clock, and one program, which may
-//! be stopped.
+//! A simulated host, with a data directory, a wall clock and one program that may be stopped.
 
 use std::path::PathBuf;
 use std::time::Duration;

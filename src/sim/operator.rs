@@ -1,7 +1,8 @@
-//! Whoever looks after the fleet file: targets get other names, leave and come back, rules,
-//! dependencies, anchors, agents of targets and maintenance change, at any time.
+//! A simulated operator who edits the fleet file at random times.
 //!
-//! Always: a target keeps its address. Of those with odd numbers, the file says what they were called.
+//! The operator renames, removes and restores targets, and changes rules, dependencies, anchors,
+//! agent assignments and maintenance windows. A target always keeps its address. Odd-numbered
+//! targets declare their previous name when they are renamed.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A rehearsal with the rules in force tells what was sent.
+//! Checks that a rehearsal with the active rules reproduces the alerts that were actually sent.
 
 use std::time::Duration;
 

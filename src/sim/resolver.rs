@@ -1,5 +1,5 @@
-//! A target behind a name, as seen through a resolver that lies, is late, is away, or changes its mind.
-//! No outage is reported that was none, and none that was one is missed.
+//! Simulates a target whose resolver is wrong, slow, unavailable or inconsistent, and checks that
+//! there are neither false alarms nor missed outages.
 
 use std::io;
 use std::net::IpAddr;

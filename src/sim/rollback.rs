@@ -1,6 +1,8 @@
-//! An agent whose machine is put back to a snapshot with its memory. The memory of a program can't be
-//! copied here. Instead, a stand-in lives through the time that the agent does not know afterwards: it
-//! sends the agent's records to a manager, then others that the agent never made.
+//! Simulates an agent whose machine is rolled back to a snapshot that includes its memory.
+//!
+//! The simulation can't copy a program's memory, so a stand-in plays the period that the rollback
+//! erases. It sends the agent's records to a manager, followed by records that the agent never
+//! made.
 
 use std::time::Duration;
 

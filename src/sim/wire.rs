@@ -1,6 +1,7 @@
-//! A simulated connection between an agent and a manager. It carries whole lines in order, with a
-//! delay, and some of them twice. When it breaks, both sides notice, or only one does. The other
-//! one gives up after a long silence.
+//! A simulated connection between an agent and a manager.
+//!
+//! It delivers whole lines in order, with a delay, and duplicates some of them. A break may be
+//! visible to only one side, in which case the other side eventually times out.
 
 use std::collections::VecDeque;
 use std::time::Duration;

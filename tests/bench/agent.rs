@@ -1,4 +1,4 @@
-//! Benchmarks of the agent: how punctual its probes are, what one costs, and how many it can make.
+//! Agent benchmarks: scheduling accuracy, cost per probe and maximum probe rate.
 
 use std::process::Command;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What it costs that a fleet remembers its edits: start, memory and report, with and without those of a year.
+//! Measures how a year of fleet edit history affects startup time, memory use and report time.
 
 use std::fs;
 

@@ -1,5 +1,4 @@
-//! Fake agents: they greet a real manager, and send it invented records at any speed. All of them
-//! run in this process.
+//! In-process fake agents that connect to a real manager and send synthetic records at any rate.
 
 use std::net::{SocketAddr, TcpListener};
 

@@ -1,5 +1,5 @@
-//! Targets, and an agent that probes them: listeners that close every connection at once, a port
-//! that never answers, fleets, and the figures of a running agent.
+//! Load generation: listeners that close every connection immediately, an unresponsive port, fleet
+//! files, and the statistics of a running agent.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

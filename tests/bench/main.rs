@@ -1,5 +1,5 @@
-//! Measures the figures of `docs/inside/benchmarks.md` on loopback, and prints them beside their
-//! goals. Arguments select parts: `make bench ARGS='paced flat'`.
+//! Runs the benchmarks in `docs/inside/benchmarks.md` on loopback and prints each result next to
+//! its goal. Arguments select benchmarks: `make bench ARGS='paced flat'`.
 
 mod agent;
 mod edits;

@@ -1,5 +1,4 @@
-//! Benchmarks of the manager: how fast it stores a backlog, how soon it has a new result, what many
-//! agents cost, and how fast a long history is read.
+//! Manager benchmarks: backlog throughput, result latency, cost per agent and history read speed.
 
 use std::collections::HashSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Benchmarks of what is done with every record: writing it, appending it, reading it back.
+//! Microbenchmarks of the per-record work: serializing, appending and parsing.
 
 use std::path::Path;
 

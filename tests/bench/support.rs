@@ -1,6 +1,7 @@
-//! What the benchmarks share: running programs, directories, figures from `/proc`, percentiles.
-//! When a value is dropped, its program is killed, or its directory removed. So this also happens
-//! when a benchmark panics.
+//! Shared benchmark helpers: child processes, temporary directories, `/proc` statistics and
+//! percentiles.
+//!
+//! Processes are killed and directories removed on drop, so a panic leaves nothing behind.
 
 use std::fs::{self, File};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! The table that a benchmark prints: figures beside their goals.
+//! The output table, which shows each measurement next to its goal.
 
 /// Figures in the order they were measured.
 #[derive(Default)]

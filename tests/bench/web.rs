@@ -1,4 +1,4 @@
-//! How fast a manager answers HTTP, with 3 agents, 500 targets and 80 hours of results.
+//! Measures a manager's HTTP response times with 3 agents, 500 targets and 80 hours of results.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

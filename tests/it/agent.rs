@@ -1,4 +1,4 @@
-//! The agent without a manager, with one or several, and with peers that send nonsense.
+//! Tests the agent with no manager, with one or several, and with peers that send invalid input.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};

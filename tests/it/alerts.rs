@@ -1,5 +1,5 @@
-//! Alerts from end to end, to programs and to webhooks. Each outage is notified once, even when the
-//! manager restarts.
+//! End-to-end tests of alerts to programs and webhooks. Each outage must be reported once, even
+//! across manager restarts.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};

@@ -1,5 +1,5 @@
-//! `tcpmon-agent check`, run as monitoring systems do. `tests/suites/integrations.sh` compares it with
-//! the real check_tcp.
+//! Tests `tcpmon-agent check` as a monitoring plugin. The `integrations` suite compares it with the
+//! real check_tcp.
 
 use std::net::TcpListener;
 use std::process::Command;

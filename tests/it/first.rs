@@ -1,5 +1,5 @@
-//! The first steps with tcpmon: targets on the command line, the agent that is built into the
-//! manager, and agents that join with one command.
+//! Tests the first-run experience: targets on the command line, the manager's built-in agent, and
+//! agents that join with one command.
 
 use std::fs::{self, File};
 use std::path::Path;

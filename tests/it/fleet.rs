@@ -1,5 +1,5 @@
-//! The fleet in force: what happens when files are damaged or cannot be read, when agents leave it,
-//! and when two managers share an agent.
+//! Tests the active fleet configuration when files are corrupt or unreadable, when agents are
+//! removed, and when two managers share an agent.
 
 use std::fs;
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! How probes leave the servers that they visit: what these hear, and that no connection is reset.
+//! Tests that probes close connections gracefully: servers receive the expected closing commands
+//! and never a reset.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,6 +1,8 @@
-//! Checks that `docs/guide.md` and the readmes are right. Runs every command as it is printed, in
-//! order, with the real programs. Every host becomes an address on loopback, so the ports are those
-//! of the text. Blocks of JSON go into the session's fleet file, as the text says.
+//! Verifies `docs/guide.md` and the READMEs by running every command in order with the real
+//! programs.
+//!
+//! Each host is mapped to a loopback address, so the documented ports can be used unchanged. JSON
+//! blocks are applied to the session's fleet file as the text describes.
 #![cfg(target_os = "linux")]
 
 use std::collections::HashMap;

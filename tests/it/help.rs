@@ -1,6 +1,7 @@
-//! The texts of `--help`, and the manuals and completions that are made from them.
-//! `docs/help/PROGRAM.txt` has the texts of a program and its commands.
-//! `TCPMON_BLESS=1 cargo test --test it help` rewrites these files.
+//! Tests the `--help` output, and the man pages and completions generated from it.
+//!
+//! `docs/help/PROGRAM.txt` holds the help for a program and its commands. `TCPMON_BLESS=1 cargo
+//! test --test it help` rewrites these files.
 
 use std::fs;
 use std::path::Path;

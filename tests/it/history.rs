@@ -1,4 +1,4 @@
-//! The manager's history after other programs have changed its files.
+//! Tests the manager's history after other programs have modified its files.
 
 use std::fs;
 use std::path::Path;

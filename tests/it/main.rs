@@ -1,5 +1,5 @@
-//! The integration tests. They start the real programs on loopback, on port 0, and wait for what
-//! these print. `support` starts and watches programs; every other module tests one subject.
+//! Integration tests that run the real programs on ephemeral loopback ports and wait for their
+//! output. `support` starts and monitors the programs; every other module tests one subject.
 
 mod account;
 mod agent;

@@ -1,10 +1,10 @@
-//! Checks `docs/inside/protocol.md`: plays its transcripts against a real agent, and parses its
-//! example lines and writes them again, which must give the same bytes.
+//! Verifies `docs/inside/protocol.md` by replaying its transcripts against a real agent and
+//! checking that its example lines round-trip byte for byte.
 //!
-//! In a transcript, the test sends the `M:` lines and waits for the `A:` lines. `<end>` is the end
-//! of the connection. After the manager has ended it, another `M:` line connects again. What is
-//! written `<word>` differs from run to run: see [`shape`]. Records are compared with records, and
-//! messages with messages, each in order. How the two mix is not defined.
+//! In a transcript, the test sends the `M:` lines and expects the `A:` lines. `<end>` closes the
+//! connection; if the manager closed it, the next `M:` line reconnects. A `<word>` is a placeholder
+//! for a value that varies between runs (see [`shape`]). Records and messages are each compared in
+//! order, but their interleaving is unspecified.
 
 use std::collections::{HashMap, VecDeque};
 use std::fs;

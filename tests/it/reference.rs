@@ -1,7 +1,7 @@
 //! Checks the tables and examples of `docs/reference.md` against the programs.
 //!
-//! Each of these tables follows a line `<!-- table: NAME -->`. [`table`] compares it with what it
-//! has to be; `TCPMON_BLESS=1 cargo test --test it -- reference web` rewrites it.
+//! Each table follows a `<!-- table: NAME -->` line. [`table`] compares it with the expected
+//! content; `TCPMON_BLESS=1 cargo test --test it -- reference web` rewrites it.
 
 use std::collections::HashMap;
 use std::fs;

@@ -1,5 +1,5 @@
-//! All programs together: agents, a manager and a test server. The tests stop them, cut their
-//! connections and change their files, and then check what is stored and shown.
+//! End-to-end scenarios with agents, a manager and a test server. The tests stop programs, cut
+//! connections and modify files, then check what is stored and displayed.
 
 use std::fs;
 

@@ -1,5 +1,4 @@
-//! Scripts that a real agent runs against real listeners: how it judges the answers, and which
-//! times it records.
+//! Tests how a real agent evaluates and times scripts against real listeners.
 
 use std::net::SocketAddr;
 use std::time::Duration;

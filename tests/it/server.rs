@@ -1,4 +1,4 @@
-//! `tcpmon-server`: its modes, delays and flapping, as a peer sees them, and its errors.
+//! Tests the modes, delays, flapping and error messages of `tcpmon-server`.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! Silences from the command line. The commands use the control socket of the running manager.
+//! Tests the silence commands, which use the running manager's control socket.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! Several sites under one manager: whoever asks for one gets nothing of another.
+//! Tests isolation between sites under one manager: a query for one site reveals nothing about
+//! another.
 
 use std::fs;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Results of an agent whose machine is replaced.
+//! Tests the results of an agent whose machine is replaced.
 
 use super::support::Site;
 

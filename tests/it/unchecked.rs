@@ -1,4 +1,4 @@
-//! A target that can't be checked is reported once, unless it is muted.
+//! Tests that a target that can't be checked is reported once, unless it is muted.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! What the programs answer over HTTP, and what they export. The tests ask as a browser, Prometheus
-//! or a script would.
+//! Tests the HTTP endpoints and exports, using the requests that a browser, Prometheus or a script
+//! would send.
 
 mod outages;
 mod probes;

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Restarts Alertmanager just after a problem has ended: it still has to tell its receivers of the end
+# Restarts Alertmanager just after a recovery, and checks that its receivers are still notified
 # Needs: curl python3 prometheus-alertmanager
 # For: src/model/alert/mod.rs src/net/delivery src/manager/alerts
-# Alertmanager keeps alerts in memory, and on disk only whom it has notified. So the manager repeats an end, after five
-# minutes for the first time. All programs run on loopback, with their own files.
+# Alertmanager keeps alerts in memory and persists only its notification log, so the manager resends a resolved alert,
+# first after five minutes. All programs run on loopback with private files.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -45,7 +45,7 @@ within() {
     echo "ok: $what"
 }
 
-# What Alertmanager sends its receiver, one state a line.
+# Prints the states that Alertmanager sent to its receiver, one per line.
 cat >"$dir/hook.py" <<'END'
 import http.server, json, sys
 class Hook(http.server.BaseHTTPRequestHandler):
@@ -59,7 +59,7 @@ http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Hook).serve_forever()
 END
 start hook python3 "$dir/hook.py" $hook
 
-# It waits a minute before it tells of a change, so there is time to stop it before that.
+# Alertmanager waits a minute before notifying of a change, which leaves time to stop it.
 cat >"$dir/alertmanager.yml" <<END
 route: { receiver: hook, group_wait: 1s, group_interval: 1m, repeat_interval: 1h }
 receivers: [ { name: hook, webhook_configs: [ { url: 'http://127.0.0.1:$hook/' } ] } ]
@@ -69,7 +69,7 @@ alertmanager() {
         --web.listen-address=127.0.0.1:$alertmanager --cluster.listen-address=
     within 30 "Alertmanager is ready" curl -fsS http://127.0.0.1:$alertmanager/-/ready
 }
-# It lists the alerts that are not over.
+# The API lists only unresolved alerts.
 alerts() { curl -fsS http://127.0.0.1:$alertmanager/api/v2/alerts; }
 fires() { alerts | grep -q shop; }
 is_over() { [ "$(alerts)" = "[]" ]; }

@@ -91,7 +91,7 @@ joined "$(sh docs/packaging/static.sh mips-unknown-linux-musl)" qemu-mips
 joined "$(sh docs/packaging/static.sh mipsel-unknown-linux-musl)" qemu-mipsel
 built=$(sh docs/packaging/cross.sh armhf static)
 past_2038 "$built"
-# These modules depend on the size of numbers. The others behave the same on every machine, and emulation is slow.
+# Only these modules depend on the word size. The others are skipped because emulation is slow.
 TCPMON_CASES=2000 sh docs/packaging/cross.sh armhf static test --lib -- \
     crc32:: crypto:: files:: journal:: json:: model:: proto:: record:: schedule:: spool:: stats:: tls:: trend:: units:: \
     --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip thin::tests::whatever_is_thinned \

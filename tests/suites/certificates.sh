@@ -1,5 +1,5 @@
 #!/bin/sh
-# Has OpenSSL judge certificates that are odd in one way each, and compares its verdicts with tcpmon's
+# Compares tcpmon's verdicts with OpenSSL's on certificates that each have one anomaly
 # Needs: openssl
 # For: src/net/tls
 set -eu
@@ -11,11 +11,11 @@ TCPMON_CERTIFICATES=$dir cargo test --quiet --lib -- tls::rules
 while IFS='|' read -r case host verdict what; do
     count=$((count + 1))
     case $host in *[a-z]*) name="-verify_hostname $host" ;; *) name="-verify_ip $host" ;; esac
-    # The moment is 1 January 2027. All but the first certificate that the server sends are found by their names.
+    # Validate as of 1 January 2027. Certificates after the server's first are looked up by name.
     # shellcheck disable=SC2086
     if said=$(openssl verify -purpose sslserver -auth_level 2 -attime 1798761600 $name -no-CApath -no-CAstore \
         -CAfile "$dir/$case.trusted" -untrusted "$dir/$case.sent" "$dir/$case.sent" 2>&1); then found=trusted; else found=refused; fi
-    # `!` marks what is judged otherwise on purpose: see src/net/tls/path_rules/mod.rs.
+    # `!` marks a deliberate difference from OpenSSL: see src/net/tls/path_rules/mod.rs.
     case $verdict in trusted | !invalid) expected=trusted ;; *) expected=refused ;; esac
     [ "$found" = "$expected" ] || {
         wrong=$((wrong + 1))

@@ -68,7 +68,7 @@ run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$
 manager=$last
 wait_for 20 "probes" probes_above "$dir/data" 100
 kill -9 "$manager"
-# Another program takes all there is, so that summaries do not help.
+# Another process takes all free space, so compaction does not help.
 cat /dev/zero >"$dir/data/filler" 2>/dev/null || :
 wait_for 60 "the agent to report a full disk" logged agent "records wait in memory"
 full_at=$(probes "$dir/data")
@@ -120,8 +120,8 @@ cat "$dir"/manager/history/*/*.jsonl | grep -q '"event":"skip".*"why":"host"' ||
 kill -9 "$last" "$small"
 
 say "few threads, then more"
-# The limit counts all threads of a user. So the agent gets its own user, and at first three other programs of this
-# user take threads.
+# The limit applies to all threads of a user, so the agent gets its own user, and three other processes of that user
+# initially use up threads.
 user="setpriv --reuid 65533 --regid 65533 --clear-groups"
 others=
 for n in 1 2 3; do

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Probes real servers, and shows what stays behind there: counts, bans, errors in logs
+# Probes real servers and reports the side effects: error counters, bans and log messages
 # Needs: root namespaces mounts openssh-server mariadb-server postgresql postfix dovecot-imapd dovecot-pop3d vsftpd redis-server nginx-light apache2 haproxy memcached mosquitto slapd samba smbclient cups-daemon cups-server-common fail2ban busybox curl openssl iproute2 debootstrap
 # For: src/probe src/model/script src/model/script/mod.rs src/probe/tcp/script_runner src/probe/tcp/script_runner/mod.rs src/net/tls
-# ARGS=PROBES is for a quick run. By default, each target is probed 300 times, which takes a quarter of an hour. The
-# servers run with Debian's own settings and log levels, in namespaces with a copy of /etc and /var that is thrown away.
-# MySQL 9 and OpenSSH 10 come from Debian unstable, and stay in a directory beside the programs.
+# By default each target is probed 300 times, which takes 15 minutes; ARGS=PROBES sets a smaller count. The servers use
+# Debian's default settings and log levels, in namespaces with disposable copies of /etc and /var. MySQL 9 and OpenSSH
+# 10 come from Debian unstable and are cached next to the programs.
 set -eu
 
 say() { printf '%s\n' "$*" >&2; }
@@ -26,13 +26,13 @@ outside() {
     dir=$(mktemp -d) room=
     trap 'kill -9 $room 2>/dev/null || :; wait; rmdir "$dir"' EXIT
     trap 'exit 1' INT TERM HUP
-    # When `unshare` ends, all that runs inside ends, too.
+    # All processes inside exit together with `unshare`.
     unshare --mount --net --pid --fork --kill-child --mount-proc sh "$0" inside "$dir" "$release" "$sid" "$1" &
     room=$!
     wait "$room"
 }
 
-# copy DIR AS: shows a copy of a directory at another place, or at its own.
+# copy DIR AS: mounts a copy of a directory at another path, or over the original.
 copy() {
     work=$(mktemp -d "$dir/copy.XXXXXX")
     chmod 755 "$work"
@@ -300,7 +300,7 @@ is_enough() {
         $1 >= (/postscreen-[ps][rt]/ ? probes / 10 : probes) { n++ } END { print n + 0, "of", targets; exit n < targets }'
 }
 
-# How a line of a log says that something is wrong, and those that docs/reference.md names.
+# Patterns for log lines that indicate errors, and for those documented in docs/reference.md.
 trouble='warn|err|fatal|crit|alert|emerg|panic:|exception|refus|denied|penalt|[0-9] # '
 known="Access denied for user ''@|Plugin sha256_password reported: ''sha256_password' is deprecated"
 # The lines that the probes have left, without Dovecot's session ids: these are random letters, which may read "err".
@@ -364,7 +364,7 @@ cat >"$dir/fleet.json" <<FLEET
 {"defaults":{"retries":0},"targets":[$fleet
 ]}
 FLEET
-# The servers' certificate is its own authority.
+# The servers' certificate is self-signed.
 SSL_CERT_FILE=/etc/ssl/certs/ssl-cert-snakeoil.pem "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager" >"$dir/manager.log" 2>&1 &
 until_ok $((probes * 3 + 60)) is_enough || wrong "answered often enough: $(cat "$dir/last") targets"
 chapter visits
@@ -388,7 +388,7 @@ echo
 [ ! -e "$sid" ] || echo "warnings of mysql-9 that name no host: $(grep -c 'Plugin sha256_password' "$dir/visits/mysql-9.log")"
 ! visits | grep -iE "$trouble" | grep -vE "$known" >&2 || wrong "unexpected lines in logs"
 
-# The checks can fail: a stranger is counted, and found by fail2ban's filters.
+# Verify that the checks can fail: a misbehaving client is counted and matched by fail2ban's filters.
 ip addr add 10.97.0.251/32 dev lo
 echo '10.97.0.251 stranger.test' >>/etc/hosts
 curl -s telnet://10.97.0.251:3306 </dev/null >"$dir/last" || :

@@ -51,7 +51,7 @@ is_services() {
     dir=$(readlink -f /var/lib/tcpmon-manager) owner=$(stat -c %u "$dir")
     [ "$owner" != 0 ] && [ -z "$(find "$dir" ! -uid "$owner")" ]
 }
-# Root, a stranger and the service's user type what the guide shows. Some of it is refused.
+# Run the guide's commands as root, an unrelated user and the service user. Some must be refused.
 types() {
     for words in "add typed=127.0.0.1:65433" "invite typed --public-address 127.0.0.1:1" "revoke typed" "silence typed --for 1h" \
         silence "unsilence typed" "report --since 30d" audit "alert test x" "remove typed" "validate /etc/tcpmon/fleet.json"; do
@@ -167,7 +167,7 @@ check "no record is missing" tcpmon-manager audit
 mkdir -p /etc/conf.d
 echo 'TCPMON_AGENT_ARGS="--bogus"' | tee /etc/default/tcpmon-agent >/etc/conf.d/tcpmon-agent
 check "if the agent does not start, the reason is shown" says "--bogus" ./install.sh agent
-# As the guide has it. A shell would replace $HOME, and run what follows the ampersand.
+# Set the options as in the guide. A shell would expand $HOME and run the text after the ampersand.
 echo "TCPMON_AGENT_ARGS='--alert http://127.0.0.1:9/?a=\$HOME&b=1 --allow \"127.0.0.0/8\"'" | tee /etc/default/tcpmon-agent >/etc/conf.d/tcpmon-agent
 check "options reach the agent as they stand" ./install.sh agent
 check "all of them" sh -c 'cat /proc/[0-9]*/cmdline | tr "\0" " " | grep -F "?a=\$HOME&b=1 --allow 127.0.0.0/8"'

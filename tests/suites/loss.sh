@@ -1,5 +1,5 @@
 #!/bin/sh
-# Loses connection requests: one in three must cause no failure, but all must cause an outage
+# Drops SYN packets: losing one in three must cause no failure, and losing all must cause an outage
 # Needs: root namespaces iproute2 nftables
 # For: src/net src/probe src/probe/schedule src/probe/schedule/mod.rs
 set -eu
@@ -56,7 +56,7 @@ start "$pi" pi "$release/tcpmon-agent" --listen "$pi_ip:0" --key-file "$dir/pi.k
 wait_for 10 "the agent" is_listening pi
 fleet "$(listening pi)" >"$dir/fleet.json"
 start "$mgr" manager "$manager" serve --config "$dir/fleet.json" --data "$dir/manager"
-# The kernel sends a lost request again after a second. This finds connections that took at least that long.
+# The kernel retransmits a lost SYN after one second, so look for connections that took at least that long.
 again_re='"connect_us":[1-9][0-9]{6}'
 skip=0
 say "loss: no request is lost"

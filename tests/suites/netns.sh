@@ -1,5 +1,5 @@
 #!/bin/sh
-# Lets an agent behind NAT join with an invitation, and cuts its cable twice
+# Joins an agent behind NAT with an invitation, and disconnects its link twice
 # Needs: root namespaces iproute2 nftables
 # For: src/net/link/channel/mod.rs src/net src/net/link/protocol src/manager/collect
 # It takes a minute and a half. Without python3, it does not check that the traffic is encrypted.
@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 release=$(make -s programs)
 targets=20
 interval_ms=500
-# Results of a target may be this much further apart than its interval.
+# Tolerance for the gap between a target's results, in addition to its interval.
 slack_ms=1000
 mgr=tcpmon-mgr-$$ pi=tcpmon-pi-$$
 # These addresses exist only in the script's own namespaces, so they can't conflict with a real network.
@@ -184,7 +184,7 @@ cut_cable() {
     check "in the $1 s cut, stored results of the pi" "$stored" "$least or more" [ "$stored" -ge "$least" ]
 }
 
-# Checks that only the `open` messages are readable in the captured traffic. They say who is talking.
+# Checks that only the `open` messages, which identify the peers, are readable in the captured traffic.
 check_encryption() {
     sessions=$(grep -c 'manager .* connected at' "$dir/pi.log" || :)
     check "sessions" "$sessions" "2 or more" [ "$sessions" -ge 2 ]
@@ -201,7 +201,7 @@ check_encryption() {
         count=$(cat "$dir"/wire/* | grep -cF -e "$word" || :)
         check "traffic: lines with $word" "$count" 0 [ "$count" = 0 ]
     done
-    # The stored results do have these words, so the search was for the right ones.
+    # The stored results do contain these words, which shows that the search is meaningful.
     count=$(cat "$dir"/manager/history/*/*.jsonl | grep -F -e '"seq":' | grep -cF -e target- || :)
     check "history: lines with \"seq\": and target-" "$count" "1000 or more" [ "$count" -ge 1000 ]
     note "traffic: bytes" "$(cat "$dir"/wire/* | wc -c | tr -d ' ')"
@@ -224,8 +224,8 @@ check "targets up from the pi" "$(in_state up pi)" "$((targets + 1))" [ "$(in_st
 check "targets up from local (all but pi-door)" "$(in_state up local)" "$targets" [ "$(in_state up local)" -eq "$targets" ]
 sleep 3
 
-# A peer counts as gone after 30 s without a byte, and the system's timers may add 2 s. So a connection may survive
-# the first cut, but not the second.
+# A peer times out after 30 s of inactivity, plus up to 2 s of timer slack, so a connection may survive the first cut
+# but not the second.
 cut_cable 30
 cut_cable 40
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Judges other people's chains of certificates: ARGS=limbo.json, a file of C2SP's x509-limbo
+# Validates third-party certificate chains: ARGS=limbo.json, a file from C2SP's x509-limbo
 # Needs: python3
 # For: src/net/tls
 set -eu
@@ -11,7 +11,7 @@ trap 'rm -f "$cases"' EXIT
 python3 - "$1" >"$cases" <<'PYTHON'
 import base64, json, sys
 
-# Where tcpmon judges otherwise, and why.
+# Cases where tcpmon deliberately differs, with the reasons.
 EXCUSED = {
     "rfc5280::aki::leaf-missing-aki": "keys are found without their identifiers",
     "rfc5280::aki::intermediate-missing-aki": "the same",
@@ -30,7 +30,7 @@ EXCUSED = {
     "pathlen::validation-ignores-pathlen-in-leaf": "its key signs nothing but certificates",
     "rfc5280::nc::permitted-dn-match": "the certificate names no host",
 }
-# What the collection itself calls optional.
+# Features that the test collection marks as optional.
 OPTIONAL = ("max-chain-depth", "pedantic-")
 
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Watches eight sites with the same private addresses: no customer may see or hear of another
+# Monitors eight sites with the same private addresses, and checks that no customer learns about another
 # Needs: root namespaces iproute2 python3
 # For: src/model/config/fleet src/model/maintenance/mod.rs src/manager/runtime src/manager/alerts src/manager/web
 set -eu

@@ -41,8 +41,8 @@ server() {
     target "$words" "$expected"
 }
 
-# target WORDS EXPECTED: adds three targets for the server on $port: with a script, without, and one that also wants to know
-# who signed the certificate. In the table, WORDS is its first column, and EXPECTED the others.
+# target WORDS EXPECTED: adds three targets for the server on $port: with a script, without one, and with CA
+# verification. WORDS is the first column of the table, and EXPECTED the rest.
 target() {
     for kind in script plain trusted; do
         case $kind in
@@ -159,7 +159,7 @@ while IFS='|' read -r port words expected; do
     fi
 done <"$dir/expected"
 
-# What is said inside TLS goes into the file NAME.got. Nothing may be, but to the first.
+# Application data is written to NAME.got. Only the first server may receive any.
 python3 - "$dir" <<'PYTHON' &
 import socket, ssl, sys, threading
 
@@ -181,7 +181,7 @@ for at, name in enumerate(["hook-good", "hook-old", "hook-self", "hook-foreign"]
     threading.Thread(target=serve, args=(22900 + at, name)).start()
 PYTHON
 pids="$pids $!"
-# hook NAME PORT EXPECTED: sends a test alert, and compares what is said of it.
+# hook NAME PORT EXPECTED: sends a test alert and checks the reported outcome.
 hook() {
     echo "{\"targets\":[],\"alerts\":[{\"name\":\"$1\",\"webhook\":\"https://localhost:$2/x\"}]}" >"$dir/$1.json"
     waited=0

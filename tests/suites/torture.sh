@@ -1,8 +1,8 @@
 #!/bin/sh
 # Runs the long tests: simulated fleets, random input, kills, slow links
 # For: src/agent src/sys/journal src/manager src/sim
-# It simulates SEEDS= runs of MINUTES= minutes each, beginning with SEED=. It tries CASES= inputs of each kind, and
-# kills programs KILLS= times.
+# SEEDS= sets the number of simulations, MINUTES= their length and SEED= the first seed. CASES= sets the number of
+# random inputs of each kind, and KILLS= the number of kills.
 set -eu
 
 cd "$(dirname "$0")/../.."

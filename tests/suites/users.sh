@@ -1,5 +1,5 @@
 #!/bin/sh
-# Has root, the service's user and a stranger use one manager, and checks that none becomes another
+# Uses one manager as root, the service user and an unrelated user, and checks that none gains another's rights
 # Needs: root python3
 # For: src/sys/files src/manager/command
 # The service's user owns a data directory that only root can enter from outside, as with DynamicUser= of systemd.
@@ -116,7 +116,7 @@ check "root rehearses with a file that only root can read" says RECEIVER manager
 check "all data is still the service's" is_services "$dir/data"
 check "the service's user starts it again" as $service sh -c "cd / && exec '$release/tcpmon-manager' validate '$dir/etc/fleet.json'"
 
-# What the service's user can put into its directory must not lead root elsewhere.
+# Files planted by the service user must not redirect root to other paths.
 echo '{}' >"$dir/etc/other.json"
 chmod 600 "$dir/etc/other.json"
 ln -sf "$dir/etc/other.json" "$dir/private/data/fleet.json"
@@ -146,7 +146,7 @@ stop
 check "that manager ends with its terminal" within not manager status --check
 rm -f "$dir/private/data/own.json" "$dir/private/data/fleet" "$dir/private/data/ran"
 
-# Whatever that user leaves where commands look for files, root neither follows nor waits for it.
+# Root must neither follow nor block on anything that this user plants where commands look for files.
 mkdir "$dir/etc/kept"
 echo '{}' >"$dir/etc/kept/fleet.json"
 chmod 600 "$dir/etc/kept/fleet.json"
@@ -230,7 +230,7 @@ check "root's join works" agent join "$line" --no-run
 check "what it leaves is the service's" is_services "$dir/agent"
 stop
 
-# Directories of others.
+# Directories owned by other users.
 mkdir "$dir/theirs/etc"
 chown $stranger "$dir/theirs/etc"
 cp "$dir/etc/fleet.json" "$dir/theirs/etc"
@@ -243,7 +243,7 @@ check "also that keeps owner and mode" [ "$(stat -c %u:%a "$dir/theirs/etc/fleet
 (cd "$dir/here" && timeout 3 "$release/tcpmon-manager" serve --config ../etc/fleet.json --data "$dir/theirs/new/data" >/dev/null 2>&1) || :
 check "a new data directory belongs to the owner of the one above it" [ "$(stat -c %u "$dir/theirs/new/data" "$dir/theirs/new" | sort -u)" = $stranger ]
 
-# Files of a stranger.
+# Files owned by an unrelated user.
 echo '{ "alerts": [ { "name": "x", "run": ["touch", "'"$dir/theirs/ran"'"] } ] }' >"$dir/theirs/fleet.json"
 chown $stranger "$dir/theirs/fleet.json"
 for command in "serve" "alert test x" "add a=127.0.0.1:1" "validate"; do

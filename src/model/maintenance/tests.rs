@@ -1,4 +1,4 @@
-//! Patterns and weekly times.
+//! Tests target patterns and weekly maintenance windows.
 
 use super::*;
 use crate::base::units::{parse_moment, timestamp};

@@ -1,4 +1,4 @@
-//! Records: reading back what was written, damaged and invalid lines, and limits.
+//! Tests record round trips, corrupt and invalid lines, and limits.
 
 use super::*;
 use crate::model::{Certificate, FailureKind, Flaw, Trust};

@@ -1,4 +1,4 @@
-//! Histograms, compared with exact results.
+//! Compares histogram estimates with exact results.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Listeners: the limit on connections, stopping, and errors.
+//! Tests a listener's connection limit, shutdown and error handling.
 
 use std::io::{Read, Write};
 use std::sync::mpsc;

@@ -1,4 +1,4 @@
-//! Lookups that are shared or cached, and lookups that hang or fail.
+//! Tests lookups that are shared, cached, hanging or failing.
 
 use super::*;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,4 +1,5 @@
-//! What a host finds at its targets, and what it makes of that, as text: a letter a second.
+//! Tests how the state of the network is inferred from probe results, written as one letter per
+//! second.
 
 use super::*;
 use crate::sys::clock::simulated::Dice;

@@ -1,4 +1,4 @@
-//! The grid, late starts, rechecks and new lists of targets, as tables.
+//! Table-driven tests of the probe grid, late starts, rechecks and changes to the target list.
 
 use super::extra_probes::OTHERS_WITHIN;
 use super::*;

@@ -1,5 +1,5 @@
-//! Checks alerts: each message has to continue from the states that its receiver knows, and the end
-//! of an outage is reported once.
+//! Checks that each alert is consistent with the states previously sent to its receiver, and that
+//! each recovery is reported once.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What must hold at the end of a run: each history has what its agent sent.
+//! End-of-run checks: each history must contain everything that its agent sent.
 
 use super::*;
 

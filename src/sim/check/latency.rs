@@ -1,4 +1,4 @@
-//! Checks that managers acknowledge records soon, and show results sooner.
+//! Checks how quickly managers display results and acknowledge records.
 
 use std::time::Duration;
 

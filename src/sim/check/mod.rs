@@ -1,11 +1,15 @@
-//! What must hold in a simulated fleet.
+//! The invariants of a simulated fleet.
 //!
-//! Always: a record that is sent again has the same bytes. What a manager has acknowledged is in
-//! its history. An agent deletes nothing that one of its managers may lack, and loses nothing
-//! durable in a crash. It uses only whole configurations. Each alert continues from the last one.
-//! In a calm: all records are fetched, and all states and alerts are right.
-//! At the end: each history has every number once, as the line that the agent sent or as a gap.
-//! That includes what a manager had before it was restored from a backup.
+//! At all times, a retransmitted record is byte-identical to the original, and every acknowledged
+//! record is in the manager's history. An agent never deletes a record that one of its managers may
+//! still need, never loses durable data in a crash, and never applies a partial configuration. Each
+//! alert is consistent with the previous one.
+//!
+//! During a calm phase, all records get fetched and all states and alerts become correct.
+//!
+//! At the end of a run, each history covers every sequence number exactly once, either with the
+//! line that the agent sent or with a gap. This includes records that a manager had before it was
+//! restored from a backup.
 
 mod alerts;
 mod end;

@@ -1,4 +1,4 @@
-//! Reads how far the histories on a manager's disk go.
+//! Reads the last stored positions from the histories on a manager's disk.
 
 use std::collections::BTreeMap;
 use std::path::Path;

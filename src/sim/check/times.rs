@@ -1,4 +1,4 @@
-//! Whether managers know when each result was measured, whatever the clocks of agents said.
+//! Checks that managers recover the true time of each result, even when agents' clocks are wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The journal with files that are incomplete, damaged or gone, and with failing disks.
+//! Tests the journal with truncated, corrupt and missing files, and with failing disks.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Lines are read whole, however their bytes arrive.
+//! Tests that lines are reassembled correctly however the input is split.
 
 use super::*;
 

@@ -1,5 +1,7 @@
-//! Tests a manager whose clock is wrong for a while, and an agent whose time passes quickly. `clock.c` is compiled to a library that
-//! changes the time in the program. The test is skipped without Linux or a C compiler.
+//! Tests a manager whose clock is temporarily wrong, and an agent whose clock runs fast.
+//!
+//! `clock.c` is compiled into a library that alters the time seen by the program. The tests are
+//! skipped without Linux and a C compiler.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,6 +1,8 @@
-//! Damages each file in the data directories of an agent and a manager: deletes it, cuts it in
-//! half, or fills it with zeros, while the programs run and while they are stopped. Each time the
-//! manager must get all records, or the loss must be reported. `make test` has time for a few files.
+//! Damages each file in the data directories of an agent and a manager.
+//!
+//! Files are deleted, truncated to half or zeroed, both while the programs run and while they are
+//! stopped. In each case the manager must receive all records or report the loss. `make test`
+//! covers only a few of the files.
 
 use std::collections::BTreeSet;
 use std::fs;

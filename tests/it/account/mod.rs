@@ -1,6 +1,8 @@
-//! Tests that no loss goes unreported. Each test does to real programs or their files what people,
-//! disks and clocks do. Then it compares the probes that a listener has counted with what the
-//! manager has stored.
+//! Tests that no data loss goes unreported.
+//!
+//! Each test subjects the real programs or their files to an operator error, a disk fault or a
+//! clock fault, then compares the probes counted by a listener with the results that the manager
+//! stored.
 
 mod clocks;
 mod disks;

@@ -1,8 +1,8 @@
-//! Tests an agent whose virtual machine is put back to a snapshot with its memory. The agent goes on
-//! as if nothing had happened, but its manager has records from the time after the snapshot.
+//! Tests an agent whose virtual machine is rolled back to a snapshot that includes its memory.
 //!
-//! No machine is needed: the agent is stopped, a stand-in with its identity continues its run, and
-//! then the agent goes on.
+//! The agent resumes unaware of the rollback, but its manager has records from after the snapshot.
+//! No virtual machine is needed: the test suspends the agent, continues its run with a stand-in
+//! that has the same identity, and then resumes the agent.
 
 use std::fs;
 use std::process::Command;

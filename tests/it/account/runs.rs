@@ -1,5 +1,5 @@
-//! Tests that lost records are noticed even when all files of a run are gone. The agent and its
-//! managers note in another file where each run ended.
+//! Tests that lost records are detected even when all files of a run are gone, because the agent
+//! and its managers record the end of each run in a separate file.
 
 use std::collections::BTreeSet;
 use std::fs;

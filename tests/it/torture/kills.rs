@@ -1,6 +1,6 @@
-//! Kills an agent and its manager at random moments: while they start, probe, send, store, begin
-//! new files and apply configurations. `TCPMON_KILLS` sets how often, `TCPMON_SEED` at which
-//! moments.
+//! Kills an agent and its manager at random moments while they start, probe, send, store, rotate
+//! files and apply configurations. `TCPMON_KILLS` sets the number of kills and `TCPMON_SEED` their
+//! timing.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Tests the real programs under faults: briefly in `make test`, for long in the suites `torture`
-//! and `soak`. `TCPMON_SEED` sets the seed of random tests. The same seed causes the same faults.
+//! Fault-injection tests of the real programs. They run briefly in `make test` and at length in the
+//! `torture` and `soak` suites. `TCPMON_SEED` makes the random faults reproducible.
 
 mod kills;
 mod links;

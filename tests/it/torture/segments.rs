@@ -1,5 +1,5 @@
-//! Tests an agent whose spool somebody has changed while it was stopped: segments are missing,
-//! empty, copied, renamed, or replaced by those of another agent.
+//! Tests an agent whose spool was modified while it was stopped: segments are missing, empty,
+//! copied, renamed, or replaced by another agent's.
 
 use std::fs;
 use std::path::{Path, PathBuf};

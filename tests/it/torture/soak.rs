@@ -1,6 +1,8 @@
-//! Runs three agents with 500 targets each under random faults. No record may be lost, and no
-//! program may use more and more memory, descriptors or threads. `TCPMON_SOAK_S` sets for how many
-//! seconds, `TCPMON_FAULT_S` how many are between faults, and `TCPMON_SEED` which faults.
+//! Runs three agents with 500 targets each under random faults.
+//!
+//! No record may be lost, and no program may leak memory, descriptors or threads. `TCPMON_SOAK_S`
+//! sets the duration and `TCPMON_FAULT_S` the time between faults, both in seconds. `TCPMON_SEED`
+//! selects the faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

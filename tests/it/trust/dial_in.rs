@@ -1,5 +1,5 @@
-//! Tests agents that dial in. They are monitored like others, also after broken links and restarts
-//! of either side. An agent that may not join is logged once.
+//! Tests agents that connect to the manager, including after link failures and restarts of either
+//! side. A rejected agent is logged once.
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
 use crate::support::{Meddler, Running, Site, Step, Trick, Way};

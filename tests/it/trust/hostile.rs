@@ -1,6 +1,6 @@
-//! Tests a hostile peer with a valid key. It sends whatever the protocol allows: numbers at every
-//! limit, endless names and runs, summaries of everything, floods. The other side must keep running
-//! with little memory, and go on serving its other peers.
+//! Tests a hostile peer that has a valid key and sends anything the protocol allows: boundary
+//! values, unlimited names and runs, huge summaries and floods. The other side must keep serving
+//! its other peers in bounded memory.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::{self, TryRecvError};

@@ -1,5 +1,5 @@
-//! Tests configurations that are wrong in hundreds of thousands of places. Programs list the first
-//! problems, go on as before, and need little memory for it.
+//! Tests configurations with hundreds of thousands of errors. The programs must list the first few
+//! and keep running in bounded memory.
 
 use std::fs;
 

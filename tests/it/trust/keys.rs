@@ -1,5 +1,5 @@
-//! Tests keys that do not match, are replaced or removed, or are used by others: who gets a
-//! session, and who learns why not.
+//! Tests mismatched, replaced, removed and misused keys: which peers get a session, and which side
+//! reports the reason for a rejection.
 
 use std::fs;
 use std::net::SocketAddr;

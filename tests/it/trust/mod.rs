@@ -1,6 +1,5 @@
-//! Tests keys and rights with real programs: which key gives access to what, how tampering is
-//! noticed, which key files are accepted, and how text from strangers is shown. Where one side must
-//! misbehave, the test plays it.
+//! Security tests with the real programs: access rights, tamper detection, key file validation and
+//! escaping of untrusted text. The test itself plays any peer that has to misbehave.
 
 mod dial_in;
 #[cfg(unix)]

@@ -1,5 +1,4 @@
-//! Tests that strangers who connect and then do nothing, or too little, keep nobody out: no agent, no
-//! manager and no browser.
+//! Tests that idle or slow unauthenticated connections can't lock out agents, managers or browsers.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,5 +1,5 @@
-//! Tests the rights in a manager's key. With a key that may only read, a manager gets every result
-//! and changes nothing.
+//! Tests the permissions in a manager's key. A read-only key receives every result but can't change
+//! anything.
 
 use tcpmon::model::key;
 use tcpmon::model::{Id, Mono, Revision};

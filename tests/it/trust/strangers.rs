@@ -1,5 +1,5 @@
-//! Tests links without keys, and how text from strangers is shown. Beyond loopback a link without a
-//! key needs `--insecure`, which logs a warning. Text from strangers is always escaped.
+//! Tests unauthenticated links and the escaping of untrusted text. Outside loopback, a link without
+//! a key requires `--insecure`, which logs a warning.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

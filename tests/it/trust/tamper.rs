@@ -1,5 +1,5 @@
-//! Tests encrypted links between a real manager and real agents with a man in the middle. Whatever
-//! he does to a line, one side notices and logs it, the link comes back, and no record is lost.
+//! Tests encrypted links between a real manager and real agents through a man-in-the-middle proxy.
+//! Any tampering must be detected and logged, the link must recover, and no record may be lost.
 
 use std::sync::Mutex;
 

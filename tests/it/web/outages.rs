@@ -1,4 +1,4 @@
-//! Outages in the API and the feed, and badges.
+//! Tests badges, and outages in the API and the feed.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Probes on demand while many servers say nothing.
+//! Tests on-demand probes while many servers are unresponsive.
 
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, TcpStream};

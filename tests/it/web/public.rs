@@ -1,5 +1,5 @@
-//! What strangers learn over HTTP: those who see the public page, and pages of other sites in the
-//! browser of somebody who sees everything.
+//! Tests what HTTP exposes to visitors of the public page, and to cross-origin pages in an
+//! authorized user's browser.
 
 use std::fs;
 use std::net::SocketAddr;

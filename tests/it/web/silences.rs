@@ -1,4 +1,4 @@
-//! Silences over HTTP: who can set them, and who cannot.
+//! Tests authorization for creating silences over HTTP.
 
 use std::fs;
 use std::net::SocketAddr;

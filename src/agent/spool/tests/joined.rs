@@ -1,4 +1,4 @@
-//! Summaries that share files: what fits on a small disk, and what a power cut may cost.
+//! Tests summaries that share a file: how many fit on a small disk, and what a power cut can lose.
 
 use super::*;
 

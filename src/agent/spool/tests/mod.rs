@@ -1,4 +1,4 @@
-//! The spool in simulated time, on a simulated disk that fills up and loses files.
+//! Tests the spool on a simulated disk that fills up and loses files.
 
 mod joined;
 

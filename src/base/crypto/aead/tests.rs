@@ -1,5 +1,5 @@
-//! RFC 8439's vectors for ChaCha20-Poly1305: sections 2.6.2 and 2.8.2, appendices A.4 and A.5.
-//! Also: a sealed text opens again, and a changed one does not.
+//! ChaCha20-Poly1305 test vectors from RFC 8439 (sections 2.6.2 and 2.8.2, appendices A.4 and A.5),
+//! plus round-trip and tampering tests.
 
 use super::super::tests::{self as vectors, KEY, SUNSCREEN, hex, noise};
 use super::*;

@@ -1,4 +1,4 @@
-//! The vectors of RFC 4648, and texts that are not valid.
+//! Test vectors from RFC 4648, and invalid inputs.
 
 use super::super::tests::noise;
 use super::*;

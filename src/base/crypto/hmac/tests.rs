@@ -1,4 +1,4 @@
-//! The vectors of RFC 4231 and RFC 5869, and keys around a block's size.
+//! Test vectors from RFC 4231 and RFC 5869, and key lengths near the block size.
 
 use super::super::tests::{self as vectors, hex};
 use super::*;

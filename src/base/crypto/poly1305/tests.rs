@@ -1,5 +1,5 @@
-//! RFC 8439's vectors for Poly1305: section 2.5.2 and appendix A.3. Also compares tags with those
-//! of simple arithmetic, one bit at a time.
+//! Poly1305 test vectors from RFC 8439 (section 2.5.2 and appendix A.3), and a comparison with a
+//! naive bit-by-bit implementation.
 
 use super::super::tests::{self as vectors, BRILLIG, KEY, SUBMISSION, hex, noise};
 use super::*;

@@ -1,4 +1,4 @@
-//! The standard's vectors, and messages of about one or two blocks.
+//! The standard test vectors, and message lengths near block boundaries.
 
 use super::*;
 

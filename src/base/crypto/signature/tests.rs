@@ -1,5 +1,5 @@
-//! Each line of `cases.txt` has a scheme, a hash, a key, a message, a signature, and whether that is right. So
-//! has the file that `make suite NAME=signatures` writes.
+//! Signature verification tests. Each line of `cases.txt` holds a scheme, hash, key, message,
+//! signature and expected result. `make suite NAME=signatures` generates a file in the same format.
 
 use super::super::tests::bytes;
 use super::*;

@@ -1,4 +1,4 @@
-//! Each script changes the state of targets and agents, and lists the messages that then arrive.
+//! Scripted tests: each changes the states of targets and agents and lists the expected alerts.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The conditions of targets and agents, and the events of their changes.
+//! Tests the conditions of targets and agents, and the events emitted when they change.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Events of agents, and how events are kept.
+//! Tests agent events and event retention.
 
 use super::*;
 use crate::manager::board::event::EVENTS_MAX;

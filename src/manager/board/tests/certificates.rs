@@ -1,4 +1,4 @@
-//! Events of certificates, and targets with a TLS version that the agent does not support.
+//! Tests certificate events, and targets whose TLS version the agent does not support.
 
 use super::*;
 use crate::model::alert::Subject;

@@ -1,4 +1,4 @@
-//! Outages that are over: which are noted, and when.
+//! Tests which completed outages are recorded, and when.
 
 use super::*;
 use crate::manager::board::conditions::{Facts, Look};

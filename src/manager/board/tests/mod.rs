@@ -1,4 +1,4 @@
-//! Scripts: what each agent sees at which second, and which events follow.
+//! Scripted tests: each agent's results over time, and the expected events.
 
 mod agents;
 mod certificates;

@@ -1,4 +1,4 @@
-//! Targets that are up, but not from all places.
+//! Tests targets that are up from only some locations.
 
 use std::time::Duration;
 

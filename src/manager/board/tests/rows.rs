@@ -1,4 +1,4 @@
-//! What a row shows: its state and figures, from records and from the agent's latest states.
+//! Tests how a row's state and statistics are derived from records and the agent's latest states.
 
 use std::num::NonZeroU32;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a receiver is told about targets that can't be checked, and how long outages are said to be.
+//! Tests alerts about targets that can't be checked, and the reported duration of outages.
 
 use std::ops::Range;
 

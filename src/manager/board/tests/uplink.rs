@@ -1,5 +1,5 @@
-//! An agent that loses its uplink, and a manager that restarts meanwhile. At `o`, the agent says that it has
-//! no network.
+//! Tests an agent that loses its uplink, including across a manager restart. In the scripts, `o`
+//! means that the agent reports having no network.
 
 use super::*;
 

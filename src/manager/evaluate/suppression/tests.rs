@@ -1,4 +1,4 @@
-//! Causes and the failures that they suppress, as text: one letter a second.
+//! Tests which failures a cause suppresses. Timelines are written as one letter per second.
 
 use super::*;
 use crate::manager::evaluate::fleet_timelines::of_target;

@@ -1,4 +1,4 @@
-//! Timelines as text: one letter a second.
+//! Tests of timelines, which are written as one letter per second.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Writes histories, opens them again, and deletes from them.
+//! Tests writing, reopening and trimming histories.
 
 use super::*;
 use crate::sys::files::simulated::{self, Failing};

@@ -1,4 +1,4 @@
-//! Alert messages: their subjects, their JSON, and messages that are rejected.
+//! Tests the subjects and JSON encoding of alerts, and the rejection of invalid ones.
 
 use super::super::On;
 use super::*;

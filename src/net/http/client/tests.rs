@@ -1,4 +1,4 @@
-//! The client against listeners that follow a script.
+//! Tests the HTTP client against scripted servers.
 
 use super::*;
 use crate::base::units::parse_utc;

@@ -1,4 +1,4 @@
-//! Valid and invalid requests.
+//! Tests the parsing of valid and invalid requests.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The server against clients that follow a script.
+//! Tests the HTTP server against scripted clients.
 
 use super::*;
 use std::io::Read;

@@ -1,4 +1,4 @@
-//! Paths of certificates, good and bad. `make suite NAME=paths` tries many more.
+//! Tests valid and invalid certificate paths. `make suite NAME=paths` covers many more.
 
 use super::*;
 use crate::base::units::parse_utc;

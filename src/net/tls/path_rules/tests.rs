@@ -1,4 +1,5 @@
-//! Certificates that are odd in one way each. `make suite NAME=certificates` has OpenSSL judge them, too.
+//! Tests certificates that each have one anomaly. `make suite NAME=certificates` compares the
+//! results with OpenSSL's.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! The client against the trace of RFC 8448, the test server, and damaged bytes.
+//! Tests the TLS client against the RFC 8448 trace, the test server and corrupted input.
 
 pub(crate) mod server;
 

@@ -1,4 +1,4 @@
-//! Which results become summaries, and whether the summaries count all of them.
+//! Tests which results are compacted, and that the summaries account for all of them.
 
 use super::*;
 use crate::model::{Epoch, Failure, FailureKind, Id, Phases};

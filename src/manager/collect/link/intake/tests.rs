@@ -1,4 +1,4 @@
-//! Agents that send too much: records, runs, answers or new ids. The manager keeps its limits.
+//! Tests that the manager enforces its limits on an agent's records, runs, responses and new IDs.
 
 use std::ops::ControlFlow;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The list of outages.
+//! Tests the report's list of outages.
 
 use super::*;
 use crate::model::FailureKind;

@@ -1,4 +1,4 @@
-//! Fleets that come one after another, every 100 ms from 100 on.
+//! Tests sequences of fleet edits, applied every 100 ms starting at 100 ms.
 
 use super::*;
 use crate::model::config::{KeyRule, parse_fleet};
