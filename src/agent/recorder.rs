@@ -204,7 +204,7 @@ impl Recorder {
     }
 
     /// Records whether the latest probe of `target` used stale addresses.
-    pub fn set_stale(&self, target: &Name, is_stale: bool) {
+    pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
         let mut table = lock(&self.table);
         if is_stale {
             table.stale.insert(target.clone());
@@ -214,12 +214,12 @@ impl Recorder {
     }
 
     /// Returns whether any target is probed at stale addresses.
-    pub fn has_stale_targets(&self) -> bool {
+    pub(crate) fn has_stale_targets(&self) -> bool {
         !lock(&self.table).stale.is_empty()
     }
 
     /// Returns the targets that are probed at stale addresses, as many as fit in a status.
-    pub fn stale_targets(&self) -> Vec<Name> {
+    pub(crate) fn stale_targets(&self) -> Vec<Name> {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }
 

@@ -1,7 +1,7 @@
 //! A client's connection to a server, in plain text or inside TLS.
 //!
-//! Every call ends by the stream's deadline. The connection watches its own traffic, so that it can
-//! later be closed the way the server's protocol expects.
+//! No call blocks beyond the stream's deadline. The connection tracks its own traffic, so that it
+//! can later be closed the way the server's protocol expects.
 
 use std::cell::Cell;
 use std::io::{self, Read, Write};
@@ -22,15 +22,17 @@ use crate::sys::files;
 /// Maximum number of bytes returned by one read without TLS.
 const READ_BYTES: usize = 4096;
 
+/// A connection to a server, which starts in plain text and can be upgraded to TLS.
 #[derive(Debug)]
 pub struct Connection {
     pub stream: TimedStream,
+    /// Tracks the traffic to determine how to close the connection gracefully.
     pub leave: GracefulClose,
     /// The server's certificate in DER; empty if it has sent none.
     pub certificate: Vec<u8>,
-    /// What the client offers when TLS starts.
+    /// The set of cipher suites to offer in the TLS handshake.
     pub(crate) offer: Offer,
-    /// The server turned down `offer`.
+    /// Whether the server rejected `offer`.
     pub(crate) is_offer_refused: bool,
     tls: Option<Box<TlsSession>>,
 }
@@ -47,8 +49,8 @@ impl Connection {
         }
     }
 
-    /// Starts TLS with `host`, or with any host if that is empty. With `wants_proof`, the server must
-    /// prove that it has the key of its certificate.
+    /// Performs a TLS handshake with `host`, or with any host if `host` is empty. If `wants_proof`
+    /// is set, the server must prove that it holds the private key of its certificate.
     ///
     /// The version, cipher and certificate are returned even if the handshake then fails.
     pub fn begin(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
@@ -56,29 +58,37 @@ impl Connection {
             Ok(seed) => seed,
             Err(error) => return (None, Err(error)),
         };
-        let shown = Cell::default();
-        let judge = |chain: &Chain<'_>| {
-            shown.set(chain.own().whole.to_vec());
+        let leaf_der = Cell::default();
+        let validate = |chain: &Chain<'_>| {
+            leaf_der.set(chain.own().whole.to_vec());
             trust_cache::path(chain)
         };
-        let mut client = Client::new(host, &seed, clock::wall(), &judge);
+        let mut client = Client::new(host, &seed, clock::wall(), &validate);
         client.wants_proof = wants_proof;
         client.offer = self.offer;
-        let (seen, session) = client.connect(&mut self.stream);
-        self.certificate = shown.take();
-        if let Err(error) = &session {
-            self.is_offer_refused = tls::is_refusal(error);
-            self.leave.fall_silent();
+
+        let (details, session) = client.connect(&mut self.stream);
+        self.certificate = leaf_der.take();
+        match session {
+            Ok(session) => {
+                self.tls = Some(Box::new(session));
+                (details, Ok(()))
+            }
+            Err(error) => {
+                self.is_offer_refused = tls::is_refusal(&error);
+                self.leave.fall_silent();
+                (details, Err(error))
+            }
         }
-        (seen, session.map(|session| self.tls = Some(Box::new(session))))
     }
 
     /// Starts TLS, and fails unless the server has a trusted certificate for `host`.
     pub fn begin_trusted(&mut self, host: &str) -> Result<(), Failure> {
-        let (seen, handshake) = self.begin(host, true);
-        judge_tls(seen.as_ref(), handshake, CertRule::Trusted, false)
+        let (details, handshake) = self.begin(host, true);
+        judge_tls(details.as_ref(), handshake, CertRule::Trusted, false)
     }
 
+    /// Writes all of `bytes`, encrypted if TLS is active.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.leave.said(bytes);
         match &mut self.tls {
@@ -132,8 +142,8 @@ fn seed() -> io::Result<[u8; 32]> {
 
 /// Decides whether a check passes its TLS step, given the certificate and the handshake's outcome.
 ///
-/// If nothing is to be sent or read inside TLS (`is_last`), it is enough to have seen the certificate
-/// of a server that this client can't complete a handshake with.
+/// If this is the script's last step (`is_last`), a handshake that this client cannot complete
+/// still passes, provided that the server's certificate was received and `rule` is not `trusted`.
 pub(crate) fn judge_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,
@@ -165,6 +175,7 @@ pub(crate) fn judge_tls(
     Err(failure)
 }
 
+/// Fails if the certificate has a problem that `rule` does not tolerate.
 fn check_certificate(certificate: &Certificate, rule: CertRule) -> Result<(), Failure> {
     let (why, problem) = match (rule, certificate.flaw, certificate.trust) {
         (CertRule::Warn, ..) => return Ok(()),

@@ -1,4 +1,4 @@
-//! Remembers who vouches for the certificates that servers show: it takes milliseconds to find out.
+//! Caches the results of certificate path validation, which takes milliseconds per chain.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -9,43 +9,61 @@ use crate::base::crypto::sha256;
 use crate::model::Trust;
 use crate::net::tls::{CertPath, Chain};
 use crate::sys::files::ca_store::{authorities, places};
+use crate::sys::threads::lock;
 
+/// Maximum number of cached chains. A full cache is cleared.
 const CHAINS_MAX: usize = 10_000;
 
+static CACHE: LazyLock<Mutex<Cache>> = LazyLock::new(Mutex::default);
+
+/// The CA files and directories, with their modification times.
+type CaSources = Vec<(PathBuf, Option<SystemTime>)>;
+
 #[derive(Default)]
-struct Verified {
-    /// Where the authorities come from, and when they were changed.
-    places: Vec<(PathBuf, Option<SystemTime>)>,
-    /// By the digest of the chain.
+struct Cache {
+    /// The state of the trust store that `paths` is valid for.
+    sources: CaSources,
+    /// The validation results, by the digest of the chain.
     paths: HashMap<[u8; 32], CertPath>,
 }
 
-/// The best path from a server to an authority that this host trusts.
+impl Cache {
+    /// Returns the cached result for a chain, unless the trust store has changed since.
+    fn get(&self, sources: &CaSources, digest: &[u8; 32]) -> Option<CertPath> {
+        if self.sources != *sources {
+            return None;
+        }
+        self.paths.get(digest).copied()
+    }
+
+    fn insert(&mut self, sources: CaSources, digest: [u8; 32], path: CertPath) {
+        if self.sources != sources || self.paths.len() == CHAINS_MAX {
+            *self = Cache { sources, paths: HashMap::new() };
+        }
+        self.paths.insert(digest, path);
+    }
+}
+
+/// Returns the best path from a server's certificate to a CA that this host trusts.
 pub fn path(chain: &Chain<'_>) -> CertPath {
-    static KNOWN: LazyLock<Mutex<Verified>> = LazyLock::new(Mutex::default);
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
-    let places = places();
-    let known = || KNOWN.lock().expect("known chains");
-    let remembered = Some(known()).filter(|known| known.places == places);
-    if let Some(path) = remembered.and_then(|known| known.paths.get(&digest).copied()) {
+    let sources = places();
+    if let Some(path) = lock(&CACHE).get(&sources, &digest) {
         return path;
     }
-    // A variable may name a file that is missing.
-    let files = places.iter().filter(|(_, changed)| changed.is_some());
-    let files: Vec<PathBuf> = files.map(|(place, _)| place.clone()).collect();
-    let authorities = authorities(&files, |authority| chain.may_be_from(authority));
-    let mut path = chain.path(authorities.as_deref().unwrap_or_default());
-    if files.is_empty() || authorities.is_err() {
+
+    // An environment variable may name a file that does not exist.
+    let existing = sources.iter().filter(|(_, modified)| modified.is_some());
+    let files: Vec<PathBuf> = existing.map(|(file, _)| file.clone()).collect();
+    let issuers = authorities(&files, |certificate| chain.may_be_from(certificate));
+    let mut path = chain.path(issuers.as_deref().unwrap_or_default());
+    if files.is_empty() || issuers.is_err() {
         path.trust = Trust::NoAuthorities;
     }
-    // The next try may succeed.
-    if authorities.is_err() {
-        return path;
+
+    // A failure to read the trust store may be temporary, so it is not cached.
+    if issuers.is_ok() {
+        lock(&CACHE).insert(sources, digest, path);
     }
-    let mut known = known();
-    if known.places != places || known.paths.len() == CHAINS_MAX {
-        *known = Verified { places, paths: HashMap::new() };
-    }
-    known.paths.insert(digest, path);
     path
 }

@@ -1,4 +1,4 @@
-//! `rehearse`: what rules would have told people of the history that a real manager has stored.
+//! `rehearse`: replays the history that a real manager has stored under different rules.
 
 use std::fs;
 
@@ -26,7 +26,7 @@ fn a_rehearsal_tells_what_was_sent_and_what_other_rules_would_send() {
     }
     assert!(rehearse(&[]).contains("RECEIVER  MESSAGES\nops              2\n"));
 
-    // Who hears only of long outages does not hear of this one. It works without a manager, too.
+    // Rules that report only long outages miss this one. No running manager is needed.
     manager.kill();
     let trial = fs::read_to_string(site.path("fleet.json")).unwrap();
     let trial = trial.replace(r#""retries":0"#, r#""retries":0,"down_after":64"#);
@@ -34,7 +34,10 @@ fn a_rehearsal_tells_what_was_sent_and_what_other_rules_would_send() {
     let file = site.path("trial.json").display().to_string();
     let text = rehearse(&[&file]);
     assert!(text.contains("RECEIVER  NOW  WITH FILE\nops         2          0\n"), "{text}");
-    assert!(text.contains("ops would not have heard of 1 outage, the longest first:\n"), "{text}");
+    assert!(
+        text.contains("ops would not have been notified of 1 outage (longest first):\n"),
+        "{text}"
+    );
     assert!(rehearse(&[&file, "--json"]).contains(r#""missed":[{"target":"db""#));
     assert_eq!(subjects(&site, 2), sent, "a rehearsal sends nothing");
 

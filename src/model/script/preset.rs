@@ -1,8 +1,8 @@
 //! Built-in scripts for well-known services.
 //!
-//! Each preset does the least that shows that the service itself answers, and then ends the session
-//! properly. It sends nothing until a reply is complete, because the rest of that reply would be
-//! mistaken for the next one.
+//! Each preset performs the smallest exchange that proves the service is responding, then ends the
+//! session cleanly. It sends nothing until a reply is complete, because the rest of that reply
+//! would be mistaken for the next one.
 //!
 //! The manager expands presets into plain steps, so they also work on older agents, as long as they
 //! use no new kind of step.
@@ -10,6 +10,7 @@
 use super::{Expect, StartTls, Step};
 use crate::base::units::HostPort;
 
+/// The names of all presets.
 pub const NAMES: [&str; 10] =
     ["http", "https", "smtp", "ssh", "imap", "pop3", "ftp", "redis", "mysql", "postgres"];
 
@@ -130,14 +131,15 @@ fn ftp_reply(code: &str) -> Vec<Step> {
     vec![line_starts_with(&[code], NEGATIVE_REPLIES), Step::Expect(last_line), rest_of_line()]
 }
 
-/// A server may send other lines before its version (RFC 4253, 4.2). Version 1.99 stands for both
-/// protocols (section 5.1).
+/// Reads the server's version, which other lines may precede (RFC 4253, 4.2). Version 1.99 means
+/// that the server supports both protocols (section 5.1).
 fn ssh() -> Dialogue {
     let version = line_starts_with(&["SSH-2.0-", "SSH-1.99-"], &["SSH-1.3-", "SSH-1.5-"]);
     Dialogue { greeting: vec![version], ..Dialogue::default() }
 }
 
-/// IMAP's keywords are case-insensitive (RFC 9051, 9). Scripts are not, so they list the spellings.
+/// Reads the greeting and logs out. IMAP's keywords are case-insensitive (RFC 9051, 9), but script
+/// patterns are not, so the common spellings are listed.
 fn imap() -> Dialogue {
     let greetings = ["* OK", "* Ok", "* ok", "* PREAUTH", "* Preauth", "* preauth"];
     Dialogue {
@@ -162,7 +164,7 @@ fn pop3() -> Dialogue {
     }
 }
 
-/// A server that wants a password, or that protected mode closes to other hosts, is working too.
+/// Sends `PING`. A server that requires a password or is in protected mode also counts as up.
 fn redis() -> Dialogue {
     let replies = ["+PONG", "-NOAUTH", "-NOPERM", "-DENIED"];
     Dialogue { session: vec![send(b"PING\r\n"), starts_with(&replies)], ..Dialogue::default() }
@@ -192,8 +194,8 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         session: vec![
             send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
-            // An empty password. Only old agents send it; newer ones answer what the reply asks
-            // for.
+            // An empty password. Only old agents send this packet; newer ones respond to the
+            // authentication method that the server requests.
             send(&mysql_packet(login_number + 2, &[])),
         ],
     }
@@ -222,7 +224,7 @@ fn postgres_encryption_query() -> Vec<Step> {
     vec![send(POSTGRES_GSS_REQUEST), Step::Expect(reply)]
 }
 
-/// Starts a login, as `pg_isready` does. Only then does the server say that it is starting,
+/// Starts a login, as `pg_isready` does. Only then does the server report that it is starting,
 /// shutting down or recovering (SQLSTATE 57P03), or out of connections (53300).
 fn postgres_login(user: &str) -> Vec<Step> {
     let parameters = format!("user\0{user}\0database\0postgres\0application_name\0tcpmon\0\0");

@@ -1,7 +1,7 @@
-//! Extra probes that tell a target's failure from a failure of the agent's own network.
+//! Extra probes that distinguish a target's failure from a failure of the agent's own network.
 //!
-//! The schedule tracks which targets responded to their last probe, and how far away they are. When a
-//! target stops responding, it brings forward the probes of a few that did.
+//! The schedule tracks which targets responded to their last probe, and their network distance. When
+//! a target stops responding, the probes of a few responsive targets are brought forward.
 
 use std::time::Duration;
 
@@ -9,11 +9,12 @@ use super::{Job, Schedule};
 use crate::base::units::Distance;
 use crate::model::Mono;
 
-/// How many targets on other hosts are probed when a target does not respond, and how soon.
-const OTHERS: usize = 3;
+/// The number of targets on other hosts that are probed when a target does not respond.
+const WITNESSES: usize = 3;
+/// The time within which those probes should start.
 pub(super) const OTHERS_WITHIN: Duration = Duration::from_secs(2);
 /// Minimum time between two such probes, however many targets are unresponsive.
-const OTHERS_APART: Duration = Duration::from_millis(200);
+const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {
     /// Records whether anything responded to a job, and returns the target's distance, or `None` if
@@ -36,7 +37,8 @@ impl Schedule {
         Some(distance)
     }
 
-    /// Returns whether a target at least this far away responded to its last probe, or has had none.
+    /// Returns whether any target at `distance` or beyond responded to its last probe, or has not
+    /// been probed yet.
     pub fn may_answer(&self, distance: Distance) -> bool {
         self.responsive[distance as usize..].iter().any(|count| *count > 0)
     }
@@ -55,19 +57,19 @@ impl Schedule {
         }
     }
 
-    /// Brings forward probes of other hosts than the job's, unless they are due soon anyway. If one of
-    /// them responds, the agent's network is not to blame for the job's failure.
+    /// Brings forward probes of hosts other than the job's, unless they are due soon anyway. If one
+    /// of them responds, the job's failure was not caused by the agent's network.
     pub fn ask_others(&mut self, job: &Job, now: Mono) {
         let soon = now.after(OTHERS_WITHIN);
         let indices = (job.place + 1..self.slots.len()).chain(0..job.place);
         let witnesses: Vec<usize> =
-            indices.filter(|index| self.is_witness(*index, job)).take(OTHERS).collect();
+            indices.filter(|index| self.is_witness(*index, job)).take(WITNESSES).collect();
         for index in witnesses {
             let at = self.others_at.max(now);
             let due = self.slots[index].as_ref().and_then(|slot| slot.due);
             if at < soon && due.is_some_and(|due| due > soon) {
                 self.again(index, at);
-                self.others_at = at.after(OTHERS_APART);
+                self.others_at = at.after(WITNESS_SPACING);
             }
         }
     }

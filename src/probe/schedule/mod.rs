@@ -4,9 +4,12 @@
 //! interval therefore never drifts, however long probes take. A tick that can't start within
 //! [`LATE_MAX`] or half the interval is skipped and counted. A target is never probed twice at once.
 //!
-//! Probes leave the grid for three reasons. A result that differs from the previous one is confirmed
-//! by a few rechecks. If a target does not respond, other hosts are probed early, to tell its failure
-//! from the agent's own. And probes slow down where a firewall may limit the rate of connections.
+//! Probes deviate from the grid for three reasons:
+//!
+//! - A result that differs from the previous one is confirmed by a few rechecks.
+//! - If a target does not respond, other hosts are probed early, to distinguish a failure of the
+//!   target from a failure of the agent's network.
+//! - Probes slow down where a firewall may limit the connection rate.
 
 mod extra_probes;
 mod rate_limit;
@@ -42,15 +45,16 @@ pub struct Job {
     pub target: Arc<Target>,
     pub due: Mono,
     pub started: Mono,
-    /// The target has not been probed before.
+    /// Whether this is the target's first probe.
     pub is_first: bool,
-    /// The target's retries, as far as the connection budget of its port allows them.
+    /// The number of retries, limited by the connection budget of the target's port.
     pub retries: u32,
     /// The index of the target's slot in the schedule.
     pub place: usize,
     phase: Mono,
 }
 
+/// The scheduling state of one target.
 #[derive(Debug)]
 struct Slot {
     target: Arc<Target>,
@@ -61,7 +65,8 @@ struct Slot {
     is_first: bool,
     /// Whether the last probe succeeded.
     was_ok: bool,
-    /// How far a response from this target proves that the network works; `None` if it proves nothing.
+    /// The network distance to the target, or `None` if a response is no evidence that the network
+    /// works.
     distance: Option<Distance>,
     /// Whether the last probe got any response. True before the first probe.
     is_responsive: bool,
@@ -72,13 +77,13 @@ struct Slot {
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
-    /// In backoff, `due` is a turn that the port has granted.
+    /// Whether `due` is a turn that was reserved on the port during backoff.
     has_turn: bool,
     /// The interval that was last recorded, from which managers work out when results are overdue.
     announced_interval: Duration,
 }
 
-/// The grids of all targets, and the order in which they are due.
+/// The scheduling state of all targets, with a queue ordered by due time.
 #[derive(Debug, Default)]
 pub struct Schedule {
     /// A target keeps its index until it is removed. The list never shrinks, because a running job may
@@ -91,12 +96,12 @@ pub struct Schedule {
     /// The number of responsive targets, by distance.
     responsive: [usize; Distance::ALL.len()],
     ports: Ports,
-    /// Started and ended targets, skipped ticks and changed intervals that are not recorded yet.
+    /// Events waiting to be recorded: started and ended targets, skipped ticks and interval changes.
     events: Vec<Body>,
 }
 
 impl Schedule {
-    /// Replaces the list of targets. `resumed` says that they were already probed before a restart.
+    /// Replaces the list of targets. `resumed` is true if they were already probed before a restart.
     ///
     /// Unchanged targets keep their grid and any running probe. A changed target ends and starts again.
     pub fn replace(&mut self, targets: Vec<Target>, resumed: bool, now: Mono) {
@@ -113,7 +118,7 @@ impl Schedule {
         for target in targets.into_iter().map(Arc::new) {
             if let Some(&index) = old_indices.get(&target.name) {
                 match old_slots[index].take() {
-                    Some(slot) if is_probed_alike(&slot.target, &target) => {
+                    Some(slot) if has_same_probe(&slot.target, &target) => {
                         self.slots[index] = Some(Slot { target, ..slot });
                         continue;
                     }
@@ -149,8 +154,8 @@ impl Schedule {
                 let load = loads.entry(id).or_insert(PortLoad { id, ..PortLoad::default() });
                 load.add_target(slot.target.interval);
             }
-            if let (true, Some(distance)) = (slot.is_responsive, slot.distance) {
-                self.responsive[distance as usize] += 1;
+            if let Some(distance) = slot.distance {
+                self.responsive[distance as usize] += usize::from(slot.is_responsive);
             }
         }
         self.due = due.into();
@@ -227,7 +232,7 @@ impl Schedule {
             return false;
         };
         // A target that was removed and added again has a different phase.
-        slot.due.is_none() && slot.phase == job.phase && is_probed_alike(&slot.target, &job.target)
+        slot.due.is_none() && slot.phase == job.phase && has_same_probe(&slot.target, &job.target)
     }
 
     /// Records how the port responded to a job that connected `tries` times. Returns whether that
@@ -308,7 +313,7 @@ impl Schedule {
     }
 
     /// Skips `due`, and all later ticks that are too late at `now`.
-    fn skip(&mut self, index: usize, due: Mono, now: Mono, why: SkipReason) {
+    fn skip(&mut self, index: usize, due: Mono, now: Mono, reason: SkipReason) {
         let Some(slot) = &mut self.slots[index] else {
             return;
         };
@@ -317,7 +322,7 @@ impl Schedule {
         let next = slot.next_tick(due);
         let also_late = micros(now.since(slot.latest_start(next))).div_ceil(interval_us);
         let target = slot.target.name.clone();
-        self.events.push(Body::Skip { target, count: 1 + also_late, why });
+        self.events.push(Body::Skip { target, count: 1 + also_late, why: reason });
         self.set_due(index, Mono(next.0 + also_late * interval_us));
     }
 }
@@ -382,6 +387,7 @@ impl Slot {
         (at < tick && tick.since(at) >= duration).then_some(at)
     }
 
+    /// Returns how many of the target's retries fit in the connection budget of its port.
     fn allowed_retries(&self, ports: &Ports, now: Mono) -> u32 {
         let Some(port) = self.port else {
             return self.target.retries;
@@ -389,7 +395,7 @@ impl Slot {
         if self.is_backing_off {
             return 0;
         }
-        // Rechecks tell more than retries, so they get the budget first.
+        // Rechecks are more informative than retries, so they take priority.
         let budget = ports.budget(port, now).saturating_sub(self.target.recheck.times as usize);
         budget.min(self.target.retries as usize) as u32
     }
@@ -401,8 +407,9 @@ impl Slot {
         is_confirmed && self.port.is_some_and(|port| ports.needs_backoff(port, now))
     }
 
-    /// Returns until when a due probe has to wait for its port, if it must. In backoff, this reserves
-    /// the port's next turn, or uses the one that was reserved.
+    /// Returns the time until which a due probe must wait for its port, or `None` if it may start.
+    ///
+    /// During backoff, this reserves the port's next turn, or consumes an earlier reservation.
     fn wait_for_port(&mut self, ports: &mut Ports, now: Mono) -> Option<Mono> {
         let port = self.port?;
         if !self.is_backing_off {
@@ -416,7 +423,7 @@ impl Slot {
         self.has_turn.then_some(turn)
     }
 
-    /// Returns how often the target is really probed, which is less often during pacing and backoff.
+    /// Returns the actual interval between probes, which is longer during pacing and backoff.
     fn effective_interval(&self, ports: &Ports, now: Mono) -> Duration {
         let mut interval = self.target.interval;
         let Some(port) = self.port else {
@@ -441,7 +448,7 @@ fn began_event(target: &Target, interval: Duration, resumed: bool) -> Body {
 }
 
 /// Returns whether two targets are equal apart from their rechecks.
-fn is_probed_alike(a: &Arc<Target>, b: &Arc<Target>) -> bool {
+fn has_same_probe(a: &Arc<Target>, b: &Arc<Target>) -> bool {
     if a == b {
         return true;
     }

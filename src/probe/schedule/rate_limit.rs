@@ -4,7 +4,7 @@
 //! connection counts twice, so even a rate that is safe on a healthy port can renew a ban forever, and
 //! lock out everybody behind the agent's address. Three rules prevent that:
 //!
-//! - **Budget.** Retries and rechecks only get what the regular probes leave of the limit.
+//! - **Budget.** Retries and rechecks may only use the capacity that regular probes leave free.
 //! - **Pacing.** If the regular probes alone exceed the limit, and the port accepts five connections
 //!   but not the next ones, they are slowed down to the limit for a while.
 //! - **Backoff.** Targets that keep being refused take turns at one connection per [`BACKOFF`], which
@@ -38,7 +38,7 @@ const PACED_MAX: Duration = Duration::from_secs(86_400);
 /// How a port responded to a probe's attempt to connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectOutcome {
-    /// It accepted the connection, or was shut as the target expects.
+    /// The port accepted the connection, or was closed as the target expects.
     Accepted,
     Refused,
     Failed,
@@ -65,7 +65,7 @@ impl PortLoad {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes could keep a ban in force, counting twice as they then do.
+    /// Returns whether the regular probes alone could prolong a ban, during which each counts twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -73,9 +73,9 @@ impl PortLoad {
 
 /// The times of the connections within the last [`WINDOW`], oldest first.
 #[derive(Debug, Default)]
-struct Recent(VecDeque<Mono>);
+struct RecentConnections(VecDeque<Mono>);
 
-impl Recent {
+impl RecentConnections {
     fn add(&mut self, count: usize, now: Mono) {
         self.expire(now);
         self.0.extend(std::iter::repeat_n(now, count));
@@ -101,17 +101,17 @@ impl Recent {
 #[derive(Debug, Default)]
 struct Port {
     /// Retries and rechecks.
-    extra: Recent,
+    extra: RecentConnections,
     /// Probes as a firewall counts them: failed ones twice.
-    counted: Recent,
+    counted: RecentConnections,
     last_probe: Mono,
     last_failure: Mono,
     /// The number of consecutive failures, and the time of the first.
     failures: u32,
     failing_since: Mono,
-    /// The current failures began just when the limit was reached.
+    /// Whether the current failures began just as the limit was reached.
     seems_limited: bool,
-    /// The port has accepted more connections than the limit allows.
+    /// Whether the port has accepted more connections than the limit allows.
     is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
@@ -119,7 +119,7 @@ struct Port {
     next_turn: Mono,
 }
 
-/// The recent connections to each port. A port that is probed slowly and healthy has no entry.
+/// The recent connections to each port. Healthy ports with a low probe rate have no entry.
 #[derive(Debug, Default)]
 pub(super) struct Ports(HashMap<u64, Port>);
 
@@ -159,7 +159,7 @@ impl Ports {
         self.0.get(&load.id).is_some_and(|port| now < port.paced_until)
     }
 
-    /// Returns until when pacing forbids connections, if it does now.
+    /// Returns the end of the current pacing pause, or `None` if a connection is allowed now.
     pub fn paused_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         let until = port.counted.has_capacity_at()?;
@@ -185,7 +185,7 @@ impl Ports {
         turn
     }
 
-    /// Returns until when the next connection has to wait, if the port has just recovered.
+    /// Returns the earliest time for the next connection, if the port has just recovered.
     ///
     /// The refusals before a recovery still count, so returning to full speed at once could start the
     /// next ban. The wait ends no later than it would in backoff.
@@ -238,7 +238,7 @@ impl Ports {
         true
     }
 
-    /// Records a probe that was not refused, of a port that is probed too slowly to reveal a limit.
+    /// Records an outcome other than a refusal for a port that is probed too slowly to hit a limit.
     /// Such a port needs an entry only while a refusal or an extra connection still counts.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {

@@ -1,4 +1,4 @@
-//! Remembers the targets whose servers accept none of the ciphers that we can use.
+//! Remembers the targets whose servers accept none of the ciphers that this client implements.
 //!
 //! Their certificates can only be read with [`Offer::Full`]. Starting with that offer saves a refused
 //! connection in every probe, which the server would log and a firewall would count. A target is
@@ -25,6 +25,7 @@ pub(crate) fn first_offer(target: &Target) -> Offer {
     }
 }
 
+/// Makes later probes of `target` start with the full offer.
 pub(crate) fn remember(target: &Target) {
     let mut targets = lock(&TARGETS);
     if targets.len() == TARGETS_MAX {
@@ -33,6 +34,7 @@ pub(crate) fn remember(target: &Target) {
     targets.push((target.name.clone(), target.address.clone()));
 }
 
+/// Makes later probes of `target` start with the default offer again.
 pub(crate) fn forget(target: &Target) {
     lock(&TARGETS).retain(|entry| !is_for(entry, target));
 }

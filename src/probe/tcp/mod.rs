@@ -27,8 +27,8 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The part of the default script timeout that connecting may take, so that a host that is switched
-/// off is noticed as quickly as it is without a script.
+/// The connect timeout of targets that use the default script timeout. It is shorter, so that an
+/// unreachable host is detected as quickly as it is without a script.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a scheduled probe, and closes its connection gracefully.
@@ -82,11 +82,11 @@ pub fn tcp(
     Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, open))
 }
 
-/// Like [`tcp`], but uses the addresses that the resolver has now, and ends within the target's
+/// Like [`tcp`], but uses the resolver's current addresses, and returns within the target's
 /// timeout.
 ///
-/// If the server refuses the ciphers that we can use, a second connection offers all of them. That
-/// tells a server that works for other clients from one that works for none.
+/// If the server rejects the ciphers that this client implements, a second connection offers all
+/// ciphers. This distinguishes a server that works for other clients from one that is broken.
 pub fn once(
     resolver: &Resolver,
     reach: &Reach,
@@ -121,18 +121,18 @@ pub fn once(
     Ok((sample, open))
 }
 
-/// What the connections of one probe have in common.
+/// The parameters shared by all connections of one probe.
 struct Probe<'a> {
     resolver: &'a Resolver,
     reach: &'a Reach,
     target: &'a Target,
     due: Mono,
-    /// The target's timeout counts from here.
+    /// The start of the probe, from which the target's timeout is measured.
     started: Mono,
 }
 
 impl Probe<'_> {
-    /// Connects and runs the target's script, in which TLS starts with `offer`.
+    /// Connects and runs the target's script, using `offer` for any TLS handshake.
     fn attempt(
         &self,
         retries: u32,
@@ -153,8 +153,10 @@ impl Probe<'_> {
             retries,
             open_connection::lose,
         );
-        if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
-            return Err(failure.text.clone());
+        if dialled.exhausted {
+            if let Err(failure) = &dialled.outcome {
+                return Err(failure.text.clone());
+            }
         }
 
         if target.want == Want::Closed {
@@ -175,13 +177,12 @@ impl Probe<'_> {
         let (Some(connection), Some(addr)) = (connection, dialled.addr) else {
             return Ok((sample, None));
         };
-        Ok((
-            sample,
-            Some(OpenConnection::new(connection, addr, dialled.connect.unwrap_or_default())),
-        ))
+        let connect_time = dialled.connect.unwrap_or_default();
+        Ok((sample, Some(OpenConnection::new(connection, addr, connect_time))))
     }
 }
 
+/// Returns how much of the target's timeout may be spent on connecting.
 fn connect_timeout(target: &Target) -> Duration {
     let has_default_script_timeout =
         !target.script.steps.is_empty() && target.timeout == SCRIPT_TIMEOUT;
@@ -219,13 +220,13 @@ fn check(
     (Some(connection), failure)
 }
 
-/// Returns whether this failure to connect is what a target that wants a shut port hopes for.
-fn is_expected(want: Want, why: FailureKind) -> bool {
+/// Returns whether this connect failure counts as success, because the port should be closed.
+fn is_expected(want: Want, kind: FailureKind) -> bool {
     match want {
         Want::Open => false,
-        Want::Refused => why == FailureKind::Refused,
+        Want::Refused => kind == FailureKind::Refused,
         Want::Closed => matches!(
-            why,
+            kind,
             FailureKind::Refused
                 | FailureKind::Timeout
                 | FailureKind::Unreachable
@@ -275,7 +276,7 @@ fn run_script(
     Ok(())
 }
 
-/// Returns the host that the certificate must be for; empty if any will do.
+/// Returns the host that the certificate must match, or an empty string if any host is accepted.
 fn tls_host(target: &Target, step: &StartTls) -> String {
     match target.address.literal() {
         Some(addr) if step.host.is_empty() && step.cert == CertRule::Trusted => {
@@ -300,7 +301,8 @@ fn send(
         return Ok(());
     };
 
-    // A server that refuses a client may close at once. Its last message says more than the reset.
+    // A server that refuses a client may close immediately. Its last message is more informative
+    // than the resulting send error.
     match connection.hear() {
         Ok(last) if !last.is_empty() => {
             runner.heard(&last);
@@ -326,7 +328,7 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
         Err(error) if why_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.closed();
-            // An unexpected reply says more than the way in which the connection ended.
+            // An unexpected reply is more informative than the error that ended the connection.
             match runner.next(clock::mono()) {
                 Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
                 _ => Err(broken("read", &error)),

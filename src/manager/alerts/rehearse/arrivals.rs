@@ -1,6 +1,8 @@
-//! The records of all agents in the order in which they came to the manager, and its connections to them.
+//! Reconstructs the order in which records and connection changes reached the manager.
 //!
-//! Always: memory does not depend on the size of the histories.
+//! Arrival times are not stored, so they are estimated: a record arrives when its probe ends, or,
+//! if its agent was disconnected at the time, when the agent reconnects. The histories are merged
+//! as streams, so memory use does not depend on their size.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -18,112 +20,161 @@ use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Name, Wall};
 
-/// A record, and when it came.
-pub struct Came {
+/// A record with the estimated time of its arrival at the manager.
+pub struct Arrival {
     pub at: Wall,
-    /// How far the agent's clock was ahead then, in ms.
+    /// How far the agent's clock was ahead of the manager's, in milliseconds.
     pub ahead_ms: i64,
     pub epoch: Epoch,
     pub record: Record,
 }
 
-struct AgentRecords {
+/// A change in the state of an agent's connection.
+#[derive(PartialEq)]
+pub struct LinkChange {
+    pub at: Wall,
+    pub agent: Name,
+    pub state: LinkState,
+}
+
+/// The stored history of one agent.
+struct AgentHistory {
     agent: Name,
     dir: PathBuf,
     clocks: Clocks,
-    /// When there was no connection, oldest first.
-    away: Vec<Away>,
+    /// The periods without a connection, oldest first.
+    disconnections: Vec<Away>,
 }
 
+/// The records and connection changes that the manager received during a period.
 pub struct Arrivals {
-    /// When connections came and went, in order.
-    pub links: Vec<(Wall, Name, LinkState)>,
-    histories: Vec<AgentRecords>,
-    read: Span,
+    /// Connects and disconnects, in chronological order.
+    pub link_changes: Vec<LinkChange>,
+    histories: Vec<AgentHistory>,
+    span: Span,
 }
 
 impl Arrivals {
-    /// The records of `read`, of the agents of a fleet.
-    pub fn new(data: &Path, fleet: &Fleet, read: Span) -> Result<Arrivals> {
-        let mut histories = replay::histories(data)?;
-        histories.retain(|(name, ..)| fleet.agents.iter().any(|agent| agent.name == *name));
-        let history = |(agent, id, dir)| {
+    /// Finds the histories of the fleet's agents, and prepares to read the records within `span`.
+    pub fn new(data: &Path, fleet: &Fleet, span: Span) -> Result<Arrivals> {
+        let mut histories = Vec::new();
+        for (agent, id, dir) in replay::histories(data)? {
+            if !fleet.agents.iter().any(|configured| configured.name == agent) {
+                continue;
+            }
             let state = AgentState::load(data, &agent)?;
-            let (clocks, away) = (Clocks::new(&state, id), state.away);
-            Ok(AgentRecords { agent, dir, clocks, away })
-        };
-        let histories =
-            histories.into_iter().map(history).collect::<Result<Vec<AgentRecords>>>()?;
-        let mut links: Vec<_> = histories.iter().flat_map(AgentRecords::links).collect();
-        links.retain(|(at, ..)| *at < read.until);
-        links.sort_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
-        let later = links.split_off(links.partition_point(|(at, ..)| *at < read.from));
-        // How each connection was then.
-        let earlier = links.into_iter().map(|(_, agent, link)| (agent, link));
-        let earlier = earlier.collect::<BTreeMap<Name, LinkState>>().into_iter();
-        let earlier = earlier.map(|(agent, link)| (read.from, agent, link));
-        let mut links: Vec<_> = earlier.chain(later).collect();
-        // Two machines may have had one name.
-        links.dedup();
-        Ok(Arrivals { links, histories, read })
+            let clocks = Clocks::new(&state, id);
+            histories.push(AgentHistory { agent, dir, clocks, disconnections: state.away });
+        }
+        let link_changes = link_changes_within(&histories, span);
+        Ok(Arrivals { link_changes, histories, span })
     }
 
-    /// Passes on all records, each with its agent.
-    pub fn read(&self, mut each: impl FnMut(&Name, Came)) -> Result<()> {
+    /// Calls `visit` with every record and the name of its agent, in order of arrival.
+    pub fn for_each(&self, mut visit: impl FnMut(&Name, Arrival)) -> Result<()> {
         thread::scope(|scope| {
-            let all = self.histories.iter().map(|history| history.read(scope, self.read));
-            let mut all = all.collect::<Result<Vec<_>>>()?;
-            let mut next = Vec::new();
-            for records in &mut all {
-                next.push(records.next().transpose()?);
+            let mut streams = Vec::new();
+            for history in &self.histories {
+                streams.push(history.read(scope, self.span)?);
             }
-            let head = |(no, next): (usize, &Option<Came>)| Some(Reverse((next.as_ref()?.at, no)));
-            let mut heads: BinaryHeap<_> = next.iter().enumerate().filter_map(head).collect();
-            while let Some(Reverse((_, no))) = heads.pop() {
-                let later = all[no].next().transpose()?;
-                heads.extend(head((no, &later)));
-                let came = std::mem::replace(&mut next[no], later);
-                came.into_iter().for_each(|came| each(&self.histories[no].agent, came));
+
+            // This is a k-way merge. `heads` holds the next record of each stream, and `queue`
+            // orders the streams by that record's arrival time.
+            let mut heads = Vec::new();
+            let mut queue = BinaryHeap::new();
+            for (index, stream) in streams.iter_mut().enumerate() {
+                let head = stream.next().transpose()?;
+                if let Some(arrival) = &head {
+                    queue.push(Reverse((arrival.at, index)));
+                }
+                heads.push(head);
+            }
+
+            while let Some(Reverse((_, index))) = queue.pop() {
+                let next = streams[index].next().transpose()?;
+                if let Some(arrival) = &next {
+                    queue.push(Reverse((arrival.at, index)));
+                }
+                if let Some(arrival) = std::mem::replace(&mut heads[index], next) {
+                    visit(&self.histories[index].agent, arrival);
+                }
             }
             Ok(())
         })
     }
 }
 
-impl AgentRecords {
-    fn links(&self) -> impl Iterator<Item = (Wall, Name, LinkState)> {
-        self.away.iter().flat_map(|Away { from, until, text, .. }| {
-            let (since, text) = (*from, text.clone());
-            let gone = LinkState { since, text, ..LinkState::default() };
-            let back = |since| LinkState { connected: true, since, ..LinkState::default() };
-            let back = until.map(|at| (at, self.agent.clone(), back(at)));
-            [(*from, self.agent.clone(), gone)].into_iter().chain(back)
-        })
+/// Returns the connection changes within `span`, in chronological order. The last earlier change of
+/// each agent is moved to the start of the span, where it provides the initial state.
+fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange> {
+    let mut all: Vec<_> = histories.iter().flat_map(AgentHistory::link_changes).collect();
+    all.retain(|change| change.at < span.until);
+    all.sort_by(|a, b| (a.at, &a.agent).cmp(&(b.at, &b.agent)));
+    let within = all.split_off(all.partition_point(|change| change.at < span.from));
+
+    let mut initial_states = BTreeMap::new();
+    for change in all {
+        initial_states.insert(change.agent, change.state);
     }
 
-    /// When something came that an agent had `at` then.
-    fn came(&self, at: Wall) -> Wall {
-        let away = self.away[..self.away.partition_point(|away| away.heard <= at)].last();
-        away.and_then(|away| away.until).map_or(at, |until| at.max(until))
+    let mut changes = Vec::new();
+    for (agent, state) in initial_states {
+        changes.push(LinkChange { at: span.from, agent, state });
+    }
+    changes.extend(within);
+    // Machines that have used the same name have separate histories, but share their changes.
+    changes.dedup();
+    changes
+}
+
+impl AgentHistory {
+    /// Returns the agent's disconnects and reconnects, oldest first.
+    fn link_changes(&self) -> Vec<LinkChange> {
+        let mut changes = Vec::new();
+        for Away { from, until, text, .. } in &self.disconnections {
+            let state = LinkState { since: *from, text: text.clone(), ..LinkState::default() };
+            changes.push(LinkChange { at: *from, agent: self.agent.clone(), state });
+            if let Some(at) = *until {
+                let state = LinkState { connected: true, since: at, ..LinkState::default() };
+                changes.push(LinkChange { at, agent: self.agent.clone(), state });
+            }
+        }
+        changes
     }
 
+    /// Estimates when the manager received a record that the agent could send from `ready_at` on.
+    fn arrival_time(&self, ready_at: Wall) -> Wall {
+        let begun = self.disconnections.partition_point(|period| period.heard <= ready_at);
+        match self.disconnections[..begun].last().and_then(|period| period.until) {
+            Some(reconnected_at) => ready_at.max(reconnected_at),
+            None => ready_at,
+        }
+    }
+
+    /// Streams the records that were created within `span`, reading ahead on a thread in `scope`.
     fn read<'s>(
         &'s self,
         scope: &'s Scope<'s, '_>,
-        read: Span,
-    ) -> Result<impl Iterator<Item = Result<Came>>> {
-        let mut last = read.from;
-        let mut came = move |(epoch, record): (Epoch, Record)| {
-            let made = self.clocks.manager_time(epoch, record.seq, record.at);
-            let took_us = if let Body::Result(sample) = &record.body { sample.us } else { 0 };
-            let ended = made.after(Duration::from_micros(took_us));
-            // What was made before it came before it.
-            last = last.max(self.came(ended));
-            let ahead_ms = record.at.0 as i64 - made.0 as i64;
-            let came = Came { at: last.min(read.until), ahead_ms, epoch, record };
-            read.contains(made).then_some(came)
-        };
-        let found = replay::read_ahead(scope, &self.dir, &self.clocks, read.from)?;
-        Ok(found.filter_map(move |found| found.map(&mut came).transpose()))
+        span: Span,
+    ) -> Result<impl Iterator<Item = Result<Arrival>>> {
+        let records = replay::read_ahead(scope, &self.dir, &self.clocks, span.from)?;
+        let mut latest_arrival = span.from;
+        Ok(records.filter_map(move |entry| {
+            let (epoch, record) = match entry {
+                Ok(entry) => entry,
+                Err(error) => return Some(Err(error)),
+            };
+            let created_at = self.clocks.manager_time(epoch, record.seq, record.at);
+            let duration_us = if let Body::Result(sample) = &record.body { sample.us } else { 0 };
+            let ready_at = created_at.after(Duration::from_micros(duration_us));
+
+            // Records are sent in sequence, so none can arrive before its predecessor.
+            latest_arrival = latest_arrival.max(self.arrival_time(ready_at));
+            if !span.contains(created_at) {
+                return None;
+            }
+            let ahead_ms = record.at.0 as i64 - created_at.0 as i64;
+            Some(Ok(Arrival { at: latest_arrival.min(span.until), ahead_ms, epoch, record }))
+        }))
     }
 }

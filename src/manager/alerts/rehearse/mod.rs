@@ -1,7 +1,7 @@
-//! `tcpmon-manager rehearse`: what the rules of a fleet file would have told people of the past.
+//! Replays stored results to find out which alerts a fleet file would have sent.
 //!
-//! The board and the receivers of a running manager get the records of all histories again, in the order
-//! in which they came, and decide as they do live. Nothing is sent: a message counts as arrived at once.
+//! The records of all histories are fed, in order of arrival, to the same board and receivers that
+//! a running manager uses. Nothing is sent: every notification counts as delivered immediately.
 
 mod arrivals;
 mod print;
@@ -10,138 +10,174 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::thread;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::Result;
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Silences;
 use crate::manager::store::replay::whole_since;
-use crate::model::alert::{AlertRule, Condition, Notification, Subject};
+use crate::model::alert::{Condition, Notification, Subject};
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-use arrivals::{Arrivals, Came};
+use arrivals::{Arrival, Arrivals, LinkChange};
 
-/// An outage that messages told of.
+/// An outage that notifications reported. If they did not report its end, the span ends at
+/// [`Wall::LAST`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ToldOutage {
     pub target: Name,
     pub span: Span,
 }
 
-/// What a receiver would have got.
+/// The notifications that one receiver would have been sent under each set of rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Compared {
     pub receiver: Name,
-    /// By the rules in force; `None` if these do not have it.
+    /// The notifications under the current rules, or `None` if those lack this receiver.
     pub now: Option<Vec<Notification>>,
-    /// By those of the file.
+    /// The notifications under the candidate rules, or `None` if those lack this receiver.
     pub with_file: Option<Vec<Notification>>,
 }
 
+/// The outcome of replaying a period under two sets of rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rehearsal {
+    /// The period covered. It starts later than requested if older results have been summarised.
     pub window: Span,
-    /// When the first of the results came that were played.
+    /// When the first replayed record arrived, or `None` if there were no records.
     pub first: Option<Wall>,
-    /// By name.
+    /// The receivers of both sets of rules, sorted by name.
     pub receivers: Vec<Compared>,
 }
 
-/// Plays the records of `window` to the fleet in force, and to another one.
-pub fn run(data: &Path, in_force: &Fleet, other: &Fleet, window: Span) -> Result<Rehearsal> {
+/// The outcome of replaying a period under one set of rules.
+struct Replay {
+    first_arrival: Option<Wall>,
+    /// The notifications sent, by receiver.
+    sent: BTreeMap<Name, Vec<Notification>>,
+}
+
+/// Replays the records in `window` under the `current` and the `candidate` rules, in parallel.
+///
+/// # Errors
+///
+/// Fails if the data directory cannot be read.
+pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Result<Rehearsal> {
     let silences = Silences::load(data)?;
-    // What is so when the window begins is nothing new.
-    let looks_back = in_force.looks_back().max(other.looks_back());
-    let from = window.from.before(looks_back).max(whole_since(data)?).min(window.until);
-    let window = Span { from: window.from.max(from.after(looks_back)), ..window };
-    let play = |fleet: &Fleet| -> Result<_> {
-        let span = Span { from, ..window };
-        let stream = Arrivals::new(data, fleet, span)?;
-        let mut stage = Stage::new(fleet, &silences, &stream.links, from);
-        let mut first = None;
-        stream.read(|agent, came| {
-            first.get_or_insert(came.at);
-            stage.take(agent, &came);
-        })?;
-        stage.judge_until(window.until);
-        Ok((first, stage.told_since(window.from)))
-    };
-    let (first, mut now, mut with_file) = thread::scope(|scope| {
-        let with_file = scope.spawn(|| play(other));
-        let (first, now) = play(in_force)?;
-        let (_, with_file) = with_file.join().expect("a rehearsal does not panic")?;
-        Ok::<_, Error>((first, now, with_file))
+    // Start early, so that the states at the start of the window are not reported as changes.
+    let lookback = current.looks_back().max(candidate.looks_back());
+    let start = window.from.before(lookback).max(whole_since(data)?).min(window.until);
+    let window = Span { from: window.from.max(start.after(lookback)), ..window };
+
+    thread::scope(|scope| {
+        let worker = scope.spawn(|| replay(data, candidate, &silences, start, window));
+        let mut baseline = replay(data, current, &silences, start, window)?;
+        let mut trial = worker.join().expect("rehearsal thread panicked")?;
+
+        let names: BTreeSet<Name> =
+            baseline.sent.keys().chain(trial.sent.keys()).cloned().collect();
+        let mut receivers = Vec::new();
+        for receiver in names {
+            let now = baseline.sent.remove(&receiver);
+            let with_file = trial.sent.remove(&receiver);
+            receivers.push(Compared { receiver, now, with_file });
+        }
+        Ok(Rehearsal { window, first: baseline.first_arrival, receivers })
+    })
+}
+
+/// Replays the records from `start` to the end of `window`, and collects the notifications that are
+/// sent within `window`.
+fn replay(
+    data: &Path,
+    fleet: &Fleet,
+    silences: &Silences,
+    start: Wall,
+    window: Span,
+) -> Result<Replay> {
+    let arrivals = Arrivals::new(data, fleet, Span { from: start, ..window })?;
+    let mut manager = ReplayManager::new(fleet, silences, &arrivals.link_changes, start);
+    let mut first_arrival = None;
+    arrivals.for_each(|agent, arrival| {
+        first_arrival.get_or_insert(arrival.at);
+        manager.receive(agent, &arrival);
     })?;
-    let names: BTreeSet<Name> = now.keys().chain(with_file.keys()).cloned().collect();
-    let heard = |receiver: Name| {
-        let (now, with_file) = (now.remove(&receiver), with_file.remove(&receiver));
-        Compared { receiver, now, with_file }
-    };
-    Ok(Rehearsal { window, first, receivers: names.into_iter().map(heard).collect() })
+    manager.advance_to(window.until);
+    Ok(Replay { first_arrival, sent: manager.into_sent_since(window.from) })
 }
 
 impl Compared {
-    /// Outages that the receiver was told of by the rules in force, and would not hear of by the others.
+    /// Returns the outages that the current rules report to this receiver, but the candidate rules
+    /// do not.
     pub fn missed(&self) -> Vec<ToldOutage> {
-        let [now, other] =
-            [&self.now, &self.with_file].map(|messages| outages(messages.iter().flatten()));
-        let overlaps = |a: &ToldOutage, b: &ToldOutage| {
-            a.target == b.target && a.span.from < b.span.until && b.span.from < a.span.until
-        };
-        now.into_iter()
-            .filter(|outage| !other.iter().any(|known| overlaps(outage, known)))
-            .collect()
+        let still_reported = reported_outages(self.with_file.as_deref().unwrap_or_default());
+        let mut missed = reported_outages(self.now.as_deref().unwrap_or_default());
+        missed.retain(|outage| !still_reported.iter().any(|other| outage.overlaps(other)));
+        missed
     }
 }
 
-/// The outages that messages tell of, each once, in the order in which they are told.
-fn outages<'m>(messages: impl Iterator<Item = &'m Notification>) -> Vec<ToldOutage> {
-    let mut all: Vec<ToldOutage> = Vec::new();
-    for event in messages.flat_map(|message| &message.events) {
+impl ToldOutage {
+    /// Returns whether both outages are of the same target and overlap in time.
+    fn overlaps(&self, other: &ToldOutage) -> bool {
+        self.target == other.target
+            && self.span.from < other.span.until
+            && other.span.from < self.span.until
+    }
+}
+
+/// Returns the distinct outages that `messages` report, in order of first mention.
+fn reported_outages(messages: &[Notification]) -> Vec<ToldOutage> {
+    let mut outages: Vec<ToldOutage> = Vec::new();
+    for event in messages.iter().flat_map(|message| &message.events) {
         let Subject::Target(target) = &event.subject else {
             continue;
         };
-        let [was_down, is_down] = [event.was, event.is].map(|is| is.condition == Condition::Down);
+        let was_down = event.was.condition == Condition::Down;
+        let is_down = event.is.condition == Condition::Down;
         if !was_down && !is_down {
             continue;
         }
-        let until = if is_down { Wall::LAST } else { event.is.since };
-        let from = if is_down { event.is.since } else { event.began() };
-        let open = all.iter_mut().rfind(|outage| outage.target == *target);
-        match open.filter(|outage| outage.span.until == Wall::LAST) {
-            Some(outage) if !is_down => outage.span.until = until.max(outage.span.from),
+
+        let span = if is_down {
+            Span { from: event.is.since, until: Wall::LAST }
+        } else {
+            Span { from: event.began(), until: event.is.since }
+        };
+        let latest = outages.iter_mut().rfind(|outage| outage.target == *target);
+        match latest.filter(|outage| outage.span.until == Wall::LAST) {
+            Some(ongoing) if !is_down => ongoing.span.until = span.until.max(ongoing.span.from),
             Some(_) => {}
-            None => all.push(ToldOutage { target: target.clone(), span: Span { from, until } }),
+            None => outages.push(ToldOutage { target: target.clone(), span }),
         }
     }
-    all
+    outages
 }
 
-/// A manager of the past without agents, disk and network: a board, and receivers that take everything.
-struct Stage<'f> {
+/// The alerting part of a manager, driven by recorded time and without any I/O.
+struct ReplayManager<'f> {
     fleet: &'f Fleet,
     silences: &'f Silences,
-    /// Connections that come or go later.
-    links: &'f [(Wall, Name, LinkState)],
+    /// The connection changes that have not been applied yet.
+    link_changes: &'f [LinkChange],
     board: Board,
     rounds: Rounds,
-    /// Each with what it was told.
+    /// Each receiver, with the notifications sent to it so far.
     receivers: Vec<(Receiver, Vec<Notification>)>,
-    /// When it judged last, and when it does next.
-    judged: Wall,
-    next_at: Wall,
+    last_round_at: Wall,
+    next_round_at: Wall,
 }
 
-impl<'f> Stage<'f> {
-    /// It begins without any knowledge.
+impl<'f> ReplayManager<'f> {
+    /// Creates a manager that starts at `from`, with no results and with all agents connected.
     fn new(
         fleet: &'f Fleet,
         silences: &'f Silences,
-        links: &'f [(Wall, Name, LinkState)],
+        link_changes: &'f [LinkChange],
         from: Wall,
-    ) -> Stage<'f> {
+    ) -> ReplayManager<'f> {
         let mut board = Board::default();
         board.is_rehearsal = true;
         board.set_fleet(fleet, from);
@@ -149,81 +185,102 @@ impl<'f> Stage<'f> {
             let link = LinkState { connected: true, since: from, ..LinkState::default() };
             board.set_link(&agent.name, link, from);
         }
-        let receiver = |rule: &AlertRule| {
-            let part = fleet.part(&rule.targets);
-            (Receiver::new(rule.clone(), part, ReceiverState::default()), Vec::new())
-        };
-        let (rounds, receivers) = (Rounds::default(), fleet.alerts.iter().map(receiver).collect());
-        Stage { fleet, silences, links, board, rounds, receivers, judged: from, next_at: from }
-    }
 
-    fn take(&mut self, agent: &Name, came: &Came) {
-        self.judge_until(came.at);
-        let manager_time = |at: Wall| at.moved(came.ahead_ms.saturating_neg());
-        self.board.record(agent, came.epoch, &came.record, manager_time, came.at);
-        if self.board.has_changes() {
-            self.judge_soon(came.at);
+        let mut receivers = Vec::new();
+        for rule in &fleet.alerts {
+            let part = fleet.part(&rule.targets);
+            let receiver = Receiver::new(rule.clone(), part, ReceiverState::default());
+            receivers.push((receiver, Vec::new()));
+        }
+        ReplayManager {
+            fleet,
+            silences,
+            link_changes,
+            board,
+            rounds: Rounds::default(),
+            receivers,
+            last_round_at: from,
+            next_round_at: from,
         }
     }
 
-    fn told_since(self, from: Wall) -> BTreeMap<Name, Vec<Notification>> {
-        let told = self.receivers.into_iter().map(|(receiver, mut told)| {
-            told.retain(|message| message.at >= from);
-            (receiver.rule.name, told)
-        });
-        told.collect()
+    /// Advances to a record's arrival time, and applies the record to the board.
+    fn receive(&mut self, agent: &Name, arrival: &Arrival) {
+        self.advance_to(arrival.at);
+        let manager_time = |at: Wall| at.moved(arrival.ahead_ms.saturating_neg());
+        self.board.record(agent, arrival.epoch, &arrival.record, manager_time, arrival.at);
+        if self.board.has_changes() {
+            self.request_round(arrival.at);
+        }
     }
 
-    fn judge_soon(&mut self, at: Wall) {
-        self.next_at = self.next_at.min(self.judged.after(rounds::GAP).max(at));
+    /// Returns the notifications that were sent at or after `from`, by receiver.
+    fn into_sent_since(self, from: Wall) -> BTreeMap<Name, Vec<Notification>> {
+        let mut by_receiver = BTreeMap::new();
+        for (receiver, mut sent) in self.receivers {
+            sent.retain(|message| message.at >= from);
+            by_receiver.insert(receiver.rule.name, sent);
+        }
+        by_receiver
     }
 
-    fn judge_until(&mut self, end: Wall) {
+    /// Brings the next round forward to `at`, as far as the minimum gap between rounds allows.
+    fn request_round(&mut self, at: Wall) {
+        let earliest = self.last_round_at.after(rounds::GAP).max(at);
+        self.next_round_at = self.next_round_at.min(earliest);
+    }
+
+    /// Applies the connection changes and runs the rounds up to `end`, in chronological order.
+    fn advance_to(&mut self, end: Wall) {
         loop {
-            match self.links {
-                [(at, agent, link), later @ ..] if *at <= end.min(self.next_at) => {
-                    self.board.set_link(agent, link.clone(), *at);
-                    self.links = later;
-                    self.judge_soon(*at);
+            match self.link_changes {
+                [change, rest @ ..] if change.at <= end.min(self.next_round_at) => {
+                    self.board.set_link(&change.agent, change.state.clone(), change.at);
+                    self.link_changes = rest;
+                    self.request_round(change.at);
                 }
-                _ if self.next_at < end => self.judge(self.next_at),
+                _ if self.next_round_at < end => self.run_round(self.next_round_at),
                 _ => return,
             }
         }
     }
 
-    /// One round of the judge. Messages arrive at once.
-    fn judge(&mut self, now: Wall) {
+    /// Runs one evaluation round, and treats every notification that is due as delivered.
+    fn run_round(&mut self, now: Wall) {
         let muted = self.silences.muted(self.fleet, now);
         let receivers = &mut self.receivers;
         self.rounds.turn(&mut self.board, &muted, now, |look| {
-            for (receiver, told) in &mut *receivers {
+            for (receiver, sent) in &mut *receivers {
                 let name = receiver.rule.name.clone();
                 receiver.observe(look, &name, now, String::new);
                 if let Some(message) = receiver.due(now) {
                     receiver.tried(Ok(()), now);
-                    told.push(message);
+                    sent.push(message);
                 }
             }
             receivers.iter().filter_map(|(receiver, _)| receiver.waits_until()).min()
         });
-        self.judged = now;
-        self.next_at = self.rests_until(now).max(now.after(rounds::GAP));
+        self.last_round_at = now;
+        self.next_round_at = self.idle_until(now).max(now.after(rounds::GAP));
     }
 
-    /// When a round may find something though nothing has come.
-    fn rests_until(&mut self, now: Wall) -> Wall {
+    /// Returns the earliest time at which a round could find a change without any new input.
+    /// Skipping the rounds before it keeps long rehearsals fast.
+    fn idle_until(&mut self, now: Wall) -> Wall {
         let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
         let is_waiting = receivers.clone().any(|receiver| receiver.waits_until().is_some());
-        let rest = self.rounds.rest(now);
-        // With a shorter rest, the receivers have not seen yet what this round has found.
-        let are_done = !is_waiting && rest == rounds::EVERY;
-        let Some(rests_until) = self.board.rests_until().filter(|_| are_done) else {
-            return now.after(rest);
+        let pause = self.rounds.rest(now);
+        let Some(board_idle_until) = self.board.rests_until() else {
+            return now.after(pause);
         };
-        let muted = self.silences.changes_at(self.fleet, now);
+        // A shorter pause means that the receivers have not observed this round's outcome yet.
+        if is_waiting || pause != rounds::EVERY {
+            return now.after(pause);
+        }
+
+        let silence_change = self.silences.changes_at(self.fleet, now);
         let reminder = receivers.filter_map(Receiver::reminds_at).min();
-        muted.into_iter().chain(reminder).fold(rests_until, Wall::min)
+        silence_change.into_iter().chain(reminder).fold(board_idle_until, Wall::min)
     }
 }
 

@@ -1,4 +1,4 @@
-//! A rehearsal as a text for people and as JSON.
+//! Formats the outcome of a rehearsal as text or JSON.
 
 use std::cmp::Reverse;
 use std::fmt::Write;
@@ -11,100 +11,130 @@ use crate::base::text::table::table;
 use crate::base::units::{counted, latency_text, micros, timestamp};
 use crate::model::{Wall, millis};
 
-/// Most messages in a text, the latest, and most outages, the longest.
+/// Maximum length of each list in the text output, which shows the latest messages and the longest
+/// outages.
 const LINES_MAX: usize = 20;
 
 impl Rehearsal {
-    /// One JSON document, a newline at its end.
+    /// Formats the rehearsal as a JSON document with a trailing newline.
     pub fn json(&self) -> String {
         document(|o| {
             o.field("since", &self.window.from).field("until", &self.window.until);
-            o.or_null("first", self.first).objects("receivers", &self.receivers, |o, heard| {
-                let [now, with_file] = heard.counts();
-                o.field("name", &heard.receiver)
+            o.or_null("first", self.first).objects("receivers", &self.receivers, |o, compared| {
+                let [now, with_file] = compared.message_counts();
+                o.field("name", &compared.receiver)
                     .or_null("now", now)
                     .or_null("with_file", with_file)
-                    .objects("messages", heard.with_file.iter().flatten(), |o, message| {
+                    .objects("messages", compared.with_file.iter().flatten(), |o, message| {
                         o.field("at", &message.at)
                             .field("subject", &message.subject())
                             .field("text", &message.text());
                     })
-                    .objects("missed", &heard.missed(), |o, outage| {
+                    .objects("missed", &compared.missed(), |o, outage| {
                         o.field("target", &outage.target)
                             .field("since", &outage.span.from)
-                            .field("lasted_ms", &millis(self.lasted(outage)));
+                            .field("lasted_ms", &millis(self.outage_duration(outage)));
                     });
             });
         })
     }
 
-    /// For people. `other` names the other rules, if there are any, and both columns.
-    pub fn text(&self, other: Option<(&str, [&str; 2])>) -> String {
+    /// Formats the rehearsal for a terminal.
+    ///
+    /// If two sets of rules are compared, `comparison` holds the name of the candidate rules and the
+    /// headings of the two columns of counts.
+    pub fn text(&self, comparison: Option<(&str, [&str; 2])>) -> String {
         let Some(first) = self.first else {
             return "There are no results from that time.\n".to_string();
         };
-        let [from, until] = [self.window.from.max(first), self.window.until].map(minute);
-        let (whose, [one, two]) = other.unwrap_or(("the rules in force", ["MESSAGES", ""]));
-        let row = |heard: &Compared| {
-            let count = |count: Option<u64>| count.map_or("-".to_string(), |all| all.to_string());
-            let [now, with_file] = heard.counts().map(count);
-            [heard.receiver.to_string(), now, other.map_or(String::new(), |_| with_file)]
-        };
-        let rows: Vec<_> = self.receivers.iter().map(row).collect();
-        let (whose, table) = (text::escape(whose), table(["RECEIVER", one, two], &rows));
-        let mut out = format!("Messages by {whose} from {from} to {until} UTC\n\n{table}");
+        let (rules, headings) = comparison.unwrap_or(("the current rules", ["MESSAGES", ""]));
+
+        let mut rows = Vec::new();
+        for compared in &self.receivers {
+            let [now, with_file] = compared.message_counts();
+            let candidate =
+                if comparison.is_some() { count_text(with_file) } else { String::new() };
+            rows.push([compared.receiver.to_string(), count_text(now), candidate]);
+        }
+        let table = table(["RECEIVER", headings[0], headings[1]], &rows);
+
+        let rules = text::escape(rules);
+        let from = minute_text(self.window.from.max(first));
+        let until = minute_text(self.window.until);
+        let mut out =
+            format!("Messages that {rules} would have sent from {from} to {until} UTC\n\n{table}");
         self.write_messages(&mut out);
-        self.receivers.iter().for_each(|heard| self.write_missed(&mut out, heard));
+        for compared in &self.receivers {
+            self.write_missed(&mut out, compared);
+        }
         out
     }
 
+    /// Lists the latest messages that the candidate rules would have sent to any receiver.
     fn write_messages(&self, out: &mut String) {
         let mut all = Vec::new();
         for Compared { receiver, with_file, .. } in &self.receivers {
             all.extend(with_file.iter().flatten().map(|message| (receiver, message)));
         }
         all.sort_by_key(|(_, message)| message.at);
-        let earlier = all.len().saturating_sub(LINES_MAX);
-        if earlier > 0 {
-            let _ = writeln!(out, "\nThe latest of them; --json has all:");
+
+        let omitted = all.len().saturating_sub(LINES_MAX);
+        if omitted > 0 {
+            let _ =
+                writeln!(out, "\nThe latest {LINES_MAX} messages (use --json to see all of them):");
         } else if !all.is_empty() {
             out.push('\n');
         }
-        for (receiver, message) in &all[earlier..] {
+        for (receiver, message) in &all[omitted..] {
             let text = message.text().replace('\n', &format!("\n{:18}", ""));
-            let _ = writeln!(out, "{}  {receiver}  {text}", minute(message.at));
+            let _ = writeln!(out, "{}  {receiver}  {text}", minute_text(message.at));
         }
     }
 
-    fn write_missed(&self, out: &mut String, heard: &Compared) {
-        let mut missed = heard.missed();
+    /// Lists the longest outages that the candidate rules would not have reported to a receiver.
+    fn write_missed(&self, out: &mut String, compared: &Compared) {
+        let mut missed = compared.missed();
         if missed.is_empty() {
             return;
         }
-        missed.sort_by_key(|outage| Reverse(self.lasted(outage)));
-        let (receiver, count) = (&heard.receiver, counted(missed.len(), "outage"));
-        let _ = writeln!(out, "\n{receiver} would not have heard of {count}, the longest first:");
+        missed.sort_by_key(|outage| Reverse(self.outage_duration(outage)));
+
+        let receiver = &compared.receiver;
+        let count = counted(missed.len(), "outage");
+        let _ =
+            writeln!(out, "\n{receiver} would not have been notified of {count} (longest first):");
         for outage in missed.iter().take(LINES_MAX) {
-            let lasted = latency_text(micros(self.lasted(outage)));
-            let _ = writeln!(out, "{}  {}  {lasted}", minute(outage.span.from), outage.target);
+            let duration = latency_text(micros(self.outage_duration(outage)));
+            let _ =
+                writeln!(out, "{}  {}  {duration}", minute_text(outage.span.from), outage.target);
         }
         if missed.len() > LINES_MAX {
             let _ = writeln!(out, "and {} more", missed.len() - LINES_MAX);
         }
     }
 
-    fn lasted(&self, outage: &ToldOutage) -> Duration {
+    /// Returns an outage's duration, counting an ongoing one up to the end of the window.
+    fn outage_duration(&self, outage: &ToldOutage) -> Duration {
         outage.span.until.min(self.window.until).since(outage.span.from)
     }
 }
 
 impl Compared {
-    /// How many messages there were by the rules in force, and by those of the file.
-    fn counts(&self) -> [Option<u64>; 2] {
-        [&self.now, &self.with_file].map(|all| all.as_ref().map(|all| all.len() as u64))
+    /// Returns the number of messages under the current and under the candidate rules.
+    fn message_counts(&self) -> [Option<u64>; 2] {
+        [&self.now, &self.with_file].map(|sent| sent.as_ref().map(|sent| sent.len() as u64))
     }
 }
 
-fn minute(at: Wall) -> String {
+/// Formats a message count, or a dash if the rules lack the receiver.
+fn count_text(count: Option<u64>) -> String {
+    match count {
+        Some(count) => count.to_string(),
+        None => "-".to_string(),
+    }
+}
+
+/// Formats a time in UTC as `YYYY-MM-DD HH:MM`.
+fn minute_text(at: Wall) -> String {
     timestamp(at)[..16].replace('T', " ")
 }

@@ -1,4 +1,4 @@
-//! Tests of what a rehearsal tells, and of its text.
+//! Tests for the detection of missed outages and for the text output.
 
 use super::*;
 use crate::model::alert::{AlertEvent, Change, Condition};
@@ -11,7 +11,7 @@ fn name(text: &str) -> Name {
     text.parse().unwrap()
 }
 
-/// A message of one event, minutes after two.
+/// Builds a notification with one event, sent `at` minutes after [`TWO`].
 fn message(at: u64, change: Change, text: &str) -> Notification {
     let event =
         AlertEvent { change, address: None, why: None, text: text.into(), agents: Vec::new() };
@@ -39,15 +39,15 @@ fn up(target: &str, from: u64, until: u64) -> Notification {
     message(until + 1, Change::new(Subject::Target(name(target)), was, is), "up again")
 }
 
-fn heard(now: Vec<Notification>, with_file: Vec<Notification>) -> Compared {
+fn compared(now: Vec<Notification>, with_file: Vec<Notification>) -> Compared {
     Compared { receiver: name("phone"), now: Some(now), with_file: Some(with_file) }
 }
 
 #[test]
-fn outages_that_no_message_tells_of_are_missed() {
+fn unreported_outages_are_missed() {
     let all = || vec![down("db", 0), up("db", 0, 5), down("web", 9), down("db", 20)];
     let missed = |now, with_file| {
-        let missed = heard(now, with_file).missed().into_iter();
+        let missed = compared(now, with_file).missed().into_iter();
         missed.map(|outage| (outage.target.to_string(), outage.span.from)).collect::<Vec<_>>()
     };
     let [first, web, second] =
@@ -55,7 +55,7 @@ fn outages_that_no_message_tells_of_are_missed() {
     assert_eq!(missed(all(), all()), []);
     assert_eq!(missed(all(), Vec::new()), [first.clone(), web.clone(), second.clone()]);
     assert_eq!(missed(Vec::new(), all()), []);
-    // Who hears only that it is up again has heard of it, and so has who hears of it later.
+    // An outage counts as reported even if only its end is, or if it is reported later.
     assert_eq!(missed(all(), vec![up("db", 0, 5)]), [web.clone(), second.clone()]);
     assert_eq!(missed(all(), vec![down("db", 3)]), std::slice::from_ref(&web));
     assert_eq!(missed(all(), vec![down("db", 6)]), [first, web.clone()]);
@@ -63,11 +63,11 @@ fn outages_that_no_message_tells_of_are_missed() {
     let (was, is) = (Condition::Slow.since(after(1)), Condition::Fine.since(after(2)));
     let slow = Change::new(Subject::Target(name("db")), was, is);
     assert_eq!(missed(vec![message(9, slow, "")], Vec::new()), []);
-    // One that is slow is up.
+    // A change from down to slow ends the outage.
     let (was, is) = (Condition::Down.since(after(9)), Condition::Slow.since(after(10)));
     let slow = Change::new(Subject::Target(name("web")), was, is);
     assert_eq!(missed(vec![down("web", 9), message(10, slow, "")], vec![down("web", 11)]), [web]);
-    // An outage that was over when it was told.
+    // This outage had already ended when it was reported.
     let past = Change::outage(name("db"), after(1), after(2));
     assert_eq!(missed(all(), vec![message(9, past, "")]).len(), 2);
 }
@@ -76,17 +76,17 @@ fn outages_that_no_message_tells_of_are_missed() {
 fn a_text_has_counts_messages_and_missed_outages() {
     let now = vec![down("db", 0), up("db", 0, 2), down("web", 9), up("web", 9, 24)];
     let window = Span { from: Wall(0), until: after(60) };
-    let receivers = vec![heard(now, vec![down("web", 9)])];
+    let receivers = vec![compared(now, vec![down("web", 9)])];
     let rehearsal = Rehearsal { window, first: Some(TWO), receivers };
     let expected = "\
-Messages by a\\x0ab from 2026-12-03 02:00 to 2026-12-03 03:00 UTC
+Messages that a\\x0ab would have sent from 2026-12-03 02:00 to 2026-12-03 03:00 UTC
 
 RECEIVER  NOW  WITH FILE
 phone       4          1
 
 2026-12-03 02:10  phone  down: refused
 
-phone would not have heard of 1 outage, the longest first:
+phone would not have been notified of 1 outage (longest first):
 2026-12-03 02:00  db  2m
 ";
     assert_eq!(rehearsal.text(Some(("a\nb", ["NOW", "WITH FILE"]))), expected);
