@@ -1,4 +1,4 @@
-//! The `tcpmon-agent` program: arguments in, exit code out.
+//! Entry point of `tcpmon-agent`.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {

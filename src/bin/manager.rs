@@ -1,4 +1,4 @@
-//! The `tcpmon-manager` program: arguments in, exit code out.
+//! Entry point of `tcpmon-manager`.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {

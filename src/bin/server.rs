@@ -1,4 +1,4 @@
-//! The `tcpmon-server` program: arguments in, exit code out.
+//! Entry point of `tcpmon-server`.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {
