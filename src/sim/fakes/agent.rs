@@ -21,17 +21,17 @@ pub use super::spool::FLUSH_DEFAULT;
 /// A running agent.
 pub struct SimAgent {
     agent: Arc<Agent>,
-    /// Probes under way, and when each ends, with what.
+    /// Probes in flight, with their completion times and results.
     probes: Vec<(Mono, Job, Sample)>,
-    /// Its host lacks the resources for any probe.
+    /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
 }
 
-/// How a probe goes: how long it takes, and why it fails, if it does.
+/// A probe's duration and, if it fails, the reason.
 pub type Finding = (Duration, Option<FailureKind>);
 
 impl SimAgent {
-    /// Starts an agent on what is in `dir`, with so much room for its records.
+    /// Starts an agent on the data in `dir`, with the given spool limit.
     pub fn start(dir: &Path, name: &Name, spool_limit: u64) -> Result<SimAgent> {
         crate::sys::files::ensure_dir(dir)?;
         let usual = AgentOptions::built_in(name, Duration::ZERO);
@@ -42,60 +42,61 @@ impl SimAgent {
         Ok(SimAgent { agent, probes, is_exhausted: false })
     }
 
-    /// What it holds, the current epoch last.
+    /// Returns the epochs that the agent holds, with the current one last.
     pub fn ranges(&self) -> Vec<EpochRange> {
         self.agent.recorder.spool.ranges()
     }
 
-    /// The same as the manager of this name calls it, with the number before each epoch's first.
+    /// Returns the epochs as the named manager identifies them, each with the sequence number
+    /// preceding its first record.
     pub fn ranges_for(&self, manager: &Name) -> Vec<(EpochRange, u64)> {
         let runs = self.agent.recorder.spool.runs();
         lock(&self.agent.managers).ranges_for(manager, runs)
     }
 
-    /// How it introduces itself.
+    /// Returns the agent's `hello` message.
     pub fn hello(&self) -> Hello {
         self.agent.me().hello(None)
     }
 
-    /// The run that goes on.
+    /// Returns the current run.
     pub fn epoch(&self) -> Epoch {
         self.agent.recorder.spool.epoch
     }
 
-    /// The number of its last record, written or not.
+    /// Returns the sequence number of the last record, whether or not it has been written.
     pub fn last(&self) -> u64 {
         self.agent.recorder.spool.last()
     }
 
-    /// Whether its disk refuses what it records.
+    /// Returns whether writes to the spool are failing.
     pub fn is_refused(&self) -> bool {
         self.agent.recorder.spool.trouble().is_some()
     }
 
-    /// The bytes it holds on its disk.
+    /// Returns the size of the spool in bytes.
     pub fn bytes(&self) -> u64 {
         self.agent.recorder.spool.bytes()
     }
 
-    /// The content of the configuration in force, if there is one.
+    /// Returns the content of the active configuration, if any.
     pub fn config(&self) -> Option<crate::model::ContentHash> {
         lock(&self.agent.settings).revision.as_ref().map(|r| r.hash)
     }
 
-    /// How many targets are probed.
+    /// Returns the number of targets being probed.
     pub fn rows(&self) -> usize {
         self.agent.prober.load().rows
     }
 
-    /// The latest state of each target: whether it answers, and since which result.
+    /// Returns whether each target is responding, and since which result.
     pub fn states(&self) -> Vec<(Name, bool)> {
         let recorder = &self.agent.recorder;
         let states = recorder.states(&recorder.targets(), u64::MAX).1;
         states.into_iter().map(|state| (state.target, state.ok)).collect()
     }
 
-    /// When something is next to be done.
+    /// Returns the next deadline.
     pub fn next_at(&self) -> Option<Mono> {
         let ends = self.probes.iter().map(|probe| probe.0).min();
         let due = self.agent.prober.next_at();
@@ -103,7 +104,8 @@ impl SimAgent {
         [ends, due, spool].into_iter().flatten().min()
     }
 
-    /// Does what is due; `probe` says how one goes. Returns the results that it has recorded.
+    /// Runs the work that is due, using `probe` to simulate each probe. Returns the recorded
+    /// results.
     pub fn turn(&mut self, mut probe: impl FnMut(&Target) -> Finding) -> Vec<Sample> {
         let (now, mut recorded) = (clock::mono(), Vec::new());
         self.probes.sort_by_key(|probe| probe.0);
@@ -132,7 +134,7 @@ impl SimAgent {
         recorded
     }
 
-    /// Greets a manager that has said `hello`; else why it is refused.
+    /// Responds to a manager's `hello`, or returns the reason for rejecting it.
     pub fn greet(&self, hello: &Hello) -> Result<(Hello, SimSession), String> {
         let ours = self.hello();
         let admitted = session::admit(&self.agent, hello, None, None);
@@ -166,18 +168,18 @@ pub fn sample(target: &Name, takes: Duration, why: Option<FailureKind>, late: Du
 pub struct SimSession {
     session: Arc<Session>,
     sender: Sender,
-    /// Rings heard when it last had nothing more to say.
+    /// The notification count when the session last had nothing to send.
     bell: u64,
 }
 
 impl SimSession {
-    /// Takes a line of the manager's; else why the session is over.
+    /// Handles a line from the manager. An error ends the session.
     pub fn hear(&mut self, line: &[u8]) -> Result<(), String> {
         self.session.line(line)
     }
 
-    /// What the agent would report now, and the lines of its current run; `None` until the manager
-    /// has said what it has of this run.
+    /// Returns the agent's current status and the lines of its current run, or `None` until the
+    /// manager has reported its position in that run.
     pub fn memory(&self) -> Option<(Status, Vec<u8>)> {
         let (agent, serial) = (&self.session.agent, self.session.serial);
         lock(&self.session.shared).sent.get(&self.session.epoch())?;
@@ -192,12 +194,12 @@ impl SimSession {
         Some((agent.status(serial), lines))
     }
 
-    /// Whether it was ended from inside the agent.
+    /// Returns whether the agent has closed the session.
     pub fn is_over(&self) -> bool {
         self.session.over()
     }
 
-    /// Whether there may be something to say, or when there is.
+    /// Returns the next time at which the session may have output to send.
     pub fn next_at(&self) -> Mono {
         if self.session.agent.bell.heard() == self.bell {
             self.sender.wake_at()
@@ -206,7 +208,7 @@ impl SimSession {
         }
     }
 
-    /// What is to be said next; nothing when all is said for now.
+    /// Returns the next output to send, which is empty if nothing is pending.
     pub fn say(&mut self) -> Vec<u8> {
         let heard = self.session.agent.bell.heard();
         let mut out = Vec::new();

@@ -7,13 +7,13 @@ use std::cell::RefCell;
 
 use crate::model::{Mono, Wall};
 
-/// The clocks, dice and log of one thread.
+/// The clocks, random number generator and log of one thread.
 #[derive(Debug, Clone, Default)]
 struct Clock {
     mono: Mono,
-    /// Wall time at monotonic time 0 on the host whose turn it is, in milliseconds since 1970.
+    /// The current host's wall time at monotonic time 0, in milliseconds since the Unix epoch.
     wall_at_zero: i64,
-    /// How often that host has started, and when it did last.
+    /// The current host's boot count and last boot time.
     boot: (u64, Mono),
     dice: Dice,
     /// The lines logged since the last call of [`logged`].
@@ -25,7 +25,7 @@ struct Clock {
 pub struct Dice(u64);
 
 impl Dice {
-    /// The same seed gives the same numbers.
+    /// Creates a generator whose output is determined by the seed.
     pub fn new(seed: u64) -> Dice {
         Dice(seed)
     }
@@ -38,7 +38,7 @@ impl Dice {
         z ^ (z >> 31)
     }
 
-    /// A number below `bound`, which is not 0.
+    /// Returns a number below `bound`, which must be nonzero.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.throw() % bound
     }
@@ -48,7 +48,7 @@ impl Dice {
         self.below(times) == 0
     }
 
-    /// One of these.
+    /// Returns a random element.
     pub fn one_of<'a, T>(&mut self, of: &'a [T]) -> &'a T {
         &of[self.below(of.len() as u64) as usize]
     }
@@ -84,22 +84,22 @@ pub fn set_mono(time: Mono) {
     with(|clock| clock.mono = time);
 }
 
-/// Sets what wall clocks say at monotonic time 0, in milliseconds since 1970.
+/// Sets the wall time at monotonic time 0, in milliseconds since the Unix epoch.
 pub fn set_wall_at_zero(ms: i64) {
     with(|clock| clock.wall_at_zero = ms);
 }
 
-/// Sets how often the host whose turn it is has started, and when it did last.
+/// Sets the current host's boot count and last boot time.
 pub fn set_boot(boot: (u64, Mono)) {
     with(|clock| clock.boot = boot);
 }
 
-/// The id of its boot.
+/// Returns the current host's boot ID.
 pub fn boot_id() -> Option<String> {
     with(|clock| format!("boot-{}", clock.boot.0))
 }
 
-/// Milliseconds since then.
+/// Returns the current host's uptime in milliseconds.
 pub fn up_ms() -> Option<u64> {
     with(|clock| (clock.mono.0 - clock.boot.1.0) / 1000)
 }

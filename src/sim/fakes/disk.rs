@@ -24,24 +24,24 @@ mod real;
 #[derive(Debug, Default)]
 struct Content {
     bytes: Vec<u8>,
-    /// How many of them are durable.
+    /// The number of bytes that are durable.
     synced: usize,
-    /// Set when a sync has failed: bytes from here on never become durable, because Linux counts
-    /// their pages as clean afterwards.
+    /// Set after a failed fsync. Bytes from this offset never become durable, because Linux marks
+    /// their pages clean.
     lost_from: Option<usize>,
-    /// Since 1970.
+    /// The modification time, measured from the Unix epoch.
     modified: Duration,
     inode: u64,
 }
 
-/// A file that may have several names, or none any more.
+/// An inode, which may have several names or none.
 type Node = Arc<Mutex<Content>>;
 
 fn lock(node: &Node) -> MutexGuard<'_, Content> {
     node.lock().expect("simulated file")
 }
 
-/// A change of a name that is not durable yet.
+/// A directory change that is not durable yet.
 #[derive(Debug, Clone)]
 enum Change {
     Link(PathBuf, Node),
@@ -49,12 +49,12 @@ enum Change {
     Rename(PathBuf, PathBuf),
 }
 
-/// What is wrong with the disks of some hosts.
+/// The faults injected into the hosts' disks.
 #[derive(Debug, Default)]
 struct Faults {
-    /// How many more operations work before the disk fails, and how it fails then.
+    /// The number of operations left before the disk fails, and the failure mode.
     failing: BTreeMap<PathBuf, (u64, Failing)>,
-    /// How many bytes can still be written, where that has a limit, and whether the disk tells.
+    /// The remaining free space, if limited, and whether the disk reports it.
     free: BTreeMap<PathBuf, (u64, bool)>,
     /// How long each sync takes.
     slow: BTreeMap<PathBuf, Duration>,
@@ -67,22 +67,22 @@ type SharedFaults = Arc<Mutex<Faults>>;
 /// How many operations it takes to replace a small file.
 const SMALL_FILE: u64 = 4;
 
-/// How a disk fails.
+/// A disk failure mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failing {
-    /// It is full. What was written can still be made durable.
+    /// The disk is full. Data that is already written can still be synced.
     Full,
-    /// The same, and another program takes whatever becomes free.
+    /// The disk is full, and another process takes any space that is freed.
     Taken,
-    /// It breaks. What a sync could not make durable is lost, even if a later sync succeeds.
+    /// I/O fails. Data from a failed fsync is lost, even if a later fsync succeeds.
     Broken,
-    /// It has no room for another file, but for what is in files.
+    /// No new files can be created, but existing files can grow.
     NoInodes,
-    /// Nothing on it can be changed.
+    /// The disk is read-only.
     ReadOnly,
 }
 
-/// See the module text.
+/// The state of the simulated disk.
 #[derive(Debug, Default)]
 pub struct Disk {
     dirs: BTreeSet<PathBuf>,
@@ -118,14 +118,14 @@ pub fn with<T>(what: impl FnOnce(&mut Disk) -> T) -> Option<T> {
     DISK.with(|disk| disk.borrow_mut().as_mut().map(what))
 }
 
-/// How long the syncs since the last call took. Whoever simulates a thread lets it do nothing for
-/// so long.
+/// Returns the time spent in fsync since the last call. The caller should keep the simulated thread
+/// idle for that long.
 pub fn took() -> Duration {
     let took = |disk: &mut Disk| std::mem::take(&mut disk.faults.lock().expect("faults").took);
     with(took).unwrap_or_default()
 }
 
-/// Does a job of another thread: nobody here waits for its syncs.
+/// Runs a job as if on another thread, so that its fsyncs don't delay the caller.
 pub fn beside(job: impl FnOnce()) {
     let before = took();
     job();
@@ -157,7 +157,7 @@ fn spend(faults: &SharedFaults, path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Fails for this reason if the disk with `path` fails like this now.
+/// Fails with the given reason if the disk containing `path` is in the given failure mode.
 fn check(faults: &SharedFaults, path: &Path, how: Failing, why: io::ErrorKind) -> io::Result<()> {
     let faults = faults.lock().expect("faults");
     let mut failing = faults.failing.iter();
@@ -165,7 +165,7 @@ fn check(faults: &SharedFaults, path: &Path, how: Failing, why: io::ErrorKind) -
     if fails { Err(why.into()) } else { Ok(()) }
 }
 
-/// The same for what needs no room, and so works on a full disk.
+/// Counts an operation that needs no free space, and therefore succeeds on a full disk.
 fn spend_in_place(faults: &SharedFaults, path: &Path) -> io::Result<()> {
     match spend(faults, path) {
         Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
@@ -173,7 +173,7 @@ fn spend_in_place(faults: &SharedFaults, path: &Path) -> io::Result<()> {
     }
 }
 
-/// After a file was deleted, a full disk has room for a small one again.
+/// Frees enough space on a full disk for one small file after a deletion.
 fn make_room(faults: &SharedFaults, path: &Path) {
     let mut faults = faults.lock().expect("faults");
     for (host, (left, failing)) in faults.failing.iter_mut() {
@@ -183,7 +183,7 @@ fn make_room(faults: &SharedFaults, path: &Path) {
     }
 }
 
-/// Changes how many bytes something takes, as far as there is room. Returns how many it takes now.
+/// Resizes an allocation as far as free space allows, and returns its new size.
 fn resize(faults: &SharedFaults, path: &Path, from: usize, to: usize) -> usize {
     let mut faults = faults.lock().expect("faults");
     let free = faults.free.iter_mut().find(|(host, _)| path.starts_with(host));
@@ -193,7 +193,7 @@ fn resize(faults: &SharedFaults, path: &Path, from: usize, to: usize) -> usize {
     to
 }
 
-/// The same as [`spend`] for a sync, which always works on a full disk, and may take its time.
+/// Like [`spend`], but for an fsync, which succeeds on a full disk and may be slow.
 fn spend_on_sync(faults: &SharedFaults, path: &Path) -> io::Result<()> {
     let mut all = faults.lock().expect("faults");
     let slow = all.slow.iter().find(|(host, _)| path.starts_with(host));
@@ -320,8 +320,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Makes the disk of the host below `root` fail after so many more operations; with `None`, it
-    /// works again.
+    /// Makes the disk at `root` fail after the given number of operations. `None` repairs it.
     pub fn fail(&mut self, root: &Path, after: Option<(u64, Failing)>) {
         let mut faults = self.faults.lock().expect("faults");
         match after {
@@ -330,14 +329,14 @@ impl Disk {
         };
     }
 
-    /// Leaves so many bytes free on the disk below `root`. It may not tell how many.
+    /// Sets the free space of the disk at `root`, and whether the disk reports it.
     pub fn leave(&mut self, root: &Path, free: u64, is_told: bool) {
         let mut faults = self.faults.lock().expect("faults");
         faults.free.insert(root.to_path_buf(), (free, is_told));
     }
 
-    /// Makes each sync on the disk of the host below `root` take so long. The clock stands still
-    /// meanwhile: see [`took`].
+    /// Sets the fsync latency of the disk at `root`. The clock does not advance during an fsync;
+    /// see [`took`].
     pub fn slow_down(&mut self, root: &Path, takes: Duration) {
         self.faults.lock().expect("faults").slow.insert(root.to_path_buf(), takes);
     }
@@ -354,9 +353,8 @@ impl Disk {
         below.any(|(_, node)| lock(node).lost_from.is_some())
     }
 
-    /// Cuts the power of the host below `root`. A random part of what was not durable survives: the
-    /// first changes of names in each directory, and the first bytes of each file. The last of
-    /// these bytes may be zeros.
+    /// Simulates a power cut on the host at `root`. A random prefix of each directory's unsynced
+    /// changes and of each file's unsynced bytes survives. The last surviving bytes may be zeros.
     pub fn cut_power(&mut self, root: &Path, dice: &mut Dice) {
         let (here, elsewhere) = std::mem::take(&mut self.changes)
             .into_iter()
@@ -441,7 +439,7 @@ impl Disk {
 }
 
 impl Change {
-    /// The directory whose names it changes. No rename here moves a file to another directory.
+    /// Returns the directory that this change affects. Renames never cross directories.
     fn dir(&self) -> Option<&Path> {
         match self {
             Change::Link(path, _) | Change::Unlink(path) | Change::Rename(_, path) => path.parent(),
@@ -495,7 +493,7 @@ impl Content {
 pub struct Opened {
     path: PathBuf,
     node: Node,
-    /// Where reading goes on.
+    /// The read position.
     at: usize,
     faults: SharedFaults,
 }
@@ -548,7 +546,7 @@ impl Opened {
     }
 }
 
-/// Takes the place of `std::fs::File`.
+/// A replacement for `std::fs::File`.
 #[derive(Debug)]
 pub enum File {
     Real(real::File),

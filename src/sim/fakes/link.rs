@@ -1,4 +1,4 @@
-//! The manager's side of a session without threads and sockets.
+//! The manager's side of a session, without threads or sockets.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use crate::net::link::protocol::Hello;
 use crate::sys::clock;
 use crate::sys::files::simulated as disk;
 
-/// See the module text.
+/// A manager's session with one agent, driven step by step.
 pub struct SimLink {
     pub(super) link: Arc<Link>,
     intake: Intake,
     keepalive_at: Mono,
-    /// Rings heard when it last had nothing to say.
+    /// The notification count when the session last had nothing to send.
     bell: u64,
 }
 
 impl SimLink {
-    /// Begins a session with an agent that has said `hello`.
+    /// Starts a session with an agent that has sent `hello`.
     pub fn begin(link: &Arc<Link>, hello: &Hello) -> Result<SimLink> {
         link.begin_session(hello, None, [link.manager.now(); 2], None)?;
         lock(&link.inner).listed_capabilities = Some(Capabilities::default());
@@ -33,14 +33,14 @@ impl SimLink {
         })
     }
 
-    /// Takes a line of the agent's.
+    /// Handles a line from the agent.
     pub fn hear(&mut self, line: &[u8]) -> Result<()> {
         disk::took();
         self.intake.line(line)?;
         self.has_not_waited()
     }
 
-    /// Does what is to be done when no more lines are at hand.
+    /// Runs the work that follows once no more input is buffered.
     pub fn settle(&mut self) -> Result<()> {
         disk::took();
         self.intake.flush();
@@ -48,20 +48,21 @@ impl SimLink {
         self.has_not_waited()
     }
 
-    /// The link's thread may not wait for a sync: what comes next would reach the board late.
+    /// The link thread must not block on fsync, which would delay later records on their way to the
+    /// board.
     fn has_not_waited(&self) -> Result<()> {
         let is_late = !disk::took().is_zero();
         if is_late { Err(Error::new("it waited for its disk")) } else { Ok(()) }
     }
 
-    /// When something is next to be done without a line.
+    /// Returns the next timer deadline.
     pub fn next_at(&self) -> Mono {
         let now = clock::mono();
         let say = if self.link.bell.heard() == self.bell { self.keepalive_at } else { now };
         self.intake.next_at().min(say)
     }
 
-    /// What is to be said; nothing when all is said for now.
+    /// Returns the next output to send, which is empty if nothing is pending.
     pub fn say(&mut self) -> String {
         let generation = self.link.bell.heard();
         let out = self.link.take_outgoing(&mut self.keepalive_at);
@@ -71,13 +72,13 @@ impl SimLink {
         out
     }
 
-    /// Why it was cut from inside the manager, if it was.
+    /// Returns the reason if the manager has closed the session.
     pub fn why_over(&self) -> Option<String> {
         let inner = lock(&self.link.inner);
         inner.session.as_ref().map_or(Some("over".into()), |live| live.end_reason.clone())
     }
 
-    /// Ends it, as the link does when its connection is gone.
+    /// Ends the session as if the connection had been lost.
     pub fn end(mut self, why: &str) {
         self.intake.finish();
         self.link.record_disconnect(why);

@@ -1,6 +1,8 @@
-//! A manager without threads and sockets: the real board, judge, links, histories and
-//! receivers, taken a step at a time by whoever simulates a fleet. What is left out is the
-//! last hour that a start reads back for its statistics.
+//! A simulated manager without threads or sockets.
+//!
+//! It uses the real board, evaluation, links, histories and receivers, which the fleet simulation
+//! advances one step at a time. Unlike the real manager, it does not reload the last hour of
+//! statistics at startup.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -60,17 +62,17 @@ pub struct SimManager {
     round: u64,
     bell: u64,
     deliver_at: Mono,
-    /// Until when receivers wait for a slow disk.
+    /// The time until which receivers are blocked on a slow disk.
     saved_at: Mono,
-    /// Syncs of histories, and when the disk has done them.
+    /// Pending history fsyncs and their completion times.
     syncs: Vec<(Mono, Task)>,
 }
 
-/// What the board says of one target as one agent sees it.
+/// The board's view of one target from one agent.
 pub type RowState = (Name, Name, State);
 
 impl SimManager {
-    /// Starts a manager on what is in `data`, with the fleet file `fleet`.
+    /// Starts a manager on the data directory `data`, with the fleet file `fleet`.
     pub fn start(
         data: &Path,
         name: &Name,
@@ -98,7 +100,7 @@ impl SimManager {
         })
     }
 
-    /// The last number that it has of a run of the agent of this name.
+    /// Returns the last stored sequence number for a run of the named agent.
     pub fn cursor(&self, agent: &Name, epoch: Epoch) -> u64 {
         let link = self.core.link_named(agent).expect("an agent of the fleet");
         let slot = self.core.history(link.state().id.unwrap_or(Id(0)));
@@ -106,13 +108,14 @@ impl SimManager {
         history.as_ref().map_or(0, |history| history.cursor(epoch))
     }
 
-    /// Saves what it knows of its agents and their runs.
+    /// Saves the manager's state about its agents and their runs.
     pub fn save(&self) -> Result<()> {
         self.core.save_runs();
         self.core.all_links().iter().try_for_each(|link| link.save_if_changed())
     }
 
-    /// Has everything that reads histories read this manager's; how many bytes it told.
+    /// Runs every history reader on this manager's histories. Returns the size of their output in
+    /// bytes.
     pub fn read_all(&self) -> usize {
         let (data, fleet, now) = (self.core.data(), self.core.fleet(), self.now());
         let mut told = 0;
@@ -135,12 +138,12 @@ impl SimManager {
         told
     }
 
-    /// Its report of all time before `until`.
+    /// Returns the report for all time before `until`.
     pub fn report(&self, until: Wall) -> Report {
         report::run(self.core.data(), &self.core.fleet(), Wall(0), until).expect("a report")
     }
 
-    /// The outages that its pages show, and what it answers at these addresses.
+    /// Returns the outages shown on the status pages, and the responses for the given paths.
     pub fn shown(&self, paths: &[String]) -> (Vec<Outage>, Vec<String>) {
         let trends = Trends::of(&self.core);
         let window = Span { from: Wall(0), until: self.now() };
@@ -151,7 +154,7 @@ impl SimManager {
         )
     }
 
-    /// The target of each result in its histories, by its name of then.
+    /// Returns the target of each stored result, under the name it had at the time.
     pub fn results(&self) -> Vec<Name> {
         let mut all = Vec::new();
         for (_, _, dir) in replay::histories(self.core.data()).expect("histories") {
@@ -164,24 +167,24 @@ impl SimManager {
         all
     }
 
-    /// Carries out a command about silences, if that can be done.
+    /// Executes a silence command, if possible.
     pub fn mute(&self, ask: &Ask) {
         _ = self.core.mute(ask, "");
     }
 
-    /// What it says to the agent of this name.
+    /// Returns the manager's `hello` message.
     pub fn hello(&self) -> Hello {
         self.core.me().hello(None)
     }
 
-    /// Begins a session with the agent of this name.
+    /// Starts a session with the named agent.
     pub fn begin(&self, agent: &Name, hello: &Hello) -> Result<SimLink> {
         let link = self.core.link_named(agent);
         let link = link.ok_or_else(|| Error::new("no such agent in the fleet"))?;
         SimLink::begin(&link, hello)
     }
 
-    /// When something is next to be done.
+    /// Returns the next deadline.
     pub fn next_at(&self) -> Mono {
         let judge =
             if self.core.bell.heard() == self.bell { self.judge_at } else { self.judge_not_before };
@@ -191,7 +194,7 @@ impl SimManager {
         new.into_iter().chain(synced).fold(next, Mono::min)
     }
 
-    /// Does what is due; `deliver` is where messages go.
+    /// Runs the work that is due, passing alerts to `deliver`.
     pub fn turn(&mut self, mut deliver: impl FnMut(&Notification) -> Result<(), String>) {
         let now = clock::mono();
         self.end_syncs(now);
@@ -216,7 +219,7 @@ impl SimManager {
         }
     }
 
-    /// Does what the threads that sync would have done by now.
+    /// Completes the fsyncs that the background threads would have finished by now.
     pub fn end_syncs(&mut self, now: Mono) {
         let takes = disk::with(|disk| disk.sync_takes(self.core.data())).unwrap_or_default();
         let jobs = self.core.syncers.take_jobs().into_iter();
@@ -226,36 +229,36 @@ impl SimManager {
         Vec::into_iter(done).for_each(|(_, job)| job());
     }
 
-    /// What time it takes it to be.
+    /// Returns the current time according to the manager.
     pub fn now(&self) -> Wall {
         self.core.now()
     }
 
-    /// What it noticed since this was last asked.
+    /// Returns the notices since the previous call.
     pub fn notices(&self) -> Vec<String> {
         self.core.take_notices()
     }
 
-    /// Whether a receiver of alerts did not take the last message.
+    /// Returns whether the last delivery to any receiver failed.
     pub fn fails_to_notify(&self) -> bool {
         self.core.receivers.all().iter().any(|receiver| receiver.kept.failing.is_some())
     }
 
-    /// What its board says of each row.
+    /// Returns the board's view of each row.
     pub fn rows(&self) -> Vec<RowState> {
         let board = self.core.board();
         let rows = board.snapshot(self.core.now()).rows.into_iter();
         rows.map(|row| (row.target, row.agent, row.state)).collect()
     }
 
-    /// The latest result of this agent for each target: when it was probed, and how long that took.
+    /// Returns the time and duration of the agent's latest probe of each target.
     pub fn latest(&self, agent: &Name) -> Vec<(Name, Wall, u64)> {
         let rows = self.core.board().snapshot(self.core.now()).rows.into_iter();
         let rows = rows.filter(|row| row.agent == *agent);
         rows.filter_map(|row| Some((row.target, row.at?, row.us?))).collect()
     }
 
-    /// What it says of each target, over all agents, and whether that is flapping.
+    /// Returns each target's combined state across agents, and whether it is flapping.
     pub fn verdicts(&self) -> Vec<(Name, State, bool)> {
         let board = self.core.board();
         // That a target flaps no more is announced a moment later.
@@ -264,13 +267,13 @@ impl SimManager {
         targets.map(|t| (t.name.clone(), t.state, t.flapping)).collect()
     }
 
-    /// How far it takes the clock of the agent of this name to be ahead of its own, in ms.
+    /// Returns the estimate of how far the named agent's clock is ahead of the manager's, in ms.
     pub fn clock_offset_ms(&self, agent: &Name) -> Option<i64> {
         self.core.link_named(agent)?.state().clock_offset_ms
     }
 
-    /// What of the agent of this name is not as it is to be: it is connected, what it said
-    /// it holds is fetched and, where this manager `configures`, it does what is wanted.
+    /// Describes how the named agent has not yet converged. It should be connected, have all its
+    /// records fetched and, if this manager `configures` it, run the intended configuration.
     pub fn lacks_of(&self, agent: &Name, configures: bool) -> Option<String> {
         let Some(link) = self.core.link_named(agent) else {
             return Some("no link".into());

@@ -1,4 +1,4 @@
-//! The receivers without threads, taken a step at a time.
+//! Runs alert receivers step by step, without threads.
 
 use super::*;
 use crate::base::error::Error;
@@ -9,8 +9,8 @@ use crate::net::http::Retry;
 use crate::sys::files::simulated as disk;
 
 impl Receivers {
-    /// Does what the receivers' threads would do now, until one waits for a slow disk. Returns when
-    /// they would look again.
+    /// Runs the work of the receiver threads until one blocks on a slow disk. Returns their next
+    /// wake-up time.
     pub fn turn_all(
         &self,
         manager: &Shared,
@@ -48,7 +48,7 @@ fn manager() -> Arc<Shared> {
     Arc::new(Shared::load(ManagerOptions::of_test(&data)).unwrap())
 }
 
-/// A restart that has forgotten an outage would give its number to another.
+/// Otherwise a restart could forget an outage and reuse its number.
 #[test]
 fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     let (_time, _disk) = (clock::simulated::start(1), disk::start());
@@ -63,7 +63,7 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     assert!(files::exists(&manager.data().join("events.json")));
 }
 
-/// Also over a restart. What comes of a new URL is told anew.
+/// This also holds across restarts. A failure at a new URL is reported again.
 #[test]
 fn others_hear_once_that_a_receiver_refuses_everything() {
     let (_time, _disk) = (clock::simulated::start(1), disk::start());

@@ -1,10 +1,9 @@
-//! Compares the probes that a listener has counted with what a manager has stored, and with what
-//! its `audit` says.
+//! Reconciles the probes counted by a listener with a manager's history and its `audit` output.
 //!
-//! The listener sends each connection its number, such as `#17`. The targets' script rejects that,
-//! so the number is in the text of the result. No clock is needed, and nothing is guessed. Always:
-//! a probe that reached the listener is in the history, or `audit` accounts for it, or it came just
-//! before its agent was killed.
+//! The listener sends each connection a serial number, such as `#17`. The targets' script rejects
+//! it, so the number appears in the result's text and identifies the probe without relying on
+//! clocks. The invariant: every probe that reached the listener is in the history, is accounted for
+//! by `audit`, or arrived just before its agent was killed.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt::Write as _;
@@ -18,13 +17,13 @@ use std::time::{Duration, Instant};
 
 use super::{Running, Site, segments, until};
 
-/// How far back a kill may cost results: 50 ms (`--flush`), and much more on a busy machine. The
-/// simulation has the exact limit.
+/// The window before a kill in which results may be lost: 50 ms (`--flush`) plus a generous margin
+/// for busy machines. The simulation checks the exact limit.
 const KILL_COSTS_MAX: Duration = Duration::from_secs(5);
-/// Most stretches of lost probes that a failure lists for each agent.
+/// Maximum number of ranges of lost probes listed per agent in a failure message.
 const STRETCHES_MAX: usize = 8;
 
-/// The listener. It has a port for each agent, so that it knows whose probe came.
+/// A listener that counts probes. It uses one port per agent to tell the agents apart.
 pub struct Account {
     began: Instant,
     agents: Vec<(String, SocketAddr)>,
@@ -32,38 +31,38 @@ pub struct Account {
     seen: Arc<Mutex<Vec<(usize, Instant)>>>,
     /// How many targets each agent has.
     targets: AtomicUsize,
-    /// The connections whose results a kill may have cost.
+    /// The connections whose results may have been lost in a kill.
     unsure: HashSet<usize>,
 }
 
-/// Where a result is in the history.
+/// The position of a result in the history.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     run: String,
     number: u64,
 }
 
-/// The results that a manager has.
+/// The results that a manager has stored.
 #[derive(Default)]
 struct Stored {
-    /// The places of each result, by the number of its connection.
+    /// The positions of each result, keyed by connection number.
     results: BTreeMap<usize, Vec<Place>>,
-    /// Results without such a number, as it came too late on a busy machine.
+    /// Results that lack a connection number because it arrived too late.
     unnamed: BTreeSet<Place>,
-    /// The last connection of each target. A target's results are recorded in order, so none from
-    /// before that is on its way.
+    /// The last connection of each target. Results are recorded in order, so no earlier one can
+    /// still be in flight.
     last: BTreeMap<String, usize>,
 }
 
-/// What became of the connections up to some moment.
+/// The outcome of reconciling all connections up to a point in time.
 pub struct Reckoning {
-    /// Connections that are not in the history, except those that a kill may have cost.
+    /// Connections missing from the history, excluding those that a kill may have lost.
     pub lost: usize,
     /// How many records `audit` reports as summarised, dropped or missing.
     pub told: usize,
-    /// Whether `audit` says that nothing is wrong.
+    /// Whether `audit` found no problems.
     pub clean: bool,
-    /// Results that are stored twice, or whose probes never came.
+    /// Results that are stored twice or have no matching probe.
     pub invented: usize,
     text: String,
 }
@@ -93,7 +92,7 @@ impl Account {
         Account { began: Instant::now(), agents, seen, targets, unsure: HashSet::new() }
     }
 
-    /// `count` targets for each of these agents, as the fleet file has them.
+    /// Returns `count` targets for each agent, in fleet file syntax.
     fn targets(&self, at: &[(&str, SocketAddr)], count: usize) -> Vec<String> {
         let of = |(name, addr): &(String, SocketAddr)| {
             let target = |n| {
@@ -122,14 +121,14 @@ impl Account {
         fs::write(site.path("fleet.json"), text).unwrap();
     }
 
-    /// How many probes of the agent have come so far.
+    /// Returns the number of probes received from the agent so far.
     pub fn count(&self, agent: &str) -> usize {
         let agent = self.agent(agent);
         let seen = self.seen.lock().unwrap();
         seen.iter().filter(|(of, _)| *of == agent).count()
     }
 
-    /// Waits until `more` probes of the agent have come.
+    /// Waits for `more` additional probes from the agent.
     #[track_caller]
     pub fn comes(&self, agent: &str, more: usize) {
         let goal = self.count(agent) + more;
@@ -156,8 +155,8 @@ impl Account {
         self.unsure.extend((0..=last).filter(is_unsure));
     }
 
-    /// Waits until the manager has stored the results of all probes so far, or records that account
-    /// for them. Fails the test if a probe is lost and nothing reports that.
+    /// Waits until the manager has stored or accounted for every probe so far. Panics on unreported
+    /// loss.
     #[track_caller]
     pub fn holds(&self, site: &Site) {
         let reckoning = self.caught_up(site, "manager");
@@ -175,7 +174,8 @@ impl Account {
         assert_eq!(counted, all, "{report}");
     }
 
-    /// Until when every result of an agent is among these. `None` while there is none of some target.
+    /// Returns the time up to which the agent's results are complete, or `None` if a target has no
+    /// result yet.
     fn complete_until(&self, agent: usize, stored: &Stored) -> Option<Instant> {
         let seen = self.seen.lock().unwrap();
         let of_agent = |n: &&usize| seen.get(**n).is_some_and(|(of, _)| *of == agent);
@@ -185,8 +185,8 @@ impl Account {
         last.into_iter().min().filter(|_| is_whole)
     }
 
-    /// Waits until the manager with this data directory has stored a later result of each target. What
-    /// it then lacks of the earlier ones is lost.
+    /// Waits until the manager has stored a later result for each target. Any earlier result that
+    /// is still missing by then is lost.
     #[track_caller]
     pub fn catch_up(&self, site: &Site, manager: &str) {
         let now = Instant::now();
@@ -197,7 +197,7 @@ impl Account {
         });
     }
 
-    /// What became of all probes so far, once the manager has caught up.
+    /// Reconciles all probes so far, once the manager has caught up.
     #[track_caller]
     pub fn caught_up(&self, site: &Site, manager: &str) -> Reckoning {
         let now = Instant::now();
@@ -205,8 +205,7 @@ impl Account {
         self.reckon(site, manager, now)
     }
 
-    /// Compares the probes that came before `then` with what the manager with this data directory
-    /// has.
+    /// Compares the probes received before `then` with the history in the given data directory.
     pub fn reckon(&self, site: &Site, manager: &str, then: Instant) -> Reckoning {
         let Stored { results: stored, unnamed, .. } = stored(&site.path(manager));
         let audit = site.audit_of(manager);
@@ -233,8 +232,7 @@ impl Account {
         Reckoning { lost: lost.len().saturating_sub(unnamed.len()), told, clean, invented, text }
     }
 
-    /// Lists the stretches of lost probes: whose they are, when they came, and what is stored
-    /// before and after them.
+    /// Describes each range of lost probes: its agent, its time and the adjacent stored results.
     fn describe(
         &self,
         lost: &[usize],
@@ -280,7 +278,7 @@ impl Account {
 }
 
 impl Reckoning {
-    /// Whether every loss is reported, and nothing is stored that never came.
+    /// Returns whether every loss is reported and no spurious result is stored.
     pub fn holds(&self) -> bool {
         self.invented == 0 && (self.lost <= self.told || !self.clean)
     }
@@ -292,7 +290,7 @@ impl std::fmt::Display for Reckoning {
     }
 }
 
-/// Every result in the histories of the manager in `dir`, of all agents.
+/// Reads the results of all agents from the manager's histories in `dir`.
 fn stored(dir: &Path) -> Stored {
     let mut stored = Stored::default();
     for history in fs::read_dir(dir.join("history")).into_iter().flatten() {
@@ -333,7 +331,7 @@ impl Stored {
     }
 }
 
-/// The number of a result in its run, and that of its connection if it came in time.
+/// Returns a result's sequence number, and its connection number if it has one.
 fn result(line: &str) -> Option<(u64, Option<usize>)> {
     let (head, rest) = line.split_once("\"ok\":")?;
     let number = head.strip_prefix("{\"seq\":")?.split(',').next()?;

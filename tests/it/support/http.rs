@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 
 use super::SCRIPT_TIMEOUT;
 
-/// A whole answer.
+/// A complete HTTP response.
 pub struct Answer {
     pub status: u16,
     /// The status line and the headers.
@@ -24,21 +24,21 @@ impl Answer {
         })
     }
 
-    /// Fails the test unless the status is this one.
+    /// Asserts that the response has the given status.
     #[track_caller]
     pub fn status(&self, expected: u16) -> &Answer {
         assert_eq!(self.status, expected, "{}{}", self.head, self.body);
         self
     }
 
-    /// Fails the test unless the body contains this.
+    /// Asserts that the body contains the given text.
     #[track_caller]
     pub fn has(&self, text: &str) -> &Answer {
         assert!(self.body.contains(text), "no {text:?} in\n{}", self.body);
         self
     }
 
-    /// Fails the test if the body contains this.
+    /// Asserts that the body does not contain the given text.
     #[track_caller]
     pub fn lacks(&self, text: &str) -> &Answer {
         assert!(!self.body.contains(text), "{text:?} in\n{}", self.body);
@@ -52,8 +52,7 @@ pub fn get(addr: SocketAddr, path: &str) -> Answer {
     get_with(addr, path, &[])
 }
 
-/// Sends a GET request with these headers and those that every request has. A `Host` among them
-/// replaces the usual one.
+/// Sends a GET request with extra headers. A `Host` header replaces the default one.
 #[track_caller]
 pub fn get_with(addr: SocketAddr, path: &str, headers: &[(&str, &str)]) -> Answer {
     ask(addr, &format!("GET {path}"), headers, "")
@@ -98,7 +97,7 @@ impl Stream {
         Stream(BufReader::new(stream))
     }
 
-    /// Waits for an event whose data contains this. Returns its line.
+    /// Waits for an event whose data contains the given text, and returns its line.
     #[track_caller]
     pub fn event(&mut self, part: &str) -> String {
         let mut line = String::new();
@@ -113,20 +112,20 @@ impl Stream {
     }
 }
 
-/// A receiver of exports on its own address. Each delivery is one text.
+/// An export receiver that yields each delivery as a string.
 pub struct Sink {
     pub addr: SocketAddr,
     pub deliveries: Receiver<String>,
 }
 
 impl Sink {
-    /// Accepts `count` deliveries on `addr`, then closes. With `answers`, each is an HTTP request
-    /// that gets this status. Without, each is all that comes on one connection.
+    /// Accepts `count` deliveries on `addr`, then closes. If `answers` is set, each delivery is an
+    /// HTTP request that gets that status; otherwise it is the entire content of one connection.
     pub fn start(addr: SocketAddr, answers: Option<&'static str>, count: usize) -> Sink {
         Sink::start_with(addr, move |_| answers, count)
     }
 
-    /// The same with an answer to each body.
+    /// Accepts deliveries, choosing the response based on each request body.
     pub fn start_with(
         addr: SocketAddr,
         answer: impl Fn(&str) -> Option<&'static str> + Send + 'static,

@@ -1,5 +1,5 @@
-//! A man in the middle. He passes lines on in both directions, and keeps a copy. On each connection
-//! he tampers with at most one line.
+//! A man-in-the-middle proxy that forwards and records lines in both directions, tampering with at
+//! most one line per connection.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Write};
@@ -8,33 +8,33 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::until;
 
-/// Most lines that are kept for each direction of a connection.
+/// Maximum number of lines recorded per direction of a connection.
 const KEPT_MAX: usize = 200;
 
-/// Which way a line goes. Up is from the side that dialled.
+/// The direction of a line. Up is from the side that connected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
     Up,
     Down,
 }
 
-/// What is done to a line.
+/// A way to tamper with a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trick {
-    /// One bit of it is changed.
+    /// Flips one bit.
     Flip,
     Drop,
     Repeat,
-    /// It comes after the next one.
+    /// Swaps the line with the next one.
     Swap,
-    /// It is cut in half, and the connection ends there.
+    /// Truncates the line to half and closes the connection.
     Truncate,
-    /// It is replaced by the line with the same number from an earlier connection, or else by the
-    /// line before it.
+    /// Replaces the line with the same-numbered line of an earlier connection, or else with the
+    /// previous line.
     Replay,
 }
 
-/// A trick on one line: the `line`th, counted from 1, that goes `way`.
+/// Tampering applied to line number `line` (1-based) in direction `way`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
     pub way: Way,
@@ -42,7 +42,7 @@ pub struct Step {
     pub trick: Trick,
 }
 
-/// A listener that passes its connections on. Each connection takes the next step, if any is left.
+/// The proxy. Each new connection consumes the next step, if there is one.
 pub struct Meddler {
     pub addr: SocketAddr,
     shared: Arc<Shared>,
@@ -54,7 +54,7 @@ struct Shared {
     seen: Mutex<Vec<Seen>>,
 }
 
-/// The lines of one connection, as they were before any trick.
+/// The lines of one connection, before tampering.
 #[derive(Default)]
 struct Seen {
     /// The local port of the connection to the other side.
@@ -75,7 +75,7 @@ impl Seen {
 }
 
 impl Meddler {
-    /// Listens on a free port and passes on to `to`.
+    /// Listens on a free port and forwards connections to `to`.
     pub fn start(to: SocketAddr, steps: Vec<Step>) -> Meddler {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
@@ -103,8 +103,8 @@ impl Meddler {
         })
     }
 
-    /// Waits until `count` lines have come that way on the `n`th connection. Returns all that have
-    /// come.
+    /// Waits for `count` lines in the given direction on the `n`th connection, and returns all
+    /// lines received so far.
     pub fn lines(&self, n: usize, way: Way, count: usize) -> Vec<Vec<u8>> {
         until(&format!("{count} lines on connection {n}"), || {
             let mut seen = self.shared.seen();
@@ -113,7 +113,7 @@ impl Meddler {
         })
     }
 
-    /// All that has passed, as text.
+    /// Returns all recorded traffic as text.
     pub fn text(&self) -> String {
         let seen = self.shared.seen();
         let lines = seen.iter().flat_map(|s| s.up.iter().chain(&s.down));
@@ -146,7 +146,7 @@ impl Shared {
         }
     }
 
-    /// Passes lines on until one side ends, or the trick ends it.
+    /// Forwards lines until one side closes or the tampering ends the connection.
     fn pass(
         &self,
         n: usize,
@@ -183,7 +183,7 @@ impl Shared {
         }
     }
 
-    /// Keeps a line. Returns one that can be replayed in its place.
+    /// Records a line, and returns an earlier one that can be replayed in its place.
     fn keep(&self, n: usize, way: Way, number: usize, line: &[u8]) -> Vec<u8> {
         let mut seen = self.seen();
         let earlier = seen[..n].iter_mut().rev().find_map(|seen| {
@@ -199,7 +199,7 @@ impl Shared {
     }
 }
 
-/// The line with one bit changed, in its middle.
+/// Returns the line with one bit flipped in the middle.
 fn flipped(mut line: Vec<u8>) -> Vec<u8> {
     let at = line.len() / 2;
     line[at] ^= 1;

@@ -10,8 +10,8 @@
 //! done.code(1).stderr_has("x.json:1:1");
 //! ```
 //!
-//! A wait ends when what it waits for has come, or one of the test's programs has failed: how busy
-//! the machine is does not matter. A failing test prints each of its programs: command, directory,
+//! A wait ends when the expected output arrives or one of the test's programs fails, so tests are
+//! insensitive to load. A failing test prints each of its programs: command, directory,
 //! status, stdout, stderr. Each test has its own directory for files, from `tempfile::tempdir()`.
 
 mod account;
@@ -40,7 +40,7 @@ pub use peer::{Peer, manager, verdict};
 pub use proxy::{Link, Proxy};
 pub use site::{Site, copy_dir, files_in, has_more_than_zero, secret_of, segments};
 
-/// After so long, nothing that a test waits for will come any more.
+/// The timeout after which a waiting test gives up.
 pub const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
 
 thread_local! {
@@ -59,14 +59,14 @@ impl Process {
         self.child.lock().unwrap()
     }
 
-    /// Whether it has ended with an error. One that was killed has not.
+    /// Returns whether the program exited with an error. Being killed does not count.
     fn has_failed(&self) -> bool {
         let status = self.child().try_wait();
         status.is_ok_and(|status| status.and_then(|s| s.code()).is_some_and(|code| code != 0))
     }
 }
 
-/// A program of this test that has failed, so that waiting for it is in vain.
+/// Returns one of this test's programs that has failed, so that waits can abort early.
 fn failed_program() -> Option<String> {
     STARTED.with_borrow(|started| {
         let mut running = started.iter().filter_map(Weak::upgrade);
@@ -74,7 +74,7 @@ fn failed_program() -> Option<String> {
     })
 }
 
-/// Whether this is the suite `torture`, which has time for the long forms of tests.
+/// Returns whether the `torture` suite is running, which enables the long variants of tests.
 pub fn is_long() -> bool {
     std::env::var_os("TCPMON_LONG").is_some()
 }
@@ -84,10 +84,11 @@ pub fn long<T>(long: T, short: T) -> T {
     if is_long() { long } else { short }
 }
 
-/// A command for one of the three programs. It does not depend on the user's environment: variables
-/// for colours, sizes and directories are removed, and there is no fleet file where it starts. With
-/// TCPMON_BINS the programs are those in that directory, such as scripts that start the Windows
-/// programs under Wine.
+/// Builds a command for one of the three programs, isolated from the user's environment.
+///
+/// Variables for colours, terminal sizes and directories are removed, and the working directory has
+/// no fleet file. `TCPMON_BINS` selects another directory of programs, such as wrappers that run
+/// the Windows builds under Wine.
 pub fn program(name: &str) -> Command {
     let given = std::env::var_os("TCPMON_BINS").map(|dir| Path::new(&dir).join(name));
     let path = match name {
@@ -115,9 +116,9 @@ pub fn program(name: &str) -> Command {
 
 /// A running program. Dropping it kills it, and prints all its output if the test is failing.
 pub struct Running {
-    /// Its stdout. See [`Output`] for how to wait for text.
+    /// The program's stdout. See [`Output`] for how to wait for text.
     pub stdout: Output,
-    /// Its stderr.
+    /// The program's stderr.
     pub stderr: Output,
     stdin: Option<ChildStdin>,
     process: Arc<Process>,
@@ -149,36 +150,36 @@ impl Running {
         addr.and_then(Result::ok).unwrap_or_else(|| panic!("not an address: {line}"))
     }
 
-    /// Writes a line to its stdin.
+    /// Writes a line to the program's stdin.
     pub fn send(&mut self, line: &str) {
         let stdin = self.stdin.as_mut().expect("stdin is open");
         let written = stdin.write_all(format!("{line}\n").as_bytes());
         written.unwrap_or_else(|error| panic!("write to stdin: {error}"));
     }
 
-    /// Closes its stdin.
+    /// Closes the program's stdin.
     pub fn close_stdin(&mut self) {
         self.stdin = None;
     }
 
-    /// Its process id, for signals and /proc.
+    /// Returns the process ID.
     pub fn pid(&self) -> u32 {
         self.process.child().id()
     }
 
-    /// Whether it still runs.
+    /// Returns whether the program is still running.
     pub fn alive(&mut self) -> bool {
         matches!(self.process.child().try_wait(), Ok(None))
     }
 
-    /// Kills it at once, and waits until it has ended. Its output until then can still be read.
+    /// Kills the program and waits for it to exit. Its output remains readable.
     pub fn kill(&mut self) {
         let mut child = self.process.child();
         let _ = child.kill();
         let _ = child.wait();
     }
 
-    /// Closes its stdin, and waits until it ends by itself.
+    /// Closes stdin and waits for the program to exit.
     pub fn finish(mut self) -> Finished {
         self.close_stdin();
         let (stdout, stderr) = (self.stdout.rest(), self.stderr.rest());
@@ -212,21 +213,21 @@ pub struct Finished {
 }
 
 impl Finished {
-    /// Fails the test unless it ended with this exit code.
+    /// Asserts that the program exited with the given code.
     #[track_caller]
     pub fn code(&self, expected: i32) -> &Finished {
         assert_eq!(self.code, Some(expected), "exit code\n{self}");
         self
     }
 
-    /// Fails the test unless stdout contains this.
+    /// Asserts that stdout contains the given text.
     #[track_caller]
     pub fn stdout_has(&self, text: &str) -> &Finished {
         assert!(self.stdout.contains(text), "no {text:?} on stdout\n{self}");
         self
     }
 
-    /// Fails the test unless stderr contains this.
+    /// Asserts that stderr contains the given text.
     #[track_caller]
     pub fn stderr_has(&self, text: &str) -> &Finished {
         assert!(self.stderr.contains(text), "no {text:?} on stderr\n{self}");
@@ -241,12 +242,12 @@ impl fmt::Display for Finished {
     }
 }
 
-/// Runs a program to its end, without input.
+/// Runs a program to completion with no input.
 pub fn run(command: &mut Command) -> Finished {
     run_with(command, "")
 }
 
-/// Runs a program to its end with this input. Kills it after [`SCRIPT_TIMEOUT`].
+/// Runs a program to completion with the given input, killing it after [`SCRIPT_TIMEOUT`].
 pub fn run_with(command: &mut Command, input: &str) -> Finished {
     let described = describe(command);
     let mut whole = assert_cmd::Command::new(command.get_program());
@@ -270,8 +271,8 @@ pub fn run_with(command: &mut Command, input: &str) -> Finished {
     }
 }
 
-/// A loopback address that no other test uses, for ports that are closed and opened again. On the
-/// usual address somebody else could take the port in between. Only Linux has more than one.
+/// Returns a loopback address unique to this test, so that no other test can take a port between
+/// closing and reopening it. Only Linux has more than one loopback address.
 pub fn own_loopback() -> std::net::Ipv4Addr {
     static COUNT: AtomicU8 = AtomicU8::new(1);
     let [low, high, ..] = std::process::id().to_le_bytes();
@@ -282,8 +283,8 @@ pub fn own_loopback() -> std::net::Ipv4Addr {
     }
 }
 
-/// Waits until `found` returns something. This is for what no program prints, such as the content
-/// of a file. Otherwise wait for a line.
+/// Polls `found` until it returns a value. Use this for state that no program prints, such as file
+/// contents; otherwise wait for a line of output.
 #[track_caller]
 pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + SCRIPT_TIMEOUT;
@@ -302,8 +303,8 @@ pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Waits before the next look, for longer if the last one took long. A test that reads all files
-/// without a pause would slow down the programs.
+/// Sleeps between polls, longer if the last poll was slow, so that polling doesn't starve the
+/// programs.
 fn rest_after(look: Duration) {
     std::thread::park_timeout((look * 3).max(Duration::from_millis(5)));
 }

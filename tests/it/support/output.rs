@@ -1,5 +1,5 @@
-//! One output stream of a running program, and how to wait for text in it. A thread reads the pipe
-//! all the time, so a program never blocks because the test does not read.
+//! Captures an output stream of a running program. A thread drains the pipe continuously, so the
+//! program never blocks on the test.
 
 use std::io::Read;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -7,11 +7,10 @@ use std::time::{Duration, Instant};
 
 use super::{SCRIPT_TIMEOUT, failed_program};
 
-/// How often a test that waits for output looks whether its other programs still run.
+/// How often a waiting test checks that its other programs are still running.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// An output stream of a running program. Each wait begins after the text that the last one has
-/// found.
+/// An output stream of a running program. Each wait resumes after the previous match.
 pub struct Output {
     name: &'static str,
     chunks: Receiver<Vec<u8>>,
@@ -56,7 +55,7 @@ impl Output {
         }
     }
 
-    /// Waits for the text `what`. It needs no newline after it, so it may be a prompt.
+    /// Waits for the text `what`, which may be a prompt without a trailing newline.
     #[track_caller]
     pub fn text(&mut self, what: &str) {
         let deadline = Instant::now() + SCRIPT_TIMEOUT;

@@ -1,4 +1,4 @@
-//! A manager or an agent that is played by the test, line by line.
+//! A fake manager or agent that the test drives line by line.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -13,14 +13,14 @@ use super::SCRIPT_TIMEOUT;
 /// One connection to a real program.
 pub struct Peer {
     reader: BufReader<TcpStream>,
-    /// Set once the openings are exchanged. From then on all lines are encrypted.
+    /// Set after the handshake, from which point all lines are encrypted.
     secrets: Option<Secrets>,
-    /// The agent's status when it was greeted.
+    /// The status that the agent sent in its greeting.
     pub status: Status,
 }
 
 impl Peer {
-    /// Connects, and sends nothing yet.
+    /// Connects without sending anything.
     pub fn connect(addr: SocketAddr) -> Peer {
         let stream = TcpStream::connect(addr).expect("connect to the agent");
         stream.set_read_timeout(Some(SCRIPT_TIMEOUT)).unwrap();
@@ -28,7 +28,7 @@ impl Peer {
         Peer { reader: BufReader::new(stream), secrets: None, status: Status::default() }
     }
 
-    /// Connects and says hello as the manager with this number, process `instance`.
+    /// Connects and sends `hello` as process `instance` of the manager with the given number.
     pub fn introduce(addr: SocketAddr, number: u8, instance: u64) -> Peer {
         let identity = manager(number);
         let hello = Hello {
@@ -41,7 +41,7 @@ impl Peer {
         Peer::introduce_as(addr, None, &identity, &hello)
     }
 
-    /// Connects and says hello with any role, key and identity.
+    /// Connects and sends `hello` with the given role, key and identity.
     pub fn introduce_as(
         addr: SocketAddr,
         key: Option<Key>,
@@ -61,7 +61,7 @@ impl Peer {
         peer
     }
 
-    /// Connects, says hello, and resumes from nothing.
+    /// Connects, sends `hello`, and requests all records from the start.
     pub fn greet(addr: SocketAddr, number: u8, instance: u64) -> Peer {
         let mut peer = Peer::introduce(addr, number, instance);
         peer.hear(|m| matches!(m, Message::Hello(_)));
@@ -81,8 +81,7 @@ impl Peer {
         self.send(message.line().as_bytes());
     }
 
-    /// Sends whole lines, or any other bytes as they are. Returns whether the other side still
-    /// takes them.
+    /// Sends lines or raw bytes. Returns whether the write succeeded.
     pub fn send(&mut self, bytes: &[u8]) -> bool {
         let mut sealed = Vec::new();
         let bytes = match &mut self.secrets {
@@ -117,7 +116,7 @@ impl Peer {
         Some(String::from_utf8(plain).expect("text"))
     }
 
-    /// Waits for the next message that fits. Skips records and other messages.
+    /// Waits for the next matching message, skipping records and other messages.
     #[track_caller]
     pub fn hear(&mut self, fits: impl Fn(&Message) -> bool) -> Message {
         loop {
@@ -156,8 +155,8 @@ impl Peer {
         self.hear(|m| matches!(m, Message::Applied(_) | Message::Rejected { .. }))
     }
 
-    /// Waits until the other side closes the connection, whatever it sends before. Always returns
-    /// true: if the other side stays silent, the test fails.
+    /// Discards input until the other side closes the connection. Always returns `true`; a timeout
+    /// fails the test.
     pub fn closed(&mut self) -> bool {
         while self.line().is_some() {}
         true
@@ -169,7 +168,7 @@ pub fn manager(number: u8) -> Identity {
     Identity::new([number; 32])
 }
 
-/// The content hash of an answer to a configuration, and the problems when it was refused.
+/// Returns the content hash from a configuration response, and the errors if it was rejected.
 pub fn verdict(answer: &Message) -> Result<ContentHash, String> {
     match answer {
         Message::Applied(revision) => Ok(revision.hash),

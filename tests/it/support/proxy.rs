@@ -1,4 +1,4 @@
-//! A TCP proxy in the test: a link that can be slow, delayed, silent, closed, or cut at any byte.
+//! A TCP proxy that can throttle, delay, stall, refuse or cut a link at any byte.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -8,24 +8,24 @@ use std::time::{Duration, Instant};
 
 use super::Way;
 
-/// Most that is read at once, and most such pieces that are on their way.
+/// Limits on the size of a chunk and the number of chunks in flight.
 const PIECE_BYTES: usize = 16 * 1024;
 const PIECES_MAX: usize = 64;
 
 /// How a link behaves, in both directions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Link {
-    /// How long each byte is on its way.
+    /// One-way latency.
     pub delay: Duration,
-    /// Bytes a second, each way.
+    /// Bandwidth in bytes per second, in each direction.
     pub rate: Option<u64>,
-    /// Nothing passes any more, not even the end of a connection.
+    /// Forwards nothing, not even the closing of a connection.
     pub stalled: bool,
     /// New connections are closed at once.
     pub refusing: bool,
 }
 
-/// A listener that passes its connections on. Its threads end with their connections.
+/// The proxy. Its threads exit when their connections close.
 pub struct Proxy {
     pub addr: SocketAddr,
     shared: Arc<Shared>,
@@ -41,16 +41,16 @@ struct Shared {
 #[derive(Default)]
 struct State {
     link: Link,
-    /// The connection is cut when this many more bytes have gone up or down.
+    /// The number of bytes left in each direction before the connection is cut.
     cuts: [Option<u64>; 2],
-    /// Bytes that have gone up and down, since the last connection.
+    /// Bytes forwarded in each direction since the last connection opened.
     passed: [u64; 2],
-    /// How many connections there have been.
+    /// The number of connections accepted.
     connections: u64,
 }
 
 impl Proxy {
-    /// Listens on a free port and passes on to `to`.
+    /// Listens on a free port and forwards connections to `to`.
     pub fn start(to: SocketAddr) -> Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
@@ -78,12 +78,12 @@ impl Proxy {
         }
     }
 
-    /// Cuts the connection after exactly `bytes` more bytes have gone that way.
+    /// Cuts the connection after exactly `bytes` more bytes in the given direction.
     pub fn cut_after(&self, way: Way, bytes: u64) {
         self.shared.state().cuts[way as usize] = Some(bytes);
     }
 
-    /// Sets how the link behaves from now on. If it refuses connections, it also cuts those it has.
+    /// Changes the link's behaviour. Refusing connections also cuts existing ones.
     pub fn set(&self, link: Link) {
         self.shared.state().link = link;
         self.shared.changed.notify_all();
@@ -92,8 +92,7 @@ impl Proxy {
         }
     }
 
-    /// How many connections there have been, and how many bytes have gone up and down on the last
-    /// one.
+    /// Returns the number of connections, and the bytes forwarded each way on the last one.
     pub fn passed(&self) -> (u64, [u64; 2]) {
         let state = self.shared.state();
         (state.connections, state.passed)
@@ -150,7 +149,7 @@ impl Shared {
         }
     }
 
-    /// Passes pieces on until their source ends, the other side is gone, or the link is cut here.
+    /// Forwards chunks until either side closes or the link is cut.
     fn pass(&self, way: Way, under_way: &Receiver<(Instant, Vec<u8>)>, mut to: &TcpStream) {
         let mut free_at = Instant::now();
         while let Ok((came, piece)) = under_way.recv() {
@@ -181,7 +180,7 @@ impl Shared {
         }
     }
 
-    /// How many of `n` bytes may still pass.
+    /// Returns how many of `n` bytes may be forwarded before the cut.
     fn spend(&self, way: Way, n: usize) -> usize {
         let mut state = self.state();
         let cut = &mut state.cuts[way as usize];

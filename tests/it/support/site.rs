@@ -1,5 +1,5 @@
-//! What a test of the whole product needs: its own directory, a server to probe, agents, a manager,
-//! their keys, and a look at what is stored.
+//! A fixture for end-to-end tests: a directory, a server to probe, agents, a manager, their keys,
+//! and access to the stored data.
 
 use std::collections::HashMap;
 use std::fs;
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::{Finished, Running, own_loopback, program, run, until};
 
-/// The test's own directory, with everything in it, and a server with targets.
+/// A test's temporary directory and the server that provides its targets.
 pub struct Site {
     dir: TempDir,
     pub server: Running,
@@ -19,7 +19,7 @@ pub struct Site {
 }
 
 impl Site {
-    /// Starts a server that listens on so many ports.
+    /// Starts a server that listens on the given number of ports.
     pub fn new(listeners: usize) -> Site {
         let dir = tempfile::tempdir().unwrap();
         let own = SocketAddr::from((own_loopback(), 0));
@@ -49,12 +49,12 @@ impl Site {
         (agent, addr)
     }
 
-    /// The same with a spool so small that it begins a new segment every few seconds.
+    /// Starts an agent whose spool is so small that it rotates segments every few seconds.
     pub fn agent_of_little_room(&self, name: &str, listen: &str) -> (Running, SocketAddr) {
         self.agent_of_room("1MiB", name, listen)
     }
 
-    /// The same with a spool of this size. A segment is an eighth of it.
+    /// Starts an agent with the given spool size. Each segment is an eighth of that size.
     pub fn agent_of_room(&self, room: &str, name: &str, listen: &str) -> (Running, SocketAddr) {
         let args = ["--listen", listen, "--name", name, "--spool-limit", room];
         let mut agent = self.agent_with(name, &args);
@@ -78,7 +78,7 @@ impl Site {
         run(&mut self.reading_command(words)).stdout
     }
 
-    /// A command of `tcpmon-manager` other than `serve`, with the options that it takes.
+    /// Builds a `tcpmon-manager` command other than `serve`, with the options that it needs.
     pub fn reading_command(&self, words: &[&str]) -> Command {
         let mut command = program("tcpmon-manager");
         command.args(words);
@@ -139,7 +139,7 @@ impl Site {
         done
     }
 
-    /// Replaces the keys in a key file, in one step, with those of these files in this order.
+    /// Atomically replaces a key file with the keys from the given files, in order.
     pub fn rekey(&self, file: &str, from: &[&str]) {
         let keys = from.iter().map(|name| fs::read_to_string(self.path(name)));
         let keys: String = keys.map(Result::unwrap).collect();
@@ -149,8 +149,8 @@ impl Site {
         fs::rename(new, self.path(file)).unwrap();
     }
 
-    /// Fails the test if a secret of this directory's key files is in the output of a program, or
-    /// in another file here.
+    /// Asserts that no secret from this directory's key files appears in program output or in other
+    /// files.
     #[track_caller]
     pub fn keeps_secrets(&self, programs: &mut [&mut Running]) {
         let (mut secrets, mut others) = (Vec::new(), Vec::new());
@@ -208,14 +208,14 @@ impl Site {
         });
     }
 
-    /// What `audit --json` says of a manager's data directory here.
+    /// Returns the output of `audit --json` for a manager's data directory.
     pub fn audit_of(&self, manager: &str) -> String {
         let mut command = program("tcpmon-manager");
         command.args(["audit", "--json"]);
         run(command.arg("--data").arg(self.path(manager))).stdout
     }
 
-    /// Waits until `audit` says that nothing is wrong or still to fetch. Returns what it says.
+    /// Waits until `audit` reports no problems and no pending records, and returns its output.
     pub fn audited(&self) -> String {
         until("a clean audit", || {
             let audit = self.reading(&["audit", "--json"]);
