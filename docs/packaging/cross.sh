@@ -32,7 +32,7 @@ bins=$cache/$kind/$target/dist
 if [ "$1" = build ]; then
     for program in tcpmon-server tcpmon-agent tcpmon-manager; do
         found=$(od -A n -t x1 -j 18 -N 2 "$bins/$program")
-        [ "$found" = " $machine" ] || { echo "cross: $bins/$program is for another type of machine" >&2; exit 1; }
+        [ "$found" = " $machine" ] || { echo "cross: $bins/$program is for another architecture" >&2; exit 1; }
     done
 fi
 echo "$bins"

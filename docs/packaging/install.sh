@@ -50,7 +50,7 @@ elif [ -d /run/openrc ]; then
     }
     log() { tail -n 5 "/var/log/$name.log"; }
 else
-    fail "neither systemd nor OpenRC runs here. For OpenWrt, see share/doc/tcpmon/examples." \
+    fail "neither systemd nor OpenRC is running. For OpenWrt, see share/doc/tcpmon/examples." \
         "Elsewhere, have init run bin/tcpmon-agent or bin/tcpmon-manager"
 fi
 
@@ -73,7 +73,7 @@ fi
 name=tcpmon-$1
 [ ! -e "/usr/bin/$name" ] || fail "the Debian package is installed. Upgrade it, or remove it first: apt remove tcpmon"
 version=$("bin/$name" --version 2>/dev/null) ||
-    fail "these programs are for another type of machine: take the archive for $(uname -m)"
+    fail "these programs are for another architecture: take the archive for $(uname -m)"
 
 # Starts the service and waits until it responds.
 start() {

@@ -29,7 +29,7 @@ case $machine in
 "Linux riscv64") target=riscv64gc-unknown-linux-musl ;;
 "Linux armv7l") target=armv7-unknown-linux-gnueabihf ;;
 "Linux armv6l") target=arm-unknown-linux-musleabihf ;;
-*) echo "remote: $host is of type $machine: see docs/packaging/README.md" >&2; exit 1 ;;
+*) echo "remote: $host has the unsupported architecture $machine: see docs/packaging/README.md" >&2; exit 1 ;;
 esac
 STD=rustup sh docs/packaging/dist.sh "$target"
 cat target/dist/tcpmon-*-"$target".tar.gz | there "$host" "rm -rf tcpmon-*-$target && tar -xz"

@@ -23,7 +23,7 @@ mipsel-unknown-linux-musl) zig="mipsel-linux-musl -mcpu=mips32r2+soft_float" ;;
 # Use glibc for its 64-bit time_t, so that these programs work after 2038 (see docs/packaging/README.md).
 armv7-unknown-linux-gnueabihf) exec sh docs/packaging/cross.sh armhf static ;;
 *)
-    echo "static: $target: unknown target. There are:" >&2
+    echo "static: $target: unknown target. The supported targets are:" >&2
     sed -n 's/^\([a-z0-9_]*-[a-z0-9-]*\)) .*/  \1/p' docs/packaging/static.sh >&2
     exit 2
     ;;

@@ -37,7 +37,7 @@ stop_all() {
     dir= pids=
 }
 
-# results CONDITION: how many successful probes of `web` the manager has, with a condition for their time $1.
+# results CONDITION: counts the stored successful probes of `web` whose time ($1) satisfies the condition.
 results() { cat "$dir/manager/history"/*/*.jsonl 2>/dev/null | sed -n 's/.*"at":\([0-9]*\),"target":"web","ok":true.*/\1/p' | awk "$1 { n++ } END { print n + 0 }"; }
 
 # joined DIR EMULATOR: an agent joins a manager, which gets the agent's results over an encrypted connection.

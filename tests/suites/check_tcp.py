@@ -11,7 +11,7 @@ SERVICES = "tcp ssl simap spop ssmtp ftp imap pop".split()
 GREETINGS = {"tcp": "hello\r\n", "ftp": "220 hi\r\n", "ssmtp": "220 hi\r\n", "imap": "* OK hi\r\n", "simap": "* OK hi\r\n",
              "pop": "+OK hi\r\n", "spop": "+OK hi\r\n", "ssl": "", "silent": ""}
 TLS = {"ssl", "simap", "spop", "ssmtp"}
-# How much longer the agent may take, in seconds.
+# Extra time allowed for the agent, in seconds.
 LATE_MAX = 2
 DIR = tempfile.TemporaryDirectory()
 CERTIFICATE, KEY, SOCKET = (f"{DIR.name}/{name}" for name in ("cert", "key", "socket"))
@@ -51,7 +51,7 @@ def servers():
     local.bind(SOCKET)
     local.listen(128)
     serve(local, "hello\r\n")
-    # This port is taken, but nobody listens.
+    # This port is bound but not listening.
     closed = socket.socket()
     closed.bind(("127.0.0.1", 0))
     return {**ports, "closed": str(closed.getsockname()[1])}, closed
@@ -106,7 +106,7 @@ def lines_of_templates(ports):
         for option, values in options.items():
             for value in values:
                 yield plugin, words({**base, option: [value]}, options)
-                # With the options that decide what becomes of the answer.
+                # Combine with the options that control how the response is evaluated.
                 if "-e" in options and option not in ("-e", "-E"):
                     yield plugin, words({**base, "-e": [["absent"]], "-M": [["crit"]], option: [value]}, options)
 
@@ -144,7 +144,7 @@ def compare(task):
     code, theirs, took = run(f"{PLUGINS}/{plugin}", line)
     own_code, ours, own_took = run(f"{DIR.name}/{plugin}", line)
     data, own_data = performance(theirs), performance(ours)
-    # The plugin has no time if the certificate ends soon.
+    # The plugin omits the response time if the certificate expires soon.
     if code == own_code and (data == own_data or not data and "its certificate ends" in ours) and own_took < took + LATE_MAX:
         return True
     print(f"FAILED: {plugin} {line}\n  {code} {took:.1f}s {theirs[:300]!r}\n  {own_code} {own_took:.1f}s {ours[:300]!r}", flush=True)

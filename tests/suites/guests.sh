@@ -64,9 +64,9 @@ furnish() {
         -keyout /etc/ssl/private/ssl-cert-snakeoil.key -out /etc/ssl/certs/ssl-cert-snakeoil.pem 2>"$dir/openssl.log"
 }
 
-# target SERVER WAY PORT KEYS [INTERVAL]: adds a target. Each has an address of its own. The agent connects from the same
-# one, so it can be found in logs. An interval of 3 s leaves a probe its default timeout: a busy machine may need a second
-# to start one of Dovecot's processes.
+# target SERVER WAY PORT KEYS [INTERVAL]: adds a target with a unique address. The agent connects from the same address,
+# which identifies the target in logs. A 3 s interval preserves the default timeout, which matters because a busy
+# machine may need a second to start a Dovecot process.
 target() {
     count=$((count + 1))
     ip=10.97.0.$count
@@ -92,7 +92,7 @@ targets() {
     ways postgresql 5432 postgres trusted
     target postgresql user 5432 ',"script":{"preset":"postgres","user":"probe"}'
     ways postfix 587 smtp trusted
-    # It greets strangers after six seconds.
+    # This server delays its greeting to unknown clients by six seconds.
     ways postscreen 25 smtp trusted 10s
     ways dovecot-imap 143 imap trusted
     ways dovecot-pop3 110 pop3 trusted
@@ -221,7 +221,7 @@ newer_servers() {
         --mysqlx=OFF --port=3307 --secure-file-priv=NULL >/var/log/mysql-9.log 2>&1 &
 }
 
-# log_in SERVER ADDRESS USER PASSWORD DOMAIN: what an ordinary client does. To Postfix, it sends a mail for that domain.
+# log_in SERVER ADDRESS USER PASSWORD DOMAIN: acts as an ordinary client. For Postfix, sends a mail to that domain.
 log_in() {
     web="curl -fsSk --max-time 20 -u $3:$4"
     ssh="ssh -i $dir/key -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null"
@@ -236,7 +236,7 @@ log_in() {
     dovecot-imap) $web "imap://$2" ;;
     dovecot-pop3) $web "pop3://$2" ;;
     vsftpd) $web --ssl-reqd "ftp://$2" ;;
-    # It refuses all other hosts, and says so.
+    # This server rejects all other hosts with an error message.
     redis) redis-cli -h "$2" ping | grep DENIED ;;
     redis-password) redis-cli -h "$2" -p 6380 -a "$4" ping | grep PONG ;;
     nginx) $web "http://$2/private/" ;;
@@ -294,7 +294,7 @@ until_ok() {
 }
 
 results() { grep -h '"ok":' "$dir"/manager/history/*/*.jsonl || :; }
-# Whether each target has answered often enough. Those with an interval of 10 s need a tenth.
+# Whether each target has enough successful probes. Targets with a 10 s interval need a tenth as many.
 is_enough() {
     results | grep '"ok":true' | grep -o '"target":"[^"]*"' | sort | uniq -c | awk -v probes="$probes" -v targets="$count" '
         $1 >= (/postscreen-[ps][rt]/ ? probes / 10 : probes) { n++ } END { print n + 0, "of", targets; exit n < targets }'
@@ -306,7 +306,7 @@ known="Access denied for user ''@|Plugin sha256_password reported: ''sha256_pass
 # The lines that the probes have left, without Dovecot's session ids: these are random letters, which may read "err".
 visits() { cat "$dir"/visits/* | sed 's/session=<[^>]*>/session=<>/'; }
 
-# left NAME IP: what a target has left behind.
+# left NAME IP: reports the traces that a target's probes left on the server.
 left() {
     visits | grep -E "(^|[^0-9.])$2([^0-9]|\$)|$1\.test" >"$dir/lines" || :
     if grep -qiE "$trouble" "$dir/lines"; then

@@ -14,7 +14,7 @@ slack_ms=1000
 mgr=tcpmon-mgr-$$ pi=tcpmon-pi-$$
 # These addresses exist only in the script's own namespaces, so they can't conflict with a real network.
 mgr_ip=10.99.0.1 pi_ip=10.99.0.2
-# The target pi-door is a server on this port of the pi. The pi's firewall lets nobody in.
+# The target pi-door is a server on this port of the pi, whose firewall blocks all incoming connections.
 door=19100
 tools="ip nft"
 scenario=netns
@@ -140,10 +140,10 @@ span() { if [ "$2" -gt 0 ]; then seconds $(($2 - $1)); else echo "never"; fi; }
 # cut_cable SECONDS: cuts the cable for this time, and adds the effects to the table.
 cut_cable() {
     say "netns: the cable is cut for $1 s"
-    # Setting one end down takes the carrier from the other. TCP gets no error from that.
+    # Taking one end down removes the carrier from the other, without causing a TCP error.
     ip -n "$mgr" link set cable down
     cut_at=$(now_ms)
-    # Shortly before the cable is back, see what the manager says about the pi.
+    # Check the manager's view of the pi shortly before the link is restored.
     sleep $(($1 - 3))
     if [ "$1" -gt 35 ]; then
         away="$(connected pi) connected, $(in_state stale pi) stale"

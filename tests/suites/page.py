@@ -224,7 +224,7 @@ def test_layout(browser, base, source):
     for _ in range(5):
         browser.go(f"http://{base}/")
         paints += until("the page is drawn", lambda: browser.js(painted))
-    # A quiet machine takes less than 200 ms.
+    # This takes less than 200 ms on an idle machine.
     check("the page is drawn within 3 s, median of five", sorted(paints)[2] < 3000, paints)
 
 
@@ -310,7 +310,7 @@ def start_second(command):
 
 def test_silence(browser, base, manager):
     """Silences a target: first with a wrong token, then with the right one, at each address that the page may have."""
-    # To read this page, you also need the token, as a password. The browser keeps it.
+    # This page also requires the token as a password, which the browser caches.
     browser.go(f"http://any:{TOKEN}@{base}/")
     browser.go(f"http://{base}/target/web")
     verdict = lambda: browser.js("return document.getElementById('v').className")

@@ -32,7 +32,7 @@ END
 x86_64-w64-mingw32-gcc -shared -O2 -o "$bins/bcryptprimitives.dll" "$bins/random.c" -ladvapi32
 export WINEPREFIX="$out/prefix" WINEDEBUG=-all
 trap 'wineserver -k || :' EXIT
-# By default, Wine's server ends three seconds after the last program, and resets whoever connects at that moment.
+# By default, wineserver exits three seconds after the last program and resets any client connecting at that moment.
 mkdir -p "$WINEPREFIX"
 wineserver -p
 for program in server agent manager; do

@@ -114,7 +114,7 @@ def rules():
         labels = 'instance="m",target="db"'
         given = [series(f'tcpmon_target_state{{{labels},state="down"}}', "d"), series(f"tcpmon_target_flapping{{{labels}}}", "f"),
                  series(f"tcpmon_target_muted{{{labels}}}", "")]
-        # The alert has begun where it fires, and did not a moment before.
+        # An alert starts when it is firing now but was not a moment earlier.
         fires = 'ALERTS{alertname="TcpmonTargetDown",alertstate="firing"}'
         began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{interval * len(scrapes)}s:15s])) or vector(0)"
         test = {"interval": f"{interval}s", "input_series": given, "promql_expr_test": [
@@ -181,7 +181,7 @@ def compare():
     for title, key in [("Median, by target", "p50_us"), ("95th percentile, by target", "p95_us"), ("Median, by target and agent", "p50_us")]:
         value = next(float(row["value"][1]) for row in shown[title] if row["metric"]["target"] == "web")
         due = report["web"][key] / 1e6
-        # The report has all results, the panel the latest.
+        # The report covers all results, while the panel shows only the latest.
         check(f"the panel {title} agrees with the report", abs(value / due - 1) < 0.03, f"{value}, {due}")
     ratios = {row["metric"]["target"]: float(row["value"][1]) for row in shown["Uptime"] if row["metric"]["window"] == "24h"}
     is_same = all(abs(ratios.get(name, 0) - target["uptime"]) < 0.005 for name, target in report.items())

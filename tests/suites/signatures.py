@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 HASHES = {"sha256": hashes.SHA256(), "sha384": hashes.SHA384(), "sha512": hashes.SHA512()}
 CURVES = {"p256": (ec.SECP256R1(), 32), "p384": (ec.SECP384R1(), 48)}
-# Lengths that fill their last byte or 64 bits, or have one bit more or less.
+# Bit lengths at a byte or 64-bit boundary, or one bit to either side.
 MODULUS_BITS = [1024, 1031, 2047, 2048, 2049, 3072, 4096]
 EXPONENTS = [3, 65537, 2**32 + 15, 2**64 - 59]
 

@@ -162,7 +162,7 @@ def small_agent(size, others_fill):
     def left():
         agents = json.loads(ask("tcpmon-manager", "audit", "--json", "--data", data) or "{}").get("agents", [])
         return next((a for a in agents if a["name"] == "pi"), None)
-    # It connects again within half a minute, and then says what it holds.
+    # The agent reconnects within 30 seconds and then reports which records it holds.
     within(40, lambda: connections() > before)
     within(40, lambda: (left() or {}).get("to_fetch") == 0)
     audit = ask("tcpmon-manager", "audit", "--data", data)
@@ -318,7 +318,7 @@ def power_cuts():
     failures = [(r["at"], r["agent"]) for r in records if r.get("ok") is False]
     kept_until = lambda name, began, at: max([began] + [f for f, by in failures if by == name and f < at])
     lost = [at - kept_until(name, began, at) - flush for name, began, at, flush in cuts]
-    # It is about a second, and longer if a sync is slow.
+    # This takes about a second, or longer if fsync is slow.
     words = f"a power cut costs the failures of --flush and {max(lost):.0f} ms at most"
     check(words, max(lost) < 2000, f"{lost}, seed {seed}")
     runs = collections.defaultdict(list)

@@ -69,7 +69,7 @@ check_programs() {
 
 trap 'ended=$?; rm -rf "/etc/netns/$space"; finish "$ended"' EXIT
 names
-# A build keeps only one core busy. This one runs beside the others.
+# A build uses only one core, so run this one in parallel with the others.
 sh docs/packaging/cross.sh armhf static >"$dir/armhf.out" 2>&1 &
 meanwhile=$!
 bins=$(sh docs/packaging/static.sh x86_64-unknown-linux-musl)

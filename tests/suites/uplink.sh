@@ -157,9 +157,9 @@ check "outage: message after the first failed probe" "$(seconds "$took")" "at mo
     [ "$took" -le "$rule" ]
 check "outage: messages about it" "$(messages 'target-3 down')" 1 [ "$(messages 'target-3 down')" = 1 ]
 check "outage: other messages" "$(($(wc -l <"$dir/messages") - 3))" 0 [ "$(wc -l <"$dir/messages")" = 3 ]
-# A probe gets a local port from the system. If it gets the port that it probes, and that port is closed, it
-# connects to itself. That must not count as an answer. With only four ports to choose from, it happens soon: once
-# for each port, which can then not be used for a minute.
+# If the kernel assigns a probe the same local port as the closed port that it probes, the socket connects to itself.
+# That must not count as a response. With only four ephemeral ports this happens quickly, once per port, after which the
+# port is unavailable for a minute.
 own=tcpmon-own-$$
 ip netns add "$own"
 spaces="$spaces $own"
