@@ -86,7 +86,7 @@ start() {
         sleep 1
     done
     log >&2
-    fail "$name does not start: see above. Its options are in $options/$name"
+    fail "$name failed to start: see above. Its options are in $options/$name"
 }
 
 install -D "bin/$name" "$bin/$name"
@@ -104,7 +104,7 @@ if [ -n "${2-}" ]; then
         "The agent runs as before."
 fi
 
-echo "$version runs, and starts at boot"
+echo "$version is running and will start at boot"
 if [ "$1" = manager ]; then
     cat <<'END'
 
