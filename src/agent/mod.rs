@@ -191,7 +191,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
                 ));
             }
         }
-        None => cli::print("not listening: dials its managers\n"),
+        None => cli::print("not listening: this agent connects to its managers\n"),
     }
 
     if let Some(web) = web {

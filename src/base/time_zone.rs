@@ -90,7 +90,7 @@ impl Zone {
     }
 
     /// Returns the first instant at which the local time is `local` or later.
-    pub(crate) fn to_utc(&self, local: Wall) -> Wall {
+    pub(crate) fn to_utc(self, local: Wall) -> Wall {
         let local = (local.0 / 1000) as i64;
         let late = local - self.standard.min(self.dst);
         let moments = [local - self.standard.max(self.dst), late];

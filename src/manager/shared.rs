@@ -220,7 +220,7 @@ impl Shared {
             let up =
                 targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
             if let Some(up) = up {
-                return Err(Error::new(format!("{up} is up: say for how long to silence it")));
+                return Err(Error::new(format!("{up} is up: give a duration with --for")));
             }
         }
         silences.save(self.data())?;

@@ -98,7 +98,7 @@ impl Trust {
             Trust::OtherUse => "is not valid for server authentication",
             Trust::NotAuthority => "is signed by an issuer that is not a CA",
             Trust::Invalid => "is invalid according to RFC 5280",
-            Trust::Unsupported => "is signed in a way that tcpmon can't verify",
+            Trust::Unsupported => "uses a signature algorithm that tcpmon does not support",
             Trust::OtherKey => "has a signature that does not match its issuer's key",
             Trust::UnknownAuthority => "is signed by a CA that this host does not know",
             Trust::Incomplete => {

@@ -3,8 +3,8 @@
 /// What a probe of a target does.
 ///
 /// A variant holds the settings that only its kind needs. Only the configuration and
-/// [`crate::probe::tcp`] match on it. All other code handles results, which look the same for every kind,
-/// or asks one of the methods here.
+/// `probe::run` match on it. All other code handles results, which look the same for every kind, or
+/// asks one of the methods here.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum CheckKind {
     /// Connects to a port, and runs the target's script if it has one.

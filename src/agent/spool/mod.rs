@@ -11,7 +11,7 @@
 //! are synced less often than other records, to spare flash storage.
 //!
 //! While the disk fails, records stay in the queue and are sent from there. If the queue overflows,
-//! a gap record accounts for the dropped numbers. The `room` module enforces the size limit and
+//! a gap record accounts for the dropped numbers. The `size_limit` module enforces the size limit and
 //! deals with a full disk.
 
 mod queue;
@@ -407,7 +407,7 @@ impl Spool {
         queue.write_again();
         if queue.trouble.is_none() {
             log::line(format_args!(
-                "spool: {error}; records wait in memory, and managers get them from there"
+                "spool: {error}; records are queued in memory and sent to managers from there"
             ));
         }
         queue.trouble = Some(error.to_string());

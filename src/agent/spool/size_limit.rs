@@ -258,7 +258,7 @@ impl Spool {
         let run = dropped.base.epoch;
         if count > 0 && index.epoch(run).is_none() {
             log::line(format_args!(
-                "spool: no room for run {run}: its last {count} records are dropped, too"
+                "spool: no space for run {run}: its last {count} records are dropped too"
             ));
         }
         Ok(true)

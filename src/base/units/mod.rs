@@ -50,7 +50,7 @@ impl Field for Wall {
     fn read(value: &Value<'_>) -> Result<Wall, String> {
         match u64::read(value).map(Wall)? {
             at if at <= Wall::LAST => Ok(at),
-            Wall(ms) => Err(format!("{ms} is no time that can be written")),
+            Wall(ms) => Err(format!("{ms} is out of range for a time")),
         }
     }
 

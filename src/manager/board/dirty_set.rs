@@ -240,6 +240,6 @@ impl Board {
         let before = known(self);
         self.look_at_all();
         self.run_round(now, muted);
-        assert_eq!(known(self), before, "a round has missed something");
+        assert_eq!(known(self), before, "the incremental update differs from a full evaluation");
     }
 }

@@ -82,8 +82,7 @@ impl LinkState {
             return None;
         }
         let targets = counted(usize::try_from(self.unresolved).unwrap_or(usize::MAX), "target");
-        let mut text =
-            format!("cannot resolve the names of {targets}: no name server gives an answer");
+        let mut text = format!("cannot resolve the names of {targets}: no name server responds");
         if !self.stale.is_empty() {
             let names: Vec<&str> = self.stale.iter().map(Name::as_str).collect();
             let names = listed(&names, NAMED_MAX);

@@ -76,7 +76,7 @@ impl Board {
             return with_cause(&format!("not from {}", agent_names(&failing)), cause);
         }
         format!(
-            "with another certificate from {}",
+            "with a different certificate from {}",
             agent_names(&self.rows_with_other_certificate(target))
         )
     }

@@ -97,11 +97,13 @@ impl Shared {
         self.failed(if is_disk_full {
             // Omit the file and the agent, so that a full disk is logged only once.
             format!(
-                "no room left in {}: agents keep their records meanwhile",
+                "no space left in {}: agents keep their records until space is freed",
                 self.data().display()
             )
         } else {
-            format!("history of {agent}: {error}; the agent keeps its records meanwhile")
+            format!(
+                "history of {agent}: {error}; the agent keeps its records until they can be stored"
+            )
         });
         self.not_stored();
 

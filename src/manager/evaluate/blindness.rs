@@ -7,13 +7,13 @@
 //!
 //! | evidence | cause | excused until |
 //! |---|---|---|
-//! | the agent is away | `Away` | a few seconds have passed |
+//! | the agent is disconnected | `Away` | a few seconds have passed |
 //! | the agent skipped the latest probe for lack of resources | `Exhausted` | the same |
 //! | the latest probe failed on the agent's side | `CannotProbe` | the same |
 //! | the agent sees the target down, but too few others do | `NoQuorum` | the same |
-//! | there is no current result | `NoResults` | almost a minute after one was last to be expected |
+//! | there is no current result | `NoResults` | almost a minute after the last one was due |
 //! | no name server answers, or the uplink is down | `NoNameServer`, `NoNetwork` | the agent has had time to report that itself |
-//! | results arrive, but decide nothing | `Undecided` | enough probes for a decision were due |
+//! | results arrive, but are inconclusive | `Undecided` | enough probes for a decision were due |
 //!
 //! Only arriving results extend an excuse; reconnecting does not. This module is pure.
 
@@ -27,7 +27,7 @@ use crate::model::Wall;
 /// cause share a message even if `group_wait` is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// How long results may be missing. This exceeds the time that it takes to notice a dead link or a
-/// name server that doesn't answer, so that those are reported once, as what they are.
+/// name server that doesn't answer, so that those are reported once, with their real cause.
 const RESULT_GRACE: Duration = Duration::from_secs(50);
 /// How long a new target, or a manager that has just started, waits for the first result.
 const START_GRACE: Duration = Duration::from_secs(60);
@@ -53,16 +53,16 @@ impl Blindness {
             Blindness::Away => "it is away",
             Blindness::NoResults => "no results arrive from it",
             Blindness::Exhausted => "its host is out of file descriptors, ports or memory",
-            Blindness::CannotProbe => "the probe fails on its own side",
+            Blindness::CannotProbe => "the probe fails on the agent's side",
             Blindness::NoNameServer => "no name server answers",
             Blindness::NoNetwork => "its network is down",
-            Blindness::Undecided => "its results decide nothing",
+            Blindness::Undecided => "its results are inconclusive",
             Blindness::NoQuorum => "its probes fail, but too few agents report to meet down_when",
         }
     }
 }
 
-/// What became of the latest probe that was due.
+/// The outcome of the latest probe that was due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LatestProbe {
     /// There is no result, or it is too old.
@@ -71,7 +71,7 @@ pub(crate) enum LatestProbe {
     Skipped,
     /// The result says something about the target, good or bad.
     Usable,
-    /// The agent can't or may not make this probe.
+    /// The agent is unable or not allowed to run this probe.
     OwnError,
     Unresolved,
     NoNetwork,

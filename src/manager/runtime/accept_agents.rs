@@ -129,7 +129,7 @@ fn find_link(
         from.to_canonical().is_loopback() || core.options.key_rule == KeyRule::Waived;
     if link.key_file.is_none() && !may_lack_key {
         return Err(Refusal::unauthentic(format!(
-            "it comes from beyond loopback, and has no key: run tcpmon-manager invite {name}"
+            "it connects from another host without a key: run tcpmon-manager invite {name}"
         )));
     }
     let key = link.pick(open)?;

@@ -85,7 +85,7 @@ fn clock_jumps_are_reported_and_cause_no_early_alerts() {
     let expected = [
         (10, "this host's clock is 40d ahead, and is ignored for now"),
         (60, "agent a away"),
-        (80, "this host's clock is right again"),
+        (80, "this host's clock is correct again"),
         (100, "this host's clock is 1h ahead, and is ignored for now"),
         (400, "this host's clock is used again: time moves 1h forward"),
         (7_260, "agent a away"),

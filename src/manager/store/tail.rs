@@ -99,7 +99,7 @@ struct OpenSegment {
 }
 
 impl Tail {
-    /// Creates a tail that resumes after `places`. Runs without a position are read from the start.
+    /// Creates a tail that resumes after the given positions. Runs without a position are read from the start.
     pub fn new(data: &Path, places: Positions) -> Tail {
         Tail { data: data.to_path_buf(), places, open: HashMap::new(), turn: 0 }
     }

@@ -99,7 +99,7 @@ impl Access {
     /// them would allow cross-site request forgery.
     pub fn may_change(&self, request: &Request) -> Result<(), Reply> {
         let Some(file) = &self.token_file else {
-            return Err(Reply::text(403, "nothing can be changed without --http-token-file"));
+            return Err(Reply::text(403, "changes require --http-token-file"));
         };
         let presented = request.header("authorization").and_then(bearer_token);
         verify_token(file, presented.map(str::to_string), BEARER)

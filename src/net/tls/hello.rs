@@ -238,7 +238,7 @@ impl Client<'_> {
             X25519 => Ok(x25519_public(self.x25519_secret()).to_vec()),
             SECP256R1 => Ok(P256.public(&self.secret[..32])),
             SECP384R1 => Ok(P384.public(&self.secret)),
-            _ => Err(super::unsupported("the server wants a curve that this client lacks")),
+            _ => Err(super::unsupported("the server requires an unsupported curve")),
         }
     }
 

@@ -99,7 +99,7 @@ impl OpenConnection {
     }
 
     /// Closes the connection without a background thread, for a program that is about to exit. Ending
-    /// the session may take `timeout`, and the server then has a [`MOMENT`] to close.
+    /// the session may take `timeout`, and the server then has a short time to close.
     pub fn leave_within(mut self, timeout: Duration) {
         if self.advance(clock::mono().after(timeout), CloseStage::Goodbye) {
             self.advance(clock::mono().after(MOMENT), CloseStage::Drain);

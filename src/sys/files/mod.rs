@@ -300,7 +300,7 @@ pub fn take_dir(dir: &Path) -> Result<DirLock> {
     if let Some(mode) = metadata.and_then(|metadata| secret::open_to_others(dir, &metadata)) {
         let dir = shown(dir);
         log::line(format_args!(
-            "data directory {dir}: others may enter it (mode {mode:o}): chmod 700 {dir}"
+            "data directory {dir}: accessible to other users (mode {mode:o}): chmod 700 {dir}"
         ));
     }
     Ok(lock)

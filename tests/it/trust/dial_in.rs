@@ -9,7 +9,7 @@ fn start_dialling(site: &Site, data: &str, key_file: &str, to: &Meddler) -> Runn
     let to = to.addr.to_string();
     let mut agent = site.agent_with(data, &["--key-file", key_file, "--manager", &to]);
     let first = agent.stdout.line("");
-    assert_eq!(first, "not listening: dials its managers");
+    assert_eq!(first, "not listening: this agent connects to its managers");
     agent
 }
 
@@ -81,7 +81,7 @@ fn a_pending_agent_is_logged_once_however_often_it_dials() {
     let at = manager.listening();
     let refused = [
         ("attic-pi.key", "attic-pi asks to join: it is not in the fleet file"),
-        ("stray.key", "porch asks to join: its key is not known here"),
+        ("stray.key", "porch asks to join: its key is unknown"),
         ("cellar.key", "cellar asks to join: the fleet file has an address for it"),
     ];
     for (key_file, text) in refused {

@@ -19,8 +19,8 @@ type Mismatch = (&'static str, Option<&'static str>, Option<&'static str>, &'sta
 
 const MISMATCHES: [Mismatch; 3] = [
     ("other", Some("stray.key"), Some("master.key"), "which is not known here"),
-    ("bare", None, Some("master.key"), "has a key, and this side has none"),
-    ("keyed", Some("keyed.key"), None, "talks without a key, and this side has one"),
+    ("bare", None, Some("master.key"), "has a key, but this side has none"),
+    ("keyed", Some("keyed.key"), None, "has no key, but this side has one"),
 ];
 
 /// A site with the key files of [`MISMATCHES`].
@@ -226,7 +226,7 @@ fn an_agent_cannot_pose_as_another_with_its_own_key() {
     assert_eq!(thief.line().unwrap(), UNAUTHENTIC_BYE);
     assert!(thief.closed());
     let line = manager.stderr.line("agent cellar asks to join");
-    assert!(line.contains("its key is not known here"), "{line}");
+    assert!(line.contains("its key is unknown"), "{line}");
     site.grows("cellar", 2);
     assert_eq!(times(&mut manager, "agent cellar connected"), 1);
     assert_eq!(times(&mut manager, "agent cellar away"), 0);
@@ -235,7 +235,7 @@ fn an_agent_cannot_pose_as_another_with_its_own_key() {
     let before = site.results("cellar");
     // An agent runs on cellar's data directory, and so with its id, but with attic's key.
     let mut attic = dial("house", "attic.key");
-    let line = attic.stderr.line("said goodbye: agent cellar has the same id, ");
+    let line = attic.stderr.line("closed the session: agent cellar has the same id, ");
     let why = "one agent under two names";
     assert!(line.contains(why), "{line}");
     manager.stderr.line(why);

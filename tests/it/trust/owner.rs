@@ -58,8 +58,9 @@ fn programs_make_private_files_and_warn_once_of_open_directories() {
             assert_eq!(mode(&path), expected, "{}", path.display());
         }
         let shown = dir.display();
-        let text =
-            format!("data directory {shown}: others may enter it (mode 755): chmod 700 {shown}");
+        let text = format!(
+            "data directory {shown}: accessible to other users (mode 755): chmod 700 {shown}"
+        );
         assert_eq!(times(program, &text), 1, "{text}");
     }
 }

@@ -82,5 +82,5 @@ fn a_revoked_agent_that_does_not_obey_is_cut_and_nothing_more_is_stored() {
     send(21..=40);
     assert!(attic.closed());
     assert_eq!(stored(), 20);
-    serving.stderr.line("attic was removed from the fleet: it may go on probing");
+    serving.stderr.line("attic was removed from the fleet: it may still be probing");
 }

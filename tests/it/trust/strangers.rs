@@ -132,7 +132,7 @@ fn a_manager_escapes_text_from_strangers() {
     stranger.answer(&format!("{HOSTILE}\n"));
     manager.stderr.line("expected an opening: not JSON");
     stranger.greet(HOSTILE);
-    manager.stderr.line("agent attic: the agent said goodbye: ");
+    manager.stderr.line("agent attic: the agent closed the session: ");
     shown_escaped(&mut manager, 2);
     let no_opening = ": expected an opening";
     for (said, why) in [
@@ -167,7 +167,7 @@ fn an_agent_escapes_text_from_strangers() {
     let mut peer = Peer::greet(at, 1, 1);
     peer.send(bye().as_bytes());
     assert!(peer.closed());
-    agent.stderr.line("said goodbye: ");
+    agent.stderr.line("closed the session: ");
     let mut peer = Peer::connect(at);
     peer.send(format!("{HOSTILE}\n").as_bytes());
     assert!(peer.closed());

@@ -143,7 +143,7 @@ impl Session {
             Message::Config(offer) => self.handle_offer(offer),
             Message::Bye { text } => {
                 lock(&self.agent.managers).said_goodbye(self.serial);
-                Err(format!("said goodbye: {}", cut(&text, TEXT_LEN_MAX)))
+                Err(format!("closed the session: {}", cut(&text, TEXT_LEN_MAX)))
             }
             _ => Err("sent a message that only agents send".to_string()),
         }

@@ -248,7 +248,7 @@ impl<'a> Reader<'a> {
             Some(quote @ ('\'' | '‘' | '’' | '`')) => {
                 self.error(format!("{text}: write \" and not {quote}"))
             }
-            Some('/' | '#') => self.error(format!("{text}: JSON has no such comments")),
+            Some('/' | '#') => self.error(format!("{text}: JSON does not allow comments")),
             Some(_) => self.error(text),
             None => self.error("unexpected end"),
         }

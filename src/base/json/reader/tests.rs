@@ -54,7 +54,7 @@ fn an_error_has_the_position_of_invalid_utf8() {
     ] {
         assert_eq!(
             error_of(text),
-            (at, "no UTF-8 here: save the file as UTF-8".to_string()),
+            (at, "invalid UTF-8: save the file as UTF-8".to_string()),
             "{}",
             text.escape_ascii()
         );

@@ -15,7 +15,7 @@ use crate::base::text;
 const BRIEF_LEN_MAX: usize = 40;
 
 /// The error for invalid UTF-8, which usually means a file in a legacy Windows code page.
-const NOT_UTF8: &str = "no UTF-8 here: save the file as UTF-8";
+const NOT_UTF8: &str = "invalid UTF-8: save the file as UTF-8";
 
 /// A reference to a value in a validated JSON text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -232,7 +232,7 @@ impl Receiver {
         if is_wanted { facts.sight(target) } else { Sight::Removed }
     }
 
-    /// Returns what to report about each agent's unchecked targets, with the text for it.
+    /// Returns each agent's change in coverage, with the text that describes it.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.kept.notified.keys() {

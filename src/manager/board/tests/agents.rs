@@ -49,7 +49,7 @@ fn only_changes_of_a_link_make_events() {
             "agent attic connected after 2m",
             "agent attic cannot store results: disk full",
             "agent attic works again after 2.0s",
-            "agent attic cannot resolve the names of 12 targets: no name server gives an answer",
+            "agent attic cannot resolve the names of 12 targets: no name server responds",
             "agent attic works again after 40s",
         ]
     );
@@ -87,7 +87,7 @@ fn stale_addresses_cause_one_event_and_label_only_their_targets() {
     assert_eq!(
         events[earlier..],
         [
-            "agent attic cannot resolve the names of 1 target: no name server gives an answer; \
+            "agent attic cannot resolve the names of 1 target: no name server responds; \
              still probing the last known addresses of shop",
             "agent attic works again after 20s",
         ]

@@ -115,7 +115,7 @@ fn different_certificates_at_one_time_are_told() {
         shows(&mut play, minute, "a", renewed);
         shows(&mut play, minute, "b", if minute < 15 { renewed } else { "proxy" });
         shows(&mut play, minute, "c", renewed);
-        let expected = ["web up, but with another certificate from b"];
+        let expected = ["web up, but with a different certificate from b"];
         let is_due = minute == 25;
         assert_eq!(play.announced(), expected[..usize::from(is_due)], "{minute}");
     }

@@ -40,7 +40,7 @@ impl Link {
         match handshake::pick(keys.as_deref(), theirs) {
             // The key ID comes from an unauthenticated peer, so it is not logged.
             Err(_) if keys.is_some() && theirs.key.is_some() => {
-                Err(Refusal::unauthentic("its key is not known here"))
+                Err(Refusal::unauthentic("its key is unknown"))
             }
             picked => picked,
         }

@@ -301,7 +301,7 @@ impl Link {
         inner.unsaved = true;
         drop(inner);
         if is_leaving {
-            self.end_after_leaving("it may go on probing");
+            self.end_after_leaving("it may still be probing");
         }
         self.publish();
         (was_connected, text)

@@ -291,12 +291,13 @@ impl Audit {
             out += &format!("{}: damaged lines: {lines}\n", path.display());
         }
         for path in &self.unlisted {
-            out += &format!("{}: gone or damaged, so lost runs may go unnoticed\n", path.display());
+            out +=
+                &format!("{}: missing or damaged, so lost runs may go unnoticed\n", path.display());
         }
 
         let verdict = if self.ok() { "ok: no" } else { "NOT OK:" };
         let is_behind = self.epochs().any(|epoch| epoch.to_fetch > 0);
-        let backlog = if is_behind { "; some are still to fetch" } else { "" };
+        let backlog = if is_behind { "; some have not been fetched yet" } else { "" };
         format!("{out}{verdict} records are missing or stored twice{backlog}\n")
     }
 }

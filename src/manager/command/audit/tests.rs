@@ -273,7 +273,7 @@ fn a_lost_or_damaged_list_of_runs_is_reported() {
         }
         let audit = run(data.path()).unwrap();
         assert_eq!((audit.unlisted.as_slice(), audit.ok()), (&[path][..], true));
-        assert!(audit.text().contains(".jsonl: gone or damaged, "));
+        assert!(audit.text().contains(".jsonl: missing or damaged, "));
         list(data.path());
         assert_eq!(run(data.path()).unwrap().unlisted.len(), 0);
     }

@@ -80,7 +80,9 @@ impl History {
         runs.learn(&index, agent, is_intact)?;
         if !is_intact && index.epochs().len() > 0 {
             let path = path.display();
-            log::line(format_args!("history: {path} is gone or damaged: rebuilt from the records"));
+            log::line(format_args!(
+                "history: {path} is missing or damaged: rebuilt from the records"
+            ));
         }
         let owner = name_in(&dir).map_or(agent.to_string(), |name| name.to_string());
         Ok(History {

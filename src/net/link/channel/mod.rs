@@ -36,7 +36,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Channel {
     /// The peer's hello. Its ID is always verified, but its name only if the link uses a key.
     pub peer: Hello,
-    /// The capabilities that the peer listed in its hello, if it did.
+    /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
@@ -346,7 +346,7 @@ impl Handshake {
             // Send the refusal in plaintext, because a peer with another key could not decrypt it.
             self.secrets = None;
             return self.or_refuse(Err(Refusal::unauthentic(
-                "its hello can't be decrypted: it has another key, or its first line was changed on the way",
+                "its hello can't be decrypted: it has another key, or its first line was modified in transit",
             )));
         }
         let hello = self.secrets().meet(&plain, ours);

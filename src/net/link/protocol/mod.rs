@@ -160,7 +160,7 @@ pub struct Status {
     /// The number of targets whose host names no name server resolves, including stale ones.
     pub unresolved: u64,
     /// Those of the unresolved targets that are still probed at cached addresses, up to
-    /// [`STALE_TARGETS_MAX`].
+    /// `STALE_TARGETS_MAX`.
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<Up>,

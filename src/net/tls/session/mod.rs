@@ -99,7 +99,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         };
         self.seen = Some(Tls { version: version.to_string(), cipher: name, certificate: None });
         if hello.is_downgraded() {
-            return Err(bad("TLS was downgraded on the way"));
+            return Err(bad("a TLS downgrade was detected"));
         }
         if hello.version != VERSION_1_3 {
             let next = self.message()?;
@@ -117,7 +117,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let cipher = cipher.ok_or_else(unusable_cipher)?;
         let (group, theirs) = hello.share();
         let Some(shared) = self.client.shared(group, theirs) else {
-            return Err(bad("the server's hello does not fit the client's"));
+            return Err(bad("the server's hello does not match the client's"));
         };
         let (handshake, master) = secrets(cipher.hash(), &shared);
         let keys = |secret: &[u8], label, hash: &[u8]| {
@@ -190,12 +190,14 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                         message(CERTIFICATE, &[&[context.len() as u8], context, &[0; 3]].concat());
                 }
                 FINISHED if self.client.wants_proof && !self.certificate.is_empty() => {
-                    return Err(bad("the server does not prove that its certificate is its own"));
+                    return Err(bad(
+                        "the server did not prove that it has its certificate's private key",
+                    ));
                 }
                 FINISHED if same(&next[4..], &keys.finished(&self.transcript[..before])) => {
                     return Ok(answer);
                 }
-                FINISHED => return Err(bad("the handshake was changed on the way")),
+                FINISHED => return Err(bad("the handshake was modified in transit")),
                 _ => {}
             }
         }
@@ -232,8 +234,8 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
             .and_then(|(own, (_, scheme))| own.has_signed(*scheme, signed, signature));
         match is_valid {
             Some(true) => Ok(()),
-            Some(false) => Err(bad("the server does not have the key of its certificate")),
-            None => Err(unsupported("the server signs in a way that this client lacks")),
+            Some(false) => Err(bad("the server's signature does not match its certificate")),
+            None => Err(unsupported("the server uses an unsupported signature algorithm")),
         }
     }
 
@@ -250,7 +252,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
 }
 
 fn unusable_cipher() -> io::Error {
-    unsupported("the server chose a cipher that this client lacks")
+    unsupported("the server chose an unsupported cipher")
 }
 
 fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {

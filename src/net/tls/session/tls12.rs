@@ -43,7 +43,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.stream.write_all(&[clear([HANDSHAKE, 3, 3], &reply), change, finished].concat())?;
         let answer = self.expect(FINISHED)?;
         if self.reading.awaited.is_some() || !same(&answer, &expected) {
-            return Err(bad("the handshake was changed on the way"));
+            return Err(bad("the handshake was modified in transit"));
         }
         Ok(TlsSession {
             reading: std::mem::take(&mut self.reading),

@@ -327,7 +327,7 @@ fn a_server_of_tls_1_2_has_to_encrypt_before_it_finishes() {
         serve_old(stream, (0xc02f, Cipher::Aes128Gcm), true, in_clear).map(drop)
     });
     let (_, session) = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream);
-    assert_eq!(session.unwrap_err().to_string(), "the handshake was changed on the way");
+    assert_eq!(session.unwrap_err().to_string(), "the handshake was modified in transit");
     server.join().unwrap().unwrap();
 }
 
@@ -380,7 +380,7 @@ fn a_downgrade_is_detected() {
     let mut sent = old_server_bytes((0xc02f, Cipher::Aes128Gcm), true);
     // The end of the server's random bytes, after the headers of record and message, and the version.
     sent[5 + 4 + 2 + 24..][..8].copy_from_slice(b"DOWNGRD\x01");
-    assert_eq!(read_old(&sent).unwrap_err().to_string(), "TLS was downgraded on the way");
+    assert_eq!(read_old(&sent).unwrap_err().to_string(), "a TLS downgrade was detected");
 }
 
 #[test]
@@ -443,7 +443,7 @@ fn a_server_that_chooses_a_rare_cipher_is_unsupported() {
         let hello = [&[3, 3][..], &[5; 32], &[0], &suite, &[0], extensions].concat();
         let flight = [message(2, &hello), message(14, &[])].concat();
         let error = handshake_error(Offer::Full, clear([HANDSHAKE, 3, 3], &flight));
-        assert_eq!(error.to_string(), "the server chose a cipher that this client lacks");
+        assert_eq!(error.to_string(), "the server chose an unsupported cipher");
     }
 }
 

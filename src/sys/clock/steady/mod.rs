@@ -145,7 +145,7 @@ impl fmt::Display for ClockChange {
                 let direction = if ms < 0 { "behind" } else { "ahead" };
                 write!(f, "this host's clock is {amount} {direction}, and is ignored for now")
             }
-            ClockChange::Back => f.write_str("this host's clock is right again"),
+            ClockChange::Back => f.write_str("this host's clock is correct again"),
             ClockChange::Set(ms) => {
                 let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
                 let direction = if ms < 0 { "back" } else { "forward" };

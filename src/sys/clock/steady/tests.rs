@@ -123,7 +123,7 @@ fn time_never_goes_back_unless_it_says_so() {
 fn clock_changes_are_described_in_words() {
     for (change, text) in [
         (ClockChange::Jumped(40 * DAY), "this host's clock is 40d ahead, and is ignored for now"),
-        (ClockChange::Back, "this host's clock is right again"),
+        (ClockChange::Back, "this host's clock is correct again"),
         (ClockChange::Set(-10_000), "this host's clock is used again: time moves 10s back"),
     ] {
         assert_eq!(change.to_string(), text);

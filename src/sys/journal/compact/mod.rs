@@ -43,9 +43,9 @@ pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<S
     text.ok().filter(|text| (text.len() as u64) < bytes_max)
 }
 
-/// Replaces a segment with its compacted content. On a full disk, the file is overwritten in index
-/// and then truncated; until then, the rest of the old content follows, so no sequence number is
-/// missing.
+/// Replaces a segment with its compacted content. On a full disk, the file is overwritten in place
+/// and then truncated. Until the truncation, the old tail follows the new content, so no sequence
+/// number is missing.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
         Err(error) if error.is_of_full_disk() => disk::overwrite(path, text.as_bytes())

@@ -71,7 +71,7 @@ impl Link {
         drop(inner);
 
         if !can_configure {
-            self.end_after_leaving("it is not connected, and goes on probing");
+            self.end_after_leaving("it is not connected, so it keeps probing");
             return;
         }
         self.want(Vec::new());

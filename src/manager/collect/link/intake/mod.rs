@@ -120,7 +120,7 @@ impl Intake {
             self.beats.retain(|at| now.since(*at) < RATE_WINDOW);
             self.beats.push_back(now);
             if self.beats.len() > CONTROL_MESSAGES_MAX {
-                return Err(Error::new("the agent sends too many beats or answers"));
+                return Err(Error::new("the agent sends too many keepalives or replies"));
             }
         }
         let link = &self.link;
@@ -142,7 +142,7 @@ impl Intake {
             }
             Message::Bye { text } => {
                 let text = cut(&text, TEXT_LEN_MAX);
-                return Err(Error::new(format!("the agent said goodbye: {text}")));
+                return Err(Error::new(format!("the agent closed the session: {text}")));
             }
             _ => return Err(Error::new("the agent sent a message that only managers send")),
         }
@@ -155,7 +155,7 @@ impl Intake {
         let record = Record::parse_checked(line, &mut self.names).map_err(damaged)?;
         if record.span() != span {
             return Err(Error::new(format!(
-                "record {} of epoch {epoch} stands for others and is neither gap nor summary",
+                "record {} of epoch {epoch} covers a range but is not a gap or a summary",
                 span.seq
             )));
         }
@@ -246,7 +246,7 @@ impl Intake {
     /// Handles a keepalive, which carries the agent's clock and status.
     fn handle_keepalive(&mut self, at: Wall, status: Option<Status>) -> Result<()> {
         let Some(status) = status else {
-            return Err(Error::new("the agent sent a beat without its status"));
+            return Err(Error::new("the agent sent a keepalive without its status"));
         };
         let now = self.link.manager.now();
         let is_replaced = self.link.is_replaced(status.revision.as_ref());

@@ -146,7 +146,7 @@ fn a_record_of_one_event_may_not_cover_several_numbers() {
     let mut line = fields.to_string();
     record::add_checksum(&mut line, 0);
     let error = session.hear(line.trim_end().as_bytes()).unwrap_err().to_string();
-    assert!(error.ends_with("stands for others and is neither gap nor summary"), "{error}");
+    assert!(error.ends_with("covers a range but is not a gap or a summary"), "{error}");
 }
 
 #[test]

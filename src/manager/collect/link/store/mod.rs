@@ -285,8 +285,8 @@ impl Store {
 }
 
 impl Inner {
-    /// Merges the agent's status into its earlier announcements without reading the history. An
-    /// announced record stays in the account until it is stored or known to be lost.
+    /// Returns the union of the record ranges that the agent reports now and those that it reported
+    /// earlier. This is the fallback when a disk error prevents a comparison with the history.
     fn last_account(&self, status: &Status) -> Account {
         let mut held = self.state.announced_epochs.clone();
         let mut listed = status.epochs.clone();

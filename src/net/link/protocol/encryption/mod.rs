@@ -61,7 +61,7 @@ impl Direction {
         plain.truncate(plain.len() - TAG_LEN);
         if !open(&self.key, &self.nonce(), b"", plain, &tag) {
             return Err(format!(
-                "line {number} can't be decrypted: a line was changed, repeated, dropped or moved on the way"
+                "line {number} can't be decrypted: a line was changed, repeated, dropped or reordered in transit"
             ));
         }
         if plain.contains(&b'\n') {

@@ -215,13 +215,13 @@ impl Secrets {
 pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
     if let Some(theirs) = other_version(line) {
         return Err(Refusal::explained(format!(
-            "protocol version {theirs} is not spoken here, only {VERSION}"
+            "protocol version {theirs} is not supported, expected {VERSION}"
         )));
     }
     match Message::parse(line) {
         Ok(Message::Open(open)) => Ok(open),
         Ok(Message::Bye { text }) => Err(Refusal::from_peer(&text)),
-        Ok(_) => Err(Refusal::silent("expected an opening, got another message")),
+        Ok(_) => Err(Refusal::silent("expected an open message, got another message")),
         Err(text) => Err(Refusal::silent(format!("expected an opening: {text}"))),
     }
 }
@@ -244,9 +244,9 @@ fn other_version(line: &[u8]) -> Option<u64> {
 pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
     match (keys, theirs.key) {
         (None, None) => Ok(None),
-        (None, Some(_)) => Err(Refusal::unauthentic("has a key, and this side has none")),
+        (None, Some(_)) => Err(Refusal::unauthentic("has a key, but this side has none")),
         (Some(_), None) => {
-            let text = "talks without a key, and this side has one";
+            let text = "has no key, but this side has one";
             Err(Refusal::unauthentic(text))
         }
         (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {

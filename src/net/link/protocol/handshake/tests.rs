@@ -325,7 +325,7 @@ fn a_caller_without_the_right_key_gets_no_opening() {
         (Some(master(7)), Some(vec![key()]), nobody),
         (None, Some(vec![key()]), "talks without a key"),
         (None, Some(vec![]), "talks without a key"),
-        (Some(key()), None, "has a key, and this side has none"),
+        (Some(key()), None, "has a key, but this side has none"),
     ] {
         let mut wire = wire(&untouched);
         let error = session((manager(), dialler), (agent(), dialled), &mut wire, [1, 2]);
@@ -406,7 +406,7 @@ fn a_peer_with_another_protocol_version_gets_the_reason() {
     for line in
         ["{\"msg\":\"open\",\"version\":2}", "{\"version\":2,\"public\":[],\"msg\":\"open\"}"]
     {
-        let text = "protocol version 2 is not spoken here, only 1";
+        let text = "protocol version 2 is not supported, expected 1";
         assert_eq!(answer(line).as_deref(), Some(text));
     }
     for line in ["{\"msg\":\"open\",\"version\":1}", "{}", "GET / HTTP/1.1"] {
