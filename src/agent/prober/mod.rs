@@ -7,15 +7,16 @@
 
 mod unresponsive;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::recorder::Recorder;
 use crate::base::error::Result;
-use crate::base::units::{Distance, Reach};
+use crate::base::units::{Distance, HostPort, Reach};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
-use crate::model::{Mono, Sample, Target};
+use crate::model::{Mono, Name, Sample, Target};
 use crate::net::resolve::Resolver;
 use crate::probe::network_state::Network;
 use crate::probe::schedule::{Job, Schedule};
@@ -60,6 +61,8 @@ struct PoolState {
     network: Network<usize, (Job, Sample)>,
     /// The value of `network.changes` when the pending results were last saved.
     saved_changes: u64,
+    /// The targets whose cached addresses the latest lookup has not confirmed.
+    unconfirmed: BTreeMap<Name, HostPort>,
     /// The number of connected managers at each [`Distance`].
     managers: [usize; Distance::ALL.len()],
     workers: usize,
@@ -157,7 +160,13 @@ impl Prober {
     /// the list was loaded from disk at startup.
     pub fn replace(&self, targets: Vec<Target>, resumed: bool) {
         let mut pool = lock(&self.pool);
-        let PoolState { schedule, network, .. } = &mut *pool;
+        let PoolState { schedule, network, unconfirmed, .. } = &mut *pool;
+        let earlier = std::mem::take(unconfirmed);
+        for target in &targets {
+            if earlier.get(&target.name) == Some(&target.address) {
+                unconfirmed.insert(target.name.clone(), target.address.clone());
+            }
+        }
         schedule.replace(targets, resumed, clock::mono());
         // Pending results of removed or changed targets can no longer be classified, so record them
         // as they are.
@@ -299,23 +308,39 @@ impl Prober {
             record_connect_outcome(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
             self.record_or_defer(&mut pool, job, sample, now);
-            self.update_staleness(&pool, &job.target);
+            self.update_staleness(&mut pool, &job.target.name, &job.target.address);
         }
         self.record_events(&mut pool);
         self.save_pending(pool);
     }
 
+    /// Repeats the lookups that have failed, and records which targets have stale addresses.
+    ///
+    /// Probes do the same, but with a long interval they would take minutes to notice that lookups
+    /// keep failing, or that they work again.
+    pub(crate) fn recheck_names(&self) {
+        let mut pool = lock(&self.pool);
+        for (target, address) in std::mem::take(&mut pool.unconfirmed) {
+            self.resolver.retry_failed_lookup(&address);
+            self.update_staleness(&mut pool, &target, &address);
+        }
+    }
+
     /// Records whether `target` is being probed at addresses that lookups no longer confirm.
-    fn update_staleness(&self, pool: &PoolState, target: &Target) {
-        if target.address.literal().is_some() {
+    fn update_staleness(&self, pool: &mut PoolState, target: &Name, address: &HostPort) {
+        if address.literal().is_some() {
             return;
         }
         if pool.network.state().fails.is_some() {
             // A lost network is reported in its own right, and must not cause a second alert about
             // names when it comes back.
-            self.resolver.excuse_failures(&target.address);
+            self.resolver.excuse_failures(address);
         }
-        self.recorder.set_stale(&target.name, self.resolver.is_stale(&target.address));
+        let is_stale = self.resolver.is_stale(address);
+        self.recorder.set_stale(target, is_stale);
+        if is_stale || self.resolver.is_unconfirmed(address) {
+            pool.unconfirmed.insert(target.clone(), address.clone());
+        }
     }
 
     /// Records the schedule's pending events, such as added or removed targets and skipped probes.

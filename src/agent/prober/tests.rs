@@ -94,6 +94,38 @@ fn a_result_that_waits_outlives_the_agent() {
     assert_eq!(start().1.spool.last(), 0, "it was recorded twice");
 }
 
+#[test]
+fn stale_addresses_are_noticed_between_probes() {
+    let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
+    let recorder = recorder(Path::new("/a"));
+    let resolver = Resolver::with(|_| Err(io::Error::other("SERVFAIL")));
+    let prober = Prober::start(resolver.clone(), Reach::default(), Arc::clone(&recorder)).unwrap();
+    let host = "shop.example";
+    let addrs = vec!["10.0.0.1".parse().unwrap()];
+    let mut target = every("shop", Duration::from_secs(3600));
+    target.address = "shop.example:80".parse().unwrap();
+    prober.replace(vec![target.clone()], false);
+    simulated::set_mono(prober.next_at().unwrap());
+    resolver.answer(host, Ok(addrs.clone()));
+    resolver.answer(host, Err(io::Error::other("SERVFAIL")));
+    let job = prober.take().unwrap();
+    prober.done(&job, sample(&target.name, Duration::from_secs(3), None, Duration::ZERO));
+
+    for is_stale in [false, false, false, true] {
+        simulated::set_mono(clock::mono().after(Duration::from_secs(10)));
+        prober.recheck_names();
+        assert_eq!(recorder.has_stale_targets(), is_stale);
+        assert!(resolver.answer(host, Err(io::Error::other("SERVFAIL"))), "no retry");
+    }
+
+    // A new configuration must not interrupt the rechecks.
+    prober.replace(vec![target], false);
+    resolver.answer(host, Ok(addrs));
+    prober.recheck_names();
+    assert!(!recorder.has_stale_targets());
+    assert!(lock(&prober.pool).unconfirmed.is_empty());
+}
+
 /// A recorder that writes to this directory.
 fn recorder(dir: &Path) -> Arc<Recorder> {
     let options = spool::SpoolOptions {

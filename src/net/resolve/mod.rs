@@ -135,6 +135,32 @@ impl Resolver {
         state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
     }
 
+    /// Returns whether `address` has cached addresses, but its latest lookup is pending or has failed.
+    pub(crate) fn is_unconfirmed(&self, address: &HostPort) -> bool {
+        let Host::Name(host) = &address.host else { return false };
+        lock(&self.0.state).names.get(host).is_some_and(CachedName::is_unconfirmed)
+    }
+
+    /// Repeats the lookup of `address` in the background, if the latest one failed.
+    pub(crate) fn retry_failed_lookup(&self, address: &HostPort) {
+        let Host::Name(host) = &address.host else { return };
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        if entry.last_lookup_failed() && entry.needs_refresh(clock::mono()) {
+            self.request_lookup(&mut state, host);
+        }
+    }
+
+    /// Completes a lookup of `host` in a test that has no threads. Returns whether one was pending.
+    #[cfg(test)]
+    pub(crate) fn answer(&self, host: &str, result: io::Result<Vec<IpAddr>>) -> bool {
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        let was_pending = entry.is_pending();
+        entry.finish_lookup(result, clock::mono());
+        was_pending
+    }
+
     /// Stops the lookups of `address` that have failed so far from making it stale.
     pub(crate) fn excuse_failures(&self, address: &HostPort) {
         if let Host::Name(host) = &address.host {

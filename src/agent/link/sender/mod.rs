@@ -90,6 +90,9 @@ impl Sender {
         let queued = lock(&self.session.shared).asks.pop_front();
         let compare = queued.or_else(|| self.network_probe(network.is_open));
         let compare = compare.or_else(|| self.window_probe(now));
+        if now >= self.next_keepalive {
+            agent.prober.recheck_names();
+        }
         let has_stale = agent.recorder.has_stale_targets();
         // Report a change of status immediately, instead of waiting for the next keepalive.
         let status_changed = in_trouble != self.reported_trouble

@@ -133,6 +133,11 @@ impl CachedName {
         self.has_addrs() && self.finished_at.is_some_and(|at| now.since(at) < RECENT_FOR)
     }
 
+    /// Returns whether there are addresses, but the latest lookup is pending or has failed.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.has_addrs() && (self.is_pending() || self.last_lookup_failed())
+    }
+
     /// Returns whether there are addresses, but lookups have failed or hung for [`STALE_AFTER`].
     ///
     /// Time alone does not make an entry stale: a single failure counts only for as long as that
