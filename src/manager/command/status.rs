@@ -102,10 +102,9 @@ pub fn summary(core: &Core) -> String {
 
 /// Handles `status` in the running manager. With `--check`, fails if no agent probes the targets.
 pub fn answer(core: &Core, args: &Args) -> Result<String> {
-    let unprobed = core.fleet().unprobed();
     if args.flag("--check") {
         let description = at_work(core);
-        return match unprobed {
+        return match core.fleet().unprobed() {
             Some(problem) => Err(Error::new(problem)),
             None => Ok(description + "\n"),
         };
@@ -126,7 +125,7 @@ pub fn answer(core: &Core, args: &Args) -> Result<String> {
     }
 
     let mut out = load_failure_notice(core).unwrap_or_default();
-    if let Some(problem) = unprobed {
+    if let Some(problem) = core.fleet().unprobed_warning() {
         out += &format!("{problem}\n\n");
     }
     Ok(out + &tables(&snapshot, &receivers, &exports, columns))

@@ -28,7 +28,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
     let agents = counted(fleet.agents.len(), "agent");
     let targets = counted(fleet.targets.len(), "target");
     let mut out = format!("{file}: ok: {agents}, {targets}\n");
-    if let Some(warning) = fleet.unprobed() {
+    if let Some(warning) = fleet.unprobed_warning() {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {

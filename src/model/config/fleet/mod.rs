@@ -13,6 +13,7 @@ use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
+use crate::base::text::listed;
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
@@ -288,5 +289,43 @@ impl Fleet {
             return Some("there is no agent to probe the targets".to_string());
         }
         None
+    }
+
+    /// Like [`Fleet::unprobed`], but also warns about single targets without an agent: those whose
+    /// `agents` list is empty, or names only agents that have yet to join.
+    pub(crate) fn unprobed_warning(&self) -> Option<String> {
+        const NAMED_MAX: usize = 20;
+        if self.agents.is_empty() {
+            return self.unprobed();
+        }
+        let mut names = Vec::new();
+        for target in &self.targets {
+            if !self.agents.iter().any(|agent| target.probed_by(&agent.name)) {
+                names.push(target.name.as_str());
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
+        Some(format!("there is no agent to probe {}", listed(&names, NAMED_MAX)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn targets_without_an_agent_are_named() {
+        let text = r#"{"local":true,"agents":[{"name":"attic","dials_in":true}],"targets":[
+            {"name":"db","address":"db:1","agents":[]},
+            {"name":"nas","address":"nas:1","agents":["attic"]},
+            {"name":"web","address":"web:1"}]}"#;
+        let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(fleet.unprobed_warning().unwrap(), "there is no agent to probe db");
+        fleet.set_invited(|agent| !agent.is_built_in());
+        assert_eq!(fleet.unprobed_warning().unwrap(), "there is no agent to probe db, nas");
+        fleet.targets.drain(..2);
+        assert_eq!(fleet.unprobed_warning(), None);
     }
 }
