@@ -136,16 +136,20 @@ fn accept(
 
 /// Parses a `--listen` value, which is an address or a port range.
 fn parse_range(text: &str) -> Result<Vec<SocketAddr>, String> {
+    let expected = "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"";
     let (first, last) = match text.rsplit_once('-') {
-        Some((first, last)) => (first, last.parse::<u16>().ok()),
-        None => (text, Some(0)),
+        Some((first, last)) => (first, Some(last)),
+        None => (text, None),
     };
-    let (Ok(first), Some(last)) = (first.parse::<SocketAddr>(), last) else {
-        return Err(
-            "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"".to_string()
-        );
+    let first: SocketAddr = first.parse().map_err(|_| expected)?;
+    let last: u16 = match last {
+        Some(last) => last.parse().map_err(|_| expected)?,
+        None => first.port(),
     };
-    let ports = first.port()..=last.max(first.port());
+    if last < first.port() {
+        return Err("expected a range that starts with the lower port".to_string());
+    }
+    let ports = first.port()..=last;
     Ok(ports.map(|port| SocketAddr::new(first.ip(), port)).collect())
 }
 
@@ -208,6 +212,14 @@ mod tests {
         assert_eq!(ports("0.0.0.0:0"), [0]);
         for bad in ["localhost:1", "127.0.0.1", "127.0.0.1:1-65536", "127.0.0.1:1-x"] {
             assert!(ports(bad).is_empty(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn reversed_port_ranges_are_rejected() {
+        for reversed in ["127.0.0.1:9099-9000", "[::1]:9001-9000", "127.0.0.1:9000-0"] {
+            let error = parse_range(reversed).unwrap_err();
+            assert_eq!(error, "expected a range that starts with the lower port");
         }
     }
 }
