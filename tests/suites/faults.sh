@@ -70,7 +70,7 @@ wait_for 20 "probes" probes_above "$dir/data" 100
 kill -9 "$manager"
 # Another process takes all free space, so compaction does not help.
 cat /dev/zero >"$dir/data/filler" 2>/dev/null || :
-wait_for 60 "the agent to report a full disk" logged agent "records wait in memory"
+wait_for 60 "the agent to report a full disk" logged agent "records are queued in memory"
 full_at=$(probes "$dir/data")
 wait_for 20 "probes on a full disk" probes_above "$dir/data" $((full_at + 1000))
 mount -o remount,size=64m "$dir/data"
@@ -87,7 +87,7 @@ wait "$agent" "$manager" 2>/dev/null || :
 mount -o remount,ro "$dir/data"
 run readonly "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/data"
 wait_for 20 "the agent to report a read-only disk" \
-    logged readonly 'spool: .*: read-only file system; records wait in memory'
+    logged readonly 'spool: .*: read-only file system; records are queued in memory'
 mount -o remount,rw "$dir/data"
 wait_for 20 "the agent to write again" logged readonly "spool: writing again"
 kill -9 "$last"

@@ -135,7 +135,7 @@ is_enabled() { if [ -d /run/systemd/system ]; then systemctl is-enabled "$1"; el
 is_root() { [ "$(stat -c %u "/proc/$(grep -lx "$1" /proc/[0-9]*/comm | cut -d / -f 3)")" = 0 ]; }
 invite() { tcpmon-manager invite "$1" --public-address 127.0.0.1:65434 | cut -d "'" -f 2; }
 
-check "without arguments it prints its help" says "As root:" ./install.sh
+check "without arguments it prints its help" says "Run as root:" ./install.sh
 check "without root it fails" says "needs root" setpriv --reuid 65534 ./install.sh agent
 check "without an installation, remove fails" says "nothing to remove" ./install.sh remove
 mv bin/tcpmon-agent bin/kept && printf '\177ELFwrong' >bin/tcpmon-agent && chmod 755 bin/tcpmon-agent

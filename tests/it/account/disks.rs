@@ -52,7 +52,7 @@ impl Drop for Disk {
 /// Waits until records wait in memory, kills the agent, repairs the disk with `repair`, and starts
 /// the agent again.
 fn restart(work: &mut Work, repair: impl FnOnce()) {
-    work.agent.stderr.line("records wait in memory");
+    work.agent.stderr.line("records are queued in memory");
     work.account.comes("alpha", 200);
     // The manager gets these records although the disk refuses them.
     work.holds();

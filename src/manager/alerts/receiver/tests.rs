@@ -688,7 +688,15 @@ fn what_is_refused_for_good_is_not_sent_again() {
     play.change("web down");
     play.until(2000);
     assert_eq!(play.tries.iter().map(|(at, _)| *at).collect::<Vec<u64>>(), [1, 1001]);
-    assert!(play.receiver.kept.failing.as_ref().unwrap().1.contains("refuses this message"));
+    assert!(
+        play.receiver
+            .kept
+            .failing
+            .as_ref()
+            .unwrap()
+            .1
+            .contains("the message was rejected permanently")
+    );
 
     play.next = Retry::Nothing;
     play.change("mail down");

@@ -337,12 +337,12 @@ fn a_server_has_to_prove_that_its_certificate_is_its_own() {
     // A signature in the right form, which somebody else has made.
     let proof = message(15, &[4, 3, 0, 8, 0x30, 6, 2, 1, 1, 2, 1, 1]);
     let unknown = message(15, &[2, 1, 0, 0]);
-    let (lacks, wrong) = ("does not prove", "does not have the key");
+    let (lacks, wrong) = ("did not prove", "signature does not match its certificate");
     for (messages, error) in [
         (certificate.clone(), lacks),
         ([&certificate[..], &proof].concat(), wrong),
-        ([&certificate[..], &unknown].concat(), "in a way that this client lacks"),
-        ([&proof[..], &certificate].concat(), "in a way that this client lacks"),
+        ([&certificate[..], &unknown].concat(), "uses an unsupported signature algorithm"),
+        ([&proof[..], &certificate].concat(), "uses an unsupported signature algorithm"),
     ] {
         for wants_proof in [false, true] {
             let messages = messages.clone();

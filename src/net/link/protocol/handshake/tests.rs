@@ -323,8 +323,8 @@ fn a_caller_without_the_right_key_gets_no_opening() {
         (Some(edited), Some(vec![read]), nobody),
         (Some(key()), Some(vec![]), nobody),
         (Some(master(7)), Some(vec![key()]), nobody),
-        (None, Some(vec![key()]), "talks without a key"),
-        (None, Some(vec![]), "talks without a key"),
+        (None, Some(vec![key()]), "has no key, but this side has one"),
+        (None, Some(vec![]), "has no key, but this side has one"),
         (Some(key()), None, "has a key, but this side has none"),
     ] {
         let mut wire = wire(&untouched);
