@@ -5,14 +5,18 @@
 //! hidden items. None of this exists in unit-test builds, so the library cannot use an old path.
 
 pub(crate) mod in_root {
-    pub use crate::base::{crc32, crypto, error, json, keyword as words, units};
-    pub use crate::model::{
-        alert, config, influx as export, influx, invitation, key, maintenance as muted, metrics,
-        stats,
-    };
-    pub use crate::net::{delivery as deliver, http, tls};
-    pub use crate::probe::{network_state as network, schedule};
-    pub use crate::sys::{cli, clock, log, terminal as term, threads};
+    pub use crate::base::crc32;
+    pub use crate::model::{influx as export, influx, invitation};
+    pub use crate::net::{delivery as deliver, tls};
+    pub use crate::probe::network_state as network;
+    pub use crate::sys::{log, terminal as term};
+
+    pub mod alert {
+        pub use crate::model::alert::*;
+        pub use crate::model::alert::{
+            DeliveryMethod as Way, EventKind as On, PayloadFormat as Form, TimedCondition as Fact,
+        };
+    }
 
     pub mod bell {
         pub use crate::sys::notifier::Notifier as Bell;
@@ -20,36 +24,188 @@ pub(crate) mod in_root {
     }
 
     pub mod channel {
-        pub use crate::net::link::channel::ChannelWriter as Writer;
         pub use crate::net::link::channel::*;
+        pub use crate::net::link::channel::{
+            AcceptError as NoChannel, ChannelWriter as Writer, LocalEndpoint as Me,
+            accept_handshake as answer, initiate_handshake as greet, shut_down as cut,
+        };
+    }
+
+    pub mod cli {
+        pub use crate::sys::cli::*;
+        pub use crate::sys::cli::{
+            EarlyExit as Fail, exit_on_write_error as written, invalid_value_error as wrong,
+        };
+    }
+
+    pub mod clock {
+        pub use crate::sys::clock::*;
+
+        pub mod steady {
+            pub use crate::sys::clock::steady::*;
+            pub use crate::sys::clock::steady::{STEP_SETTLE_TIME as HELD, SteadyClock as Steady};
+        }
+    }
+
+    pub mod config {
+        pub use crate::model::config::*;
+        pub use crate::model::config::{
+            RawStep as Draft, Selection as Part, SkipReason as Lack,
+            default_target_name as name_of, locate_problems as problems_at,
+            missing_key_message as key_needed, parse_service_list as rows,
+            unknown_name_message as unknown, with_setting as changed,
+        };
+    }
+
+    pub mod crypto {
+        pub use crate::base::crypto::constant_time_eq as same;
+        pub use crate::base::crypto::*;
+    }
+
+    pub mod error {
+        pub use crate::base::error::tidy_os_message as plain;
+        pub use crate::base::error::*;
     }
 
     pub mod files {
-        pub use crate::sys::files::ca_store as authorities;
         pub use crate::sys::files::*;
+        pub use crate::sys::files::{
+            CONTROL_SOCKET as CONTROL, FileOperation as Deed, KeyHolder as Holder,
+            check_dir_identity as check_own, command_line_with as typed, disk_quota as room_in,
+            display_path as shown, handle_delegation as begin, is_executable as is_program,
+            is_service_dir_inaccessible as is_service_closed, is_writable as may_change,
+            list_dir as names_in, load_json as load, load_or_create_identity as own_identity,
+            load_state as load_own, load_with_spare as load_surely, open_data_dir as take_dir,
+            open_files_limit as files_max, random_secret as secret, read_prefix as read_start,
+            read_state_file as read_own, replace_if_unchanged as save, save_json as keep,
+            save_with_spare as keep_surely, service_start_command as start_service,
+            still_locks as is_on, uptime_ms as up_ms, watch_data_dir as stay,
+            write_process_metrics as write_process, write_unsynced as jot,
+        };
+
+        pub mod authorities {
+            pub use crate::sys::files::ca_store::*;
+            pub use crate::sys::files::ca_store::{
+                load_ca_certificates as authorities, trust_store_paths as places,
+            };
+        }
+
+        pub mod disk {
+            pub use crate::sys::files::disk::*;
+            pub use crate::sys::files::disk::{
+                FileMetadata as FileFacts, file_metadata as look_at_open, metadata as look,
+            };
+        }
+    }
+
+    pub mod http {
+        pub use crate::net::http::*;
+        pub use crate::net::http::{DeliveryError as Failed, PermanentStatuses as Refusals};
+
+        pub mod access {
+            pub use crate::net::http::access::presents_token as shows;
+            pub use crate::net::http::access::*;
+        }
+
+        pub mod reply {
+            pub use crate::net::http::reply::reason_phrase as reason;
+            pub use crate::net::http::reply::*;
+        }
+
+        pub mod request {
+            pub use crate::net::http::request::percent_encode as encoded;
+            pub use crate::net::http::request::*;
+        }
+
+        pub mod server {
+            pub use crate::net::http::server::EventStream as Events;
+            pub use crate::net::http::server::*;
+        }
     }
 
     pub mod journal {
         pub use crate::compat::removed::Unsynced;
         pub use crate::sys::journal::*;
+        pub use crate::sys::journal::{
+            InFlight as UnderWay, SegmentHeader as Base, compact as thin, read_header as base_of,
+        };
+    }
+
+    pub mod json {
+        pub use crate::base::json::*;
+        pub use crate::base::json::{read_from_str as read_text, read_member as field_of};
+    }
+
+    pub mod key {
+        pub use crate::model::key::*;
+        pub use crate::model::key::{decode_secret as secret_from, id_from_public_key as id_of};
+    }
+
+    pub mod metrics {
+        pub use crate::model::metrics::*;
+        pub use crate::model::metrics::{CONTENT_TYPE as KIND, tls_metrics as of_tls};
+    }
+
+    pub mod muted {
+        pub use crate::model::maintenance::*;
+        pub use crate::model::maintenance::{TargetAndGroup as Called, any_matches as means};
     }
 
     pub mod proto {
         pub use crate::net::link::protocol::*;
-        pub use crate::net::link::protocol::{encryption as seal, flow_control as flow};
+        pub use crate::net::link::protocol::{
+            HANDSHAKE_TIMEOUT_S as HELLO_WITHIN_S, HostUptime as Up,
+            IDLE_TIMEOUT_S as SILENCE_MAX_S, KEEPALIVE_INTERVAL_S as BEAT_EVERY_S,
+            ProvenHello as Introduction,
+        };
+
+        pub mod flow {
+            pub use crate::net::link::protocol::flow_control::*;
+            pub use crate::net::link::protocol::flow_control::{
+                LATE_ACK as LATE, PROMPT_ACK as SOON, SendWindow as Flow,
+            };
+        }
+
+        pub mod handshake {
+            pub use crate::net::link::protocol::handshake::*;
+            pub use crate::net::link::protocol::handshake::{
+                AUTHENTICATION_FAILED as UNAUTHENTIC, select_key as pick,
+            };
+        }
+
+        pub mod seal {
+            pub use crate::net::link::protocol::encryption::CipherState as Direction;
+            pub use crate::net::link::protocol::encryption::*;
+        }
     }
 
     pub mod record {
         pub use crate::model::record::*;
         pub use crate::model::record::{
-            GapReason as GapWhy, SeqSpan as Span, SkipReason as SkipWhy,
+            GapReason as GapWhy, ReconstructedResults as Results, SeqSpan as Span,
+            SkipReason as SkipWhy, TargetSummary as Sums, extract_checksum as own_checksum,
         };
+    }
+
+    pub mod schedule {
+        pub use crate::probe::schedule::FIRST_PROBE_WITHIN as FIRST_WITHIN;
+        pub use crate::probe::schedule::*;
     }
 
     pub mod script {
         pub use crate::compat::removed::{Pattern, Place};
-        pub use crate::model::script::SCRIPT_TIMEOUT as PATIENCE;
         pub use crate::model::script::*;
+        pub use crate::model::script::{
+            RESPONSE_BYTES_MAX as KEPT_BYTES_MAX, SCRIPT_TIMEOUT as PATIENCE,
+        };
+    }
+
+    pub mod stats {
+        pub use crate::model::stats::*;
+        pub use crate::model::stats::{
+            CompactLatency as Brief, Ratio as Share, RecentStats as Latest,
+            ResultAccumulator as Counts, bucket_midpoint as middle_of,
+        };
     }
 
     pub mod talk {
@@ -64,16 +220,62 @@ pub(crate) mod in_root {
 
     pub mod text {
         pub use crate::base::text::*;
-        pub use crate::base::text::{encoding as saved, table as columns};
+        pub use crate::base::text::{
+            closest_match as nearest, escape_html as html, format_list as listed,
+            needs_escaping as disturbs, sanitize_frame as tame, truncate as cut,
+        };
+
+        pub mod columns {
+            pub use crate::base::text::table::following_table as below;
+            pub use crate::base::text::table::*;
+        }
+
+        pub mod saved {
+            pub use crate::base::text::encoding::*;
+            pub use crate::base::text::encoding::{
+                normalize as plain, normalize_json as json, single_value as word,
+            };
+        }
+    }
+
+    pub mod threads {
+        pub use crate::sys::threads::SerialQueue as Lane;
+        pub use crate::sys::threads::*;
+    }
+
+    pub mod units {
+        pub use crate::base::units::*;
+        pub use crate::base::units::{
+            AddressFilter as Reach, AddressScope as Distance, civil_from_days as civil,
+            days_from_civil as days_until, format_age as age_text, format_count as count_text,
+            format_duration as duration_text, format_latency as latency_text,
+            format_size as size_text, format_time_of_day as clock_text, format_utc as utc_text,
+            host_to_ascii as dns_name, parse_human_duration as spoken_duration,
+            parse_human_time as parse_moment, parse_size_at_least as size_from,
+            pluralize as counted,
+        };
+    }
+
+    pub mod words {
+        pub use crate::base::keyword::expected_one_of as expected;
+        pub use crate::base::keyword::*;
     }
 }
 
 pub(crate) mod in_agent {
-    pub use crate::agent::embedded as built_in;
+
+    pub mod built_in {
+        pub use crate::agent::embedded::EmbeddedAgent as BuiltIn;
+        pub use crate::agent::embedded::*;
+    }
+}
+
+pub(crate) mod in_agent_options {
+    pub use crate::agent::options::parse_flush_delay as flush_within;
 }
 
 pub(crate) mod in_manager {
-    pub use crate::manager::{history as past, silences as muted};
+    pub use crate::manager::silences as muted;
 
     pub mod core {
         pub use crate::manager::runtime::accept_agents as joining;
@@ -83,15 +285,80 @@ pub(crate) mod in_manager {
     pub mod judge {
         pub use crate::manager::board;
         pub use crate::manager::evaluate::*;
-        pub use crate::manager::evaluate::{
-            fleet_timelines as verdicts, layout as plan, packet_loss as loss,
-            record_router as sorter, suppression as suppressed,
-        };
+        pub use crate::manager::evaluate::{packet_loss as loss, suppression as suppressed};
+
+        pub mod certificate {
+            pub use crate::manager::evaluate::certificate::*;
+            pub use crate::manager::evaluate::certificate::{
+                describe as about, latest_warning as ending_since, next_warning as next_step,
+                short_status as short,
+            };
+        }
+
+        pub mod plan {
+            pub use crate::manager::evaluate::layout::*;
+            pub use crate::manager::evaluate::layout::{
+                FleetLayout as Plan, IndexRange as Numbering, TargetLayout as PlannedTarget,
+            };
+        }
+
+        pub mod quorum {
+            pub use crate::manager::evaluate::quorum::target_state as state_of;
+            pub use crate::manager::evaluate::quorum::*;
+        }
+
+        pub mod sorter {
+            pub use crate::manager::evaluate::record_router::*;
+            pub use crate::manager::evaluate::record_router::{
+                Emit as Each, RecordRouter as RowSorter, host_id as host_no,
+            };
+        }
+
+        pub mod verdicts {
+            pub use crate::manager::evaluate::fleet_timelines::*;
+            pub use crate::manager::evaluate::fleet_timelines::{
+                FleetTimelines as Verdicts, combine_rows as of_target, take_due as due,
+            };
+        }
+    }
+
+    pub mod past {
+        pub use crate::manager::history::*;
+
+        pub mod report {
+            pub use crate::manager::history::report::*;
+            pub use crate::manager::history::report::{
+                ProbeCounts as Counted, ReportStats as Numbers,
+            };
+        }
+
+        pub mod trends {
+            pub use crate::manager::history::trends::TrendData as Summed;
+            pub use crate::manager::history::trends::*;
+        }
+
+        pub mod window {
+            pub use crate::manager::history::window::HistoryWindow as Past;
+            pub use crate::manager::history::window::*;
+        }
     }
 
     pub mod show {
-        pub use crate::manager::display::locations as places;
         pub use crate::manager::display::*;
+
+        pub mod places {
+            pub use crate::manager::display::locations::*;
+            pub use crate::manager::display::locations::{
+                LocationColumn as Place, LocationMatrix as Places, MatrixRow as ServiceLine,
+                StateClass as Class, describe_unavailable_agents as lost, failure_label as reason,
+                strip_connect_prefix as cause,
+            };
+        }
+
+        pub mod view {
+            pub use crate::manager::display::view::render_frame as requested;
+            pub use crate::manager::display::view::*;
+        }
     }
 }
 
@@ -99,42 +366,183 @@ pub(crate) mod in_manager_alerts {
     pub use crate::manager::alerts::dispatcher as running;
 }
 
+pub(crate) mod in_manager_alerts_rehearse {
+    pub use crate::manager::alerts::rehearse::{
+        ReceiverComparison as Compared, ReportedOutage as ToldOutage,
+    };
+}
+
+pub(crate) mod in_manager_board {
+    pub use crate::manager::board::{
+        AlertSource as Facts, BoardView as Look, FinishedOutage as Ended,
+        MAX_CLOCK_SKEW_MS as CLOCK_OFF_MS, MAX_LISTED_NAMES as NAMED_MAX,
+        MIN_DISCONNECTED_TIME as AWAY_MIN, OverallStatus as Overall,
+        PARTIAL_OUTAGE_DELAY as PARTLY_AFTER, SavedAnnouncements as Announced,
+        TimedCondition as Fact, describe_observers as seen_from,
+        describe_slow_criteria as slowness,
+    };
+}
+
+pub(crate) mod in_manager_board_rounds {
+    pub use crate::manager::board::rounds::{
+        MAX_ROUND_INTERVAL as EVERY, MIN_ROUND_INTERVAL as GAP,
+    };
+}
+
 pub(crate) mod in_manager_collect {
     pub use crate::manager::collect::retention as retain;
 }
 
 pub(crate) mod in_manager_command {
-    pub use crate::manager::command::{control_client as control, serve as run};
+    pub use crate::manager::command::serve as run;
+
+    pub mod control {
+        pub use crate::manager::command::control_client::*;
+        pub use crate::manager::command::control_client::{
+            send_request as ask, send_request_or_fail as must_ask, service_hint as or_service,
+            start_command as start,
+        };
+    }
+}
+
+pub(crate) mod in_manager_command_add {
+    pub use crate::manager::command::add::{AddOutcome as Added, parse_typed_targets as typed};
+}
+
+pub(crate) mod in_manager_command_alert {
+    pub use crate::manager::command::alert::handle_test as answer;
+}
+
+pub(crate) mod in_manager_command_args {
+    pub use crate::manager::command::args::{
+        data_dir as data, existing_data_dir as used_data, running_fleet_path as in_use,
+        selected_fleet_part as part, startup_fleet_path as own_fleet_path,
+    };
+}
+
+pub(crate) mod in_manager_command_rehearse {
+    pub use crate::manager::command::rehearse::rehearse_edits as changed;
+}
+
+pub(crate) mod in_manager_command_status {
+    pub use crate::manager::command::status::{
+        describe_monitoring as at_work, handle_status as answer,
+    };
+}
+
+pub(crate) mod in_manager_fleet_file {
+    pub use crate::manager::fleet_file::{
+        absolute_path as whole, base_dir as base_of, copy_path as copy_place,
+        last_path_file as path_place, load_copy as last, load_edits as remember,
+        parse_and_check as checked, read_bytes as bytes_of, read_with_edits as in_force,
+        save_copy as keep,
+    };
+}
+
+pub(crate) mod in_manager_shared {
+    pub use crate::manager::shared::read_clocks as reading;
+}
+
+pub(crate) mod in_manager_silences {
+    pub use crate::manager::silences::{
+        DURATION_MAX as LASTING_MAX, MutePeriod as Muting, SilenceRequest as Ask,
+        list_patterns as names, parse_duration as lasting, resolve_patterns as patterns,
+        select_part as part,
+    };
 }
 
 pub(crate) mod in_manager_store {
-    pub use crate::manager::store::{
-        agent_state as state, clock_correction as clocks, run_log as runs,
+    pub use crate::manager::store::run_log as runs;
+
+    pub mod clocks {
+        pub use crate::manager::store::clock_correction::ClocksCache as AllClocks;
+        pub use crate::manager::store::clock_correction::*;
+    }
+
+    pub mod state {
+        pub use crate::manager::store::agent_state::*;
+        pub use crate::manager::store::agent_state::{
+            ClockSetting as ClockSet, Disconnection as Away,
+        };
+    }
+}
+
+pub(crate) mod in_manager_store_history {
+    pub use crate::manager::store::history::read_agent_name as name_in;
+}
+
+pub(crate) mod in_manager_store_invitations {
+    pub use crate::manager::store::invitations::{
+        is_valid as is_good, load_active_fleet as fleet_in_force,
+    };
+}
+
+pub(crate) mod in_manager_store_replay {
+    pub use crate::manager::store::replay::{
+        segment_start as begins, uncompacted_since as whole_since,
     };
 }
 
 pub(crate) mod in_model {
     pub use crate::model::{
-        FailureKind as Why, ProbeSettings as Terms, SettingsInterner as TermsSeen,
+        CERT_DAYS_DEFAULT as CERT_DAYS_USUAL, FailureKind as Why, MonitoredTarget as Watched,
+        NameInterner as NamesSeen, ProbeSettings as Terms, SettingsInterner as TermsSeen,
+        Versioned as Timed,
     };
 }
 
 pub(crate) mod in_net {
-    pub use crate::net::{backoff as back_off, connection_slots as slots, control_socket as local};
+
+    pub mod back_off {
+        pub use crate::net::backoff::backoff_delay as back_off;
+        pub use crate::net::backoff::*;
+    }
 
     pub mod door {
-        pub use crate::net::connection_limiter::ConnectionLimiter as Door;
         pub use crate::net::connection_limiter::*;
+        pub use crate::net::connection_limiter::{ConnectionLimiter as Door, Permit as Pass};
     }
 
     pub mod line {
         pub use crate::sys::line_reader::LineEnd as Step;
         pub use crate::sys::line_reader::*;
     }
+
+    pub mod local {
+        pub use crate::net::control_socket::*;
+        pub use crate::net::control_socket::{
+            CONTROL_REQUEST as ASK, SLOW_CONTROL_REQUEST as AWAIT,
+        };
+    }
+
+    pub mod slots {
+        pub use crate::net::connection_slots::SlotGrant as GivenSlot;
+        pub use crate::net::connection_slots::*;
+    }
+}
+
+pub(crate) mod in_net_dial {
+    pub use crate::net::dial::{
+        CloseSurplus as Lose, DialResult as Dialled, failure_kind_of as why_of,
+    };
+}
+
+pub(crate) mod in_net_listen {
+    pub use crate::net::listen::{
+        is_local_address as is_own, outgoing_address as own_address, parse_address as address,
+        socket_pair as pair,
+    };
+}
+
+pub(crate) mod in_net_stream {
+    pub use crate::net::stream::normalize_timeout as timed_out;
 }
 
 pub(crate) mod in_probe {
-    pub use crate::probe::tcp::{Call, Connection, OpenConnection as Visit, broken, once, tcp};
+    pub use crate::probe::tcp::{
+        Connection, InteractiveConnection as Call, OpenConnection as Visit, io_failure as broken,
+        probe_once as once, probe_tcp as tcp,
+    };
 }
 
 /// Types that no current interface uses.

@@ -8,7 +8,7 @@ use super::{Agent, lock};
 use crate::base::error::{Error, Result};
 use crate::base::json::document;
 use crate::base::text;
-use crate::base::units::{counted, latency_text, size_text};
+use crate::base::units::{format_latency, format_size, pluralize};
 use crate::net::control_socket;
 use crate::sys::files;
 
@@ -25,10 +25,11 @@ pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
 }
 
 /// Queries the status of the agent that uses `dir`, as human-readable text or one line of JSON.
-pub fn ask_status(dir: &Path, as_json: bool) -> Result<String> {
+pub fn query_status(dir: &Path, as_json: bool) -> Result<String> {
     let request = if as_json { JSON } else { "status" };
-    let status =
-        control_socket::ASK.on(dir, request.as_bytes())?.ok_or_else(|| not_running(dir))?;
+    let status = control_socket::CONTROL_REQUEST
+        .run(dir, request.as_bytes())?
+        .ok_or_else(|| not_running(dir))?;
     // The response is untrusted, because anyone who can write to `dir` can replace the socket.
     Ok(text::escape_lines(&String::from_utf8_lossy(&status)))
 }
@@ -36,33 +37,34 @@ pub fn ask_status(dir: &Path, as_json: bool) -> Result<String> {
 /// Returns the error for when no agent is running, with a hint on how to start or reach one.
 pub fn not_running(dir: &Path) -> Error {
     let is_service = files::service_dir("agent").is_some_and(|service| service == dir);
-    let start = if is_service { files::start_service("agent") } else { "tcpmon-agent".into() };
-    let more = if files::is_service_closed("agent") {
-        format!("; for the service: {}", files::typed("sudo"))
+    let start =
+        if is_service { files::service_start_command("agent") } else { "tcpmon-agent".into() };
+    let more = if files::is_service_dir_inaccessible("agent") {
+        format!("; for the service: {}", files::command_line_with("sudo"))
     } else {
         String::new()
     };
-    let dir = files::shown(dir);
+    let dir = files::display_path(dir);
     Error::new(format!("no agent is running on {dir}: start one with {start}{more}"))
 }
 
 fn status_text(agent: &Agent) -> String {
     let load = agent.prober.load();
     let spool = &agent.recorder.spool;
-    let mut out = format!("agent {} probes {}\n", agent.name, counted(load.rows, "target"));
+    let mut out = format!("agent {} probes {}\n", agent.name, pluralize(load.rows, "target"));
     for (manager, is_connected) in lock(&agent.managers).links() {
         let state = if is_connected { "connected" } else { "not connected" };
         out += &format!("manager {manager}: {state}\n");
     }
     let probes = usize::try_from(load.late.count()).unwrap_or(usize::MAX);
-    out += &format!("{} since startup, {} skipped", counted(probes, "probe"), load.skipped);
+    out += &format!("{} since startup, {} skipped", pluralize(probes, "probe"), load.skipped);
     if let Some(us) = load.late.quantile(0.99) {
-        out += &format!("; 99% of them started at most {} late", latency_text(us));
+        out += &format!("; 99% of them started at most {} late", format_latency(us));
     }
-    let size = size_text(spool.bytes());
+    let size = format_size(spool.bytes());
     let dropped = spool.dropped();
     out += &format!("\nresults on disk: {size}; dropped: {dropped}\n");
-    out + &spool.trouble().map(|trouble| trouble + "\n").unwrap_or_default()
+    out + &spool.disk_error().map(|trouble| trouble + "\n").unwrap_or_default()
 }
 
 fn json_line(agent: &Agent) -> String {
@@ -89,6 +91,6 @@ fn json_line(agent: &Agent) -> String {
             .objects("managers", lock(&agent.managers).links(), |o, (name, is_connected)| {
                 o.field("name", name).field("connected", &is_connected);
             })
-            .field("trouble", &spool.trouble());
+            .field("trouble", &spool.disk_error());
     })
 }

@@ -20,27 +20,27 @@ use crate::sys::files::{self, DirLock};
 use crate::sys::threads::{self, STACK_BYTES};
 
 /// A handle to the built-in agent, which keeps probing until the process exits.
-pub struct BuiltIn {
+pub struct EmbeddedAgent {
     agent: Arc<Agent>,
     _lock: DirLock,
 }
 
-impl BuiltIn {
+impl EmbeddedAgent {
     /// Starts the agent, resuming from the state in `dir`.
     ///
     /// Successful results may wait up to `sync_plain_every` before they are fsynced.
-    pub fn start(dir: &Path, name: &Name, sync_plain_every: Duration) -> Result<BuiltIn> {
+    pub fn start(dir: &Path, name: &Name, sync_plain_every: Duration) -> Result<EmbeddedAgent> {
         files::ensure_dir(dir)?;
         let lock = files::lock(dir)?;
         let agent =
             start(dir, AgentOptions::built_in(name, sync_plain_every), Resolver::default())?;
-        Ok(BuiltIn { agent, _lock: lock })
+        Ok(EmbeddedAgent { agent, _lock: lock })
     }
 
     /// Opens an in-process connection, which the agent serves like any other link.
     pub fn connect(&self) -> Result<TcpStream> {
         let (manager_end, agent_end) =
-            listen::pair().context(|| "connect to the built-in agent".to_string())?;
+            listen::socket_pair().context(|| "connect to the built-in agent".to_string())?;
         let agent = Arc::clone(&self.agent);
         threads::start("session", STACK_BYTES, move || serve(&agent, agent_end))?;
         Ok(manager_end)
@@ -49,13 +49,13 @@ impl BuiltIn {
 
 /// Performs the handshake without a key, and runs the session until it ends.
 fn serve(agent: &Arc<Agent>, stream: TcpStream) {
-    let handshake = channel::answer(
+    let handshake = channel::accept_handshake(
         stream,
         &agent.me(),
         |_| Ok(None),
         |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
     );
     if let Ok((channel, session)) = handshake {
-        accept::attend(session, channel, "in-process");
+        accept::run_session(session, channel, "in-process");
     }
 }

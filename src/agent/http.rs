@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use super::Agent;
 use crate::base::error::Result;
-use crate::base::units::{HostPort, Reach, parse_seconds};
+use crate::base::units::{AddressFilter, HostPort, parse_seconds};
 use crate::model::config::{MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
-use crate::model::metrics::{self, Exposition, PHASES, of_tls, seconds};
+use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
 use crate::model::{FailureKind, ProbeSettings, Sample, Target, Wall};
 use crate::net::http::access::Access;
@@ -24,7 +24,7 @@ use crate::net::resolve::Resolver;
 use crate::net::tls;
 use crate::probe::tcp::{self, OpenConnection};
 use crate::sys::clock;
-use crate::sys::files::{files_max, write_process};
+use crate::sys::files::{open_files_limit, write_process_metrics};
 
 /// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
 /// probe uses one thread and two file descriptors.
@@ -39,7 +39,7 @@ pub struct WebOptions {
     pub access: Arc<Access>,
     pub modules: Vec<ProbeModule>,
     /// The addresses that may be probed. If `None`, only configured targets may be.
-    pub allowed: Option<Reach>,
+    pub allowed: Option<AddressFilter>,
 }
 
 struct AgentWeb {
@@ -54,7 +54,8 @@ struct AgentWeb {
 /// Starts the HTTP server and returns the address that it is bound to.
 pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
     let access = Arc::clone(&options.access);
-    let probes_max = files_max().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
+    let probes_max =
+        open_files_limit().map_or(PROBES_MAX, |files| PROBES_MAX.min(files as usize / 3));
     let web = AgentWeb {
         agent: Arc::clone(agent),
         options,
@@ -66,7 +67,7 @@ pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
 }
 
 fn answer(web: &AgentWeb, request: &Request) -> Answer {
-    if !request.only_reads() {
+    if !request.is_read_only() {
         return method_not_allowed().into();
     }
     if request.path == "/healthz" {
@@ -94,8 +95,8 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
         }
         "/metrics" => {
             let mut out = Exposition::default();
-            write_process(&mut out, "tcpmon-agent", web.started);
-            Reply::new(metrics::KIND, out.finish())
+            write_process_metrics(&mut out, "tcpmon-agent", web.started);
+            Reply::new(metrics::CONTENT_TYPE, out.finish())
         }
         _ => Reply::text(
             404,
@@ -118,10 +119,10 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         return Err(Reply::text(400, &format!("module: unknown module {name}")));
     };
 
-    let anywhere = Reach::default();
+    let anywhere = AddressFilter::default();
     let reach = match &web.options.allowed {
         Some(reach) => reach,
-        None if web.agent.recorder.probes(&address) => &anywhere,
+        None if web.agent.recorder.has_target_at(&address) => &anywhere,
         None => {
             let text = format!("{address} is not a target of this agent; --allow permits others");
             return Err(Reply::text(403, &text));
@@ -130,13 +131,14 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
     // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
-    let (sample, connection) = tcp::once(&resolver, reach, &target, target.retries, clock::mono())
-        .map_err(|text| Reply::text(503, &text))?;
+    let (sample, connection) =
+        tcp::probe_once(&resolver, reach, &target, target.retries, clock::mono())
+            .map_err(|text| Reply::text(503, &text))?;
     let text = format_metrics(&sample, &target, connection.as_ref());
     if let Some(connection) = connection {
-        connection.as_stranger().leave(target.timeout);
+        connection.allow_greeting().close(target.timeout);
     }
-    Ok(Reply::new(metrics::KIND, text))
+    Ok(Reply::new(metrics::CONTENT_TYPE, text))
 }
 
 fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
@@ -198,9 +200,9 @@ fn format_metrics(sample: &Sample, target: &Target, connection: Option<&OpenConn
     for reason in FailureKind::ALL {
         out.sample(&[("reason", reason.as_str())], f64::from(why == Some(reason)));
     }
-    out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| of_tls(tls));
+    out.write(sample.tls.as_slice(), |_| Vec::new(), |tls| tls_metrics(tls));
     if let Some(labels) =
-        connection.and_then(|connection| tls::labels(&connection.line.certificate))
+        connection.and_then(|connection| tls::labels(&connection.connection.certificate))
     {
         out.family("probe_ssl_last_chain_info gauge The server's own certificate.");
         out.sample(&labels.each_ref().map(|(name, value)| (*name, &**value)), 1.0);

@@ -13,10 +13,10 @@ use crate::base::units::HostPort;
 use crate::model::Id;
 use crate::model::invitation::Invitation;
 use crate::model::key::Key;
-use crate::net::link::channel::{self, Me};
+use crate::net::link::channel::{self, LocalEndpoint};
 use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files;
 
@@ -41,7 +41,7 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Joins the manager, then calls `run` with the data directory unless `--no-run` is given.
-pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), Fail>) -> ExitCode {
+pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
         let dir = super::own_dir(&args)?;
         let invitation = invitation(&args)?;
@@ -55,11 +55,14 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), Fail>) ->
     })
 }
 
-fn invitation(args: &Args) -> Result<Invitation, Fail> {
-    if args.free().is_empty() {
-        return Err(Fail::Usage("the invitation is missing".into()));
+fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
+    if args.positionals().is_empty() {
+        return Err(EarlyExit::Usage("the invitation is missing".into()));
     }
-    args.free().concat().parse().map_err(|problem| Fail::Usage(format!("invitation: {problem}")))
+    args.positionals()
+        .concat()
+        .parse()
+        .map_err(|problem| EarlyExit::Usage(format!("invitation: {problem}")))
 }
 
 fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
@@ -67,11 +70,11 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
         Error::new(format!(
             "an agent is already running on {}: stop it first, or use a different --data; for a service, run ./install.sh agent 'tcpmon:...' instead",
-            files::shown(dir)
+            files::display_path(dir)
         ))
     })?;
-    let me = Me {
-        identity: &files::own_identity(dir)?,
+    let me = LocalEndpoint {
+        identity: &files::load_or_create_identity(dir)?,
         role: Role::Agent,
         name: &invitation.agent,
         instance: Id(clock::random()),
@@ -79,7 +82,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     let keys = Some(vec![invitation.key.clone()]);
     let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me);
     let channel = channel.map_err(|error| explain_rejection(error, dir, invitation))?;
-    let key = Key::new(invitation.agent.clone(), channel.fresh);
+    let key = Key::new(invitation.agent.clone(), channel.session_secret);
     files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
     files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
@@ -93,8 +96,11 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();
     if keys.iter().any(|key| key.agent.as_ref() == Some(agent)) {
         let is_default = files::data_dir("agent", None).is_ok_and(|default| default == *dir);
-        let data =
-            if is_default { String::new() } else { format!(" --data {}", files::shown(dir)) };
+        let data = if is_default {
+            String::new()
+        } else {
+            format!(" --data {}", files::display_path(dir))
+        };
         return Error::new(format!(
             "this host has already joined as {agent}: run tcpmon-agent{data}"
         ));
@@ -112,13 +118,13 @@ pub struct Joined {
 
 /// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a
 /// manager.
-pub fn joined(dir: &Path) -> Result<Option<Joined>> {
+pub fn load_joined(dir: &Path) -> Result<Option<Joined>> {
     let path = dir.join(ADDRESS_FILE);
     if !files::exists(&path) {
         return Ok(None);
     }
     let text = files::read_bounded(&path, ADDRESS_BYTES_MAX)?;
-    let address = encoding::word(&text).parse().map_err(|problem: String| {
+    let address = encoding::single_value(&text).parse().map_err(|problem: String| {
         Error::new(format!("read {}: {problem}; join again", path.display()))
     })?;
     Ok(Some(Joined { manager: address, key_file: dir.join(KEY_FILE) }))

@@ -27,7 +27,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use crate::base::error::Result;
-use crate::base::units::{Reach, counted};
+use crate::base::units::{AddressFilter, pluralize};
 use crate::model::key::{Identity, Key};
 use crate::model::record::Body;
 use crate::model::{Id, Name};
@@ -35,15 +35,15 @@ use crate::net::connection_limiter::{self, ConnectionLimiter};
 use crate::net::control_socket;
 use crate::net::listen;
 use crate::net::resolve::Resolver;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
-use active_config::InForce;
-use known_managers::Managers;
+use active_config::ActiveConfig;
+use known_managers::KnownManagers;
 use options::{AgentOptions, PROGRAM};
 use prober::Prober;
 use recorder::Recorder;
@@ -54,7 +54,7 @@ use spool::{RunPart, Spool};
 pub use crate::compat::in_agent::*;
 
 /// The hint that tells users how to join a manager.
-const INVITE: &str = "run tcpmon-manager invite NAME on the manager's host";
+const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
 /// Maximum number of concurrent connections, authenticated or not. A manager can briefly have two
 /// while it reconnects.
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
@@ -64,7 +64,7 @@ pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM];
 
 /// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
-    files::begin(&mut args, &[control_socket::ASK]);
+    files::handle_delegation(&mut args, &[control_socket::CONTROL_REQUEST]);
     if let Some(plugin) = plugin::plugin() {
         return plugin::main(&plugin, args);
     }
@@ -77,16 +77,16 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
         if args.flag("--status") {
             if args.get("--forget").is_some() {
-                return Err(Fail::Usage("--status and --forget: cannot be combined".into()));
+                return Err(EarlyExit::Usage("--status and --forget: cannot be combined".into()));
             }
             let dir = files::data_dir("agent", args.get("--data"))?;
-            cli::print(&control::ask_status(&dir, args.flag("--json"))?);
+            cli::print(&control::query_status(&dir, args.flag("--json"))?);
             return Ok(ExitCode::SUCCESS);
         }
         let dir = own_dir(&args)?;
-        let options = AgentOptions::read(&args, join::joined(&dir)?)?;
+        let options = AgentOptions::read(&args, join::load_joined(&dir)?)?;
         if args.flag("--json") {
-            return Err(Fail::Usage("--json: requires --status".into()));
+            return Err(EarlyExit::Usage("--json: requires --status".into()));
         }
         match args.parsed("--forget", |text| text.parse::<Name>())? {
             Some(name) => forget(&dir, &name)?,
@@ -97,8 +97,8 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
 }
 
 /// Runs the agent with the default options, after it has joined a manager.
-fn run_joined(dir: &Path) -> Result<(), Fail> {
-    let options = AgentOptions::usual(join::joined(dir)?)?;
+fn run_joined(dir: &Path) -> Result<(), EarlyExit> {
+    let options = AgentOptions::with_defaults(join::load_joined(dir)?)?;
     Ok(run(dir, options)?)
 }
 
@@ -106,9 +106,10 @@ fn run_joined(dir: &Path) -> Result<(), Fail> {
 /// the program as that user instead; see [`Owner`].
 fn own_dir(args: &Args) -> Result<PathBuf> {
     let dir = files::data_dir("agent", args.get("--data"))?;
-    match Owner::of(&dir) {
+    match Owner::controlling(&dir) {
         Some(owner) => {
-            Err(owner.take_over(&args.from_elsewhere(&owner.rest, |path| owner.sees(path))))
+            Err(owner
+                .continue_as_owner(&args.relocate(&owner.rest, |path| owner.translate_path(path))))
         }
         None => Ok(dir),
     }
@@ -125,16 +126,16 @@ struct Agent {
     /// A random ID that distinguishes this process from other runs of the same agent.
     instance: Id,
     /// Notified when there is something to send.
-    bell: Arc<Notifier>,
+    notifier: Arc<Notifier>,
     recorder: Arc<Recorder>,
     prober: Arc<Prober>,
-    settings: Mutex<InForce>,
-    managers: Mutex<Managers>,
+    config: Mutex<ActiveConfig>,
+    managers: Mutex<KnownManagers>,
 }
 
 impl Agent {
     /// Logs an informational message, unless the agent is built in.
-    fn say(&self, line: fmt::Arguments<'_>) {
+    fn log_info(&self, line: fmt::Arguments<'_>) {
         if !self.is_built_in {
             log::line(line);
         }
@@ -148,9 +149,9 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
         return Err(control::not_running(dir));
     }
     let _lock = files::lock(dir)?;
-    let (mut settings, _) = InForce::open(dir, Reach::default());
-    let mut managers = Managers::open(dir, 0)?;
-    let id = match (managers.meant(name), name.as_str().parse()) {
+    let (mut settings, _) = ActiveConfig::open(dir, AddressFilter::default());
+    let mut managers = KnownManagers::open(dir, 0)?;
+    let id = match (managers.find_id(name), name.as_str().parse()) {
         (Ok(id), _) => id,
         // A manager may be known only as the owner of the configuration.
         (Err(_), Ok(id)) if settings.revision.as_ref().is_some_and(|r| r.owner == id) => id,
@@ -164,7 +165,7 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
 
 /// Runs the agent until the process is killed. Returns only if startup fails.
 fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
-    let dir_lock = files::take_dir(dir)?;
+    let dir_lock = files::open_data_dir(dir)?;
     let listener = options.listen.map(listen::bind).transpose()?;
     let managers = std::mem::take(&mut options.managers);
     let web = options.web.take();
@@ -175,7 +176,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     if let Err(error) = control::listen(&agent, dir) {
         log::line(format_args!("{error}; --status will not work"));
     }
-    files::stay(dir, dir_lock, agent.identity.id, {
+    files::watch_data_dir(dir, dir_lock, agent.identity.id, {
         let agent = Arc::clone(&agent);
         let dir = dir.to_path_buf();
         move || control::listen(&agent, &dir)
@@ -185,9 +186,9 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         Some(listener) => {
             let address = listen::local_addr(listener)?;
             cli::print(&format!("listening on {address}\n"));
-            if agent.keys.is_none() && lock(&agent.settings).revision.is_none() {
+            if agent.keys.is_none() && lock(&agent.config).revision.is_none() {
                 log::line(format_args!(
-                    "no manager joined yet: {INVITE}; if the manager runs on this host, type 1 in its menu"
+                    "no manager joined yet: {JOIN_HINT}; if the manager runs on this host, type 1 in its menu"
                 ));
             }
         }
@@ -211,7 +212,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         }
     };
     let pool = Pool::new("session", STACK_BYTES, CONNECTIONS_MAX);
-    let limiter = ConnectionLimiter::of_links(log::line);
+    let limiter = ConnectionLimiter::for_links(log::line);
     listen::serve_until(&AtomicBool::new(false), &listener, &pool, move |stream, peer| {
         link::accept::serve(&agent, &limiter, stream, peer);
     });
@@ -221,41 +222,41 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
 /// Opens the data directory and starts probing with the saved configuration.
 fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Agent>> {
     files::remove_leftovers(dir);
-    let identity = files::own_identity(dir)?;
+    let identity = files::load_or_create_identity(dir)?;
     let spool = Spool::open(dir, identity.id, options.spool)?;
-    let (settings, targets) = InForce::open(dir, options.reach.clone());
+    let (settings, targets) = ActiveConfig::open(dir, options.reach.clone());
     let recorder = Arc::new(Recorder::new(spool));
     let version = env!("CARGO_PKG_VERSION").to_string();
     recorder.spool.push(clock::wall(), &Body::Start { version });
-    recorder.clock(clock::wall(), clock::mono());
+    recorder.record_clock(clock::wall(), clock::mono());
     let prober = Prober::start(resolver, options.reach, Arc::clone(&recorder))?;
 
-    let mut managers = Managers::open(dir, recorder.spool.order)?;
+    let mut managers = KnownManagers::open(dir, recorder.spool.order)?;
     let runs = recorder.spool.runs();
-    managers.keep_runs(&runs);
+    managers.retain_forks_of(&runs);
     for RunPart { range, .. } in runs {
-        recorder.spool.note_under_way(range.epoch, managers.under_way(range.epoch));
+        recorder.spool.set_in_flight(range.epoch, managers.in_flight(range.epoch));
     }
 
     let revision = settings.revision.clone();
-    let count = counted(targets.len(), "target");
-    prober.replace(targets, true);
+    let count = pluralize(targets.len(), "target");
+    prober.replace_targets(targets, true);
     let agent = Agent {
         is_built_in: options.is_built_in,
         identity,
         keys: options.keys,
         name: options.name,
         instance: Id(clock::random()),
-        bell: Arc::clone(&recorder.spool.bell),
+        notifier: Arc::clone(&recorder.spool.bell),
         recorder,
         prober,
-        settings: Mutex::new(settings),
+        config: Mutex::new(settings),
         managers: Mutex::new(managers),
     };
     if let Some(revision) = revision {
         let counter = revision.counter;
         let owner = revision.owner_name;
-        agent.say(format_args!("configuration {counter} of manager {owner} loaded: {count}"));
+        agent.log_info(format_args!("configuration {counter} of manager {owner} loaded: {count}"));
     }
     Ok(Arc::new(agent))
 }

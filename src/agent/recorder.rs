@@ -11,7 +11,7 @@ use super::spool::Spool;
 use crate::base::units::HostPort;
 use crate::model::record::Body;
 use crate::model::{Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
-use crate::net::link::protocol::{STALE_TARGETS_MAX, TargetNow, Up};
+use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
@@ -93,7 +93,7 @@ impl Recorder {
     }
 
     /// Records an event other than a probe result.
-    pub fn event(&self, at: Wall, body: &Body) {
+    pub fn record_event(&self, at: Wall, body: &Body) {
         if let Body::Ended { target, .. } = body {
             let mut table = lock(&self.table);
             table.rows.remove(target);
@@ -104,7 +104,7 @@ impl Recorder {
     }
 
     /// Records a result. `started` is the probe's start on the monotonic clock.
-    pub fn result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
+    pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
         self.record_clock_if_stepped(&mut table, sample.at, started);
         if sample.is_unresolved() && target.address.literal().is_none() {
@@ -163,14 +163,14 @@ impl Recorder {
         let step = i128::from(micros(CLOCK_STEP_MIN));
         if table.wall_offset.is_none_or(|known| (offset - known).abs() > step) {
             table.wall_offset = Some(offset);
-            let Up { boot, up_ms } = up(mono);
+            let HostUptime { boot, up_ms } = uptime_at(mono);
             let body = Body::Clock { boot, up_ms };
             self.spool.push(wall, &body);
         }
     }
 
     /// Writes a clock record unconditionally, as is needed at the start of an epoch.
-    pub fn clock(&self, wall: Wall, mono: Mono) {
+    pub fn record_clock(&self, wall: Wall, mono: Mono) {
         let mut table = lock(&self.table);
         table.wall_offset = None;
         self.record_clock_if_stepped(&mut table, wall, mono);
@@ -233,17 +233,17 @@ impl Recorder {
     }
 
     /// Returns whether any target that has been probed has this address.
-    pub fn probes(&self, address: &HostPort) -> bool {
+    pub fn has_target_at(&self, address: &HostPort) -> bool {
         let table = lock(&self.table);
         table.rows.values().any(|latest| latest.target.address == *address)
     }
 }
 
 /// Returns this host's boot ID and its uptime at the time `at`.
-pub fn up(at: Mono) -> Up {
+pub fn uptime_at(at: Mono) -> HostUptime {
     let since = millis(clock::mono().since(at));
-    let up_ms = files::up_ms().map_or(at.0 / 1000, |now| now.saturating_sub(since));
-    Up { boot: files::boot_id(), up_ms }
+    let up_ms = files::uptime_ms().map_or(at.0 / 1000, |now| now.saturating_sub(since));
+    HostUptime { boot: files::boot_id(), up_ms }
 }
 
 fn target_state(latest: &LatestResult) -> TargetNow {

@@ -53,7 +53,7 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForkSearch {
     /// The last record that is known to be the same on both sides.
-    pub same: u64,
+    pub last_common: u64,
     /// The first record that is known to differ, or that only one side has.
     differs: u64,
     /// Whether the two sides are known to have diverged.
@@ -69,30 +69,34 @@ impl ForkSearch {
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let same = acknowledged.max(range.first - 1).min(last);
-        ForkSearch { same, differs: last + 1, is_forked: is_current && seq > range.last }
+        ForkSearch {
+            last_common: same,
+            differs: last + 1,
+            is_forked: is_current && seq > range.last,
+        }
     }
 
     /// Narrows the search with both sides' checksums of record `seq`.
     ///
     /// A missing checksum proves no fork, because the record may have been summarised or damaged.
     pub fn compare(&mut self, seq: u64, ours: Option<String>, theirs: Option<String>) {
-        if seq <= self.same || seq >= self.differs {
+        if seq <= self.last_common || seq >= self.differs {
             return;
         }
         let are_known = ours.is_some() && theirs.is_some();
         self.is_forked |= are_known && ours != theirs;
         let is_same = if are_known { ours == theirs } else { !self.is_forked };
-        if is_same { self.same = seq } else { self.differs = seq }
+        if is_same { self.last_common = seq } else { self.differs = seq }
     }
 
     /// Returns the record to compare next, or `None` if the search is finished.
     pub fn next(&self) -> Option<u64> {
         let last = self.differs - 1;
-        if self.same >= last {
+        if self.last_common >= last {
             return None;
         }
         // Forks are rare, and one comparison of the last record rules them out.
-        Some(if self.is_forked { self.same.midpoint(self.differs) } else { last })
+        Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }
 
@@ -150,7 +154,7 @@ mod tests {
             search.compare(n, sum(n, "a"), sum(n, "m"));
             questions += 1;
         }
-        (Some(search.same).filter(|_| search.is_forked), questions)
+        (Some(search.last_common).filter(|_| search.is_forked), questions)
     }
 
     #[test]

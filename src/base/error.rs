@@ -75,7 +75,7 @@ impl Error {
     }
 
     /// Returns whether the disk is full or the user's quota is exhausted.
-    pub fn is_of_full_disk(&self) -> bool {
+    pub fn is_disk_full(&self) -> bool {
         self.kind() == ErrorKind::DiskFull
     }
 }
@@ -124,7 +124,7 @@ impl<T, E: Into<Box<Source>>> Context<T> for std::result::Result<T, E> {
 /// The non-generic part of [`Context::context`], which is compiled only once.
 fn wrap(operation: &str, source: Box<Source>) -> Error {
     let kind = ErrorKind::classify(&*source);
-    let message = format!("{operation}: {}", plain(&source.to_string()));
+    let message = format!("{operation}: {}", tidy_os_message(&source.to_string()));
     Error(Arc::new(Inner { kind, message, source: Some(source) }))
 }
 
@@ -132,7 +132,7 @@ fn wrap(operation: &str, source: Box<Source>) -> Error {
 ///
 /// Removes the ` (os error N)` suffix that std adds, and lower-cases the first letter unless the
 /// message starts with an acronym.
-pub fn plain(text: &str) -> String {
+pub fn tidy_os_message(text: &str) -> String {
     let text = match text.find(" (os error ") {
         Some(end) => &text[..end],
         None => text,
@@ -186,15 +186,15 @@ mod tests {
     #[test]
     fn the_kind_survives_wrapping() {
         let full = write_failed(io::Error::new(io::ErrorKind::StorageFull, "disque plein"));
-        assert!(full.is_of_full_disk());
-        assert!(write_failed(full.clone()).is_of_full_disk());
-        assert!(write_failed(io::Error::other(full)).is_of_full_disk());
+        assert!(full.is_disk_full());
+        assert!(write_failed(full.clone()).is_disk_full());
+        assert!(write_failed(io::Error::other(full)).is_disk_full());
     }
 
     #[test]
     fn the_message_does_not_determine_the_kind() {
-        assert!(!Error::new("read /no space left on device").is_of_full_disk());
-        assert!(!write_failed("quota exceeded").is_of_full_disk());
+        assert!(!Error::new("read /no space left on device").is_disk_full());
+        assert!(!write_failed("quota exceeded").is_disk_full());
     }
 
     #[test]

@@ -42,7 +42,7 @@ macro_rules! words {
             type Err = String;
 
             fn from_str(word: &str) -> std::result::Result<$name, String> {
-                $name::from_word(word).ok_or_else(|| $crate::base::keyword::expected(&[$($word),*]))
+                $name::from_word(word).ok_or_else(|| $crate::base::keyword::expected_one_of(&[$($word),*]))
             }
         }
     };
@@ -51,7 +51,7 @@ macro_rules! words {
 pub(crate) use words;
 
 /// Formats an error that lists the valid keywords: `expected "a", "b" or "c"`.
-pub fn expected(words: &[&str]) -> String {
+pub fn expected_one_of(words: &[&str]) -> String {
     let words: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
     let [first @ .., last] = &words[..] else {
         return "expected nothing".to_string();

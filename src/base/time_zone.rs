@@ -6,7 +6,7 @@
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use crate::base::units::{Wall, civil, days_until};
+use crate::base::units::{Wall, civil_from_days, days_from_civil};
 
 const EXPECTED: &str =
     "expected a time zone such as \"Europe/Berlin\", or \"<+02>-2\" for two hours ahead of UTC";
@@ -40,7 +40,7 @@ impl Zone {
     /// Validates a zone from the fleet file, which is either a POSIX rule or the name of a zone
     /// file. The error describes the expected syntax.
     pub fn check(text: &str) -> Result<String, String> {
-        let is_valid = match Zone::of_rule(text) {
+        let is_valid = match Zone::from_posix_rule(text) {
             Some(zone) => zone.is_unambiguous(text),
             None => is_zone_name(text),
         };
@@ -60,14 +60,14 @@ impl Zone {
     }
 
     /// Parses the rule in the footer of a TZif file (RFC 9636).
-    pub fn of_file(file: &[u8]) -> Option<Zone> {
+    pub fn from_tzif(file: &[u8]) -> Option<Zone> {
         let text = file.strip_prefix(b"TZif")?.strip_suffix(b"\n")?;
         let last = text.rsplit(|b| *b == b'\n').next()?;
-        Zone::of_rule(std::str::from_utf8(last).ok()?)
+        Zone::from_posix_rule(std::str::from_utf8(last).ok()?)
     }
 
     /// Parses a POSIX `TZ` rule.
-    pub fn of_rule(text: &str) -> Option<Zone> {
+    pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let (zones, transitions) = text.split_once(',').unwrap_or((text, ""));
         let rest = skip_abbreviation(zones)?;
         let end = rest.find(|c: char| c.is_ascii_alphabetic() || c == '<').unwrap_or(rest.len());
@@ -102,7 +102,7 @@ impl Zone {
     /// introduced.
     fn last_transition(&self, at: i64) -> (i64, i64) {
         let Zone { standard, dst, dst_start, dst_end } = self;
-        let year = civil(at.max(0) as u64 / DAY_S as u64).0 as i64;
+        let year = civil_from_days(at.max(0) as u64 / DAY_S as u64).0 as i64;
         // With year-round DST, an end coincides with the next start. `max_by_key` then picks the
         // start.
         let transitions = (year - 1..=year + 1).flat_map(|year| {
@@ -117,9 +117,9 @@ impl Transition {
     /// Returns the local time of the transition in `year`, using the offset that applied before it.
     fn local(&self, year: i64) -> i64 {
         let first = match self.week {
-            0 => days_until(year, self.month, self.day),
-            5 => days_until(year, self.month + 1, 1) - 7,
-            week => days_until(year, self.month, 1) + (week - 1) * 7,
+            0 => days_from_civil(year, self.month, self.day),
+            5 => days_from_civil(year, self.month + 1, 1) - 7,
+            week => days_from_civil(year, self.month, 1) + (week - 1) * 7,
         };
         // 1970-01-01 was a Thursday.
         let day = if self.week == 0 { 0 } else { (self.day - first - 4).rem_euclid(7) };

@@ -14,18 +14,18 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
-use crate::base::text::cut;
-use crate::base::units::age_text;
+use crate::base::text::truncate;
+use crate::base::units::format_age;
 use crate::manager::shared::Shared;
-use crate::manager::store::clock_correction::AllClocks;
+use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, Tail, positions};
-use crate::model::config::Part;
+use crate::model::config::Selection;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
 use crate::model::record::Record;
-use crate::model::{Mono, Name, NamesSeen, Wall};
-use crate::net::backoff::back_off;
-use crate::net::http::{self, Failed, Refusals, Retry};
+use crate::model::{Mono, Name, NameInterner, Wall};
+use crate::net::backoff::backoff_delay;
+use crate::net::http::{self, DeliveryError, PermanentStatuses, Retry};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES, lock};
@@ -40,7 +40,7 @@ const BATCH_RECORDS: usize = 5_000;
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
 /// The status codes with which InfluxDB rejects invalid lines (see the responses under "Write data"
 /// in its API documentation).
-const REFUSALS: Refusals = Refusals { content: &[400, 422], everything: &[] };
+const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], everything: &[] };
 
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -114,8 +114,8 @@ impl Exports {
 /// The working state of an export thread: its read position and the batch being sent.
 struct Outbox {
     tail: Tail,
-    names: NamesSeen,
-    clocks: AllClocks,
+    names: NameInterner,
+    clocks: ClocksCache,
     /// The unsent part of the batch, in InfluxDB line protocol.
     text: String,
     /// The number of results in the batch.
@@ -132,7 +132,7 @@ impl Export {
     fn start(manager: &Arc<Shared>, rule: &ExportRule) -> Result<Arc<Export>> {
         files::ensure_dir(&manager.data().join("exports"))?;
         let path = progress_path(manager.data(), &rule.name);
-        let progress = files::load_own(&path, "an export's progress")?.unwrap_or_default();
+        let progress = files::load_state(&path, "an export's progress")?.unwrap_or_default();
         let export = Arc::new(Export {
             rule: rule.clone(),
             progress: Mutex::new(progress),
@@ -158,12 +158,12 @@ impl Export {
                     failures = 0;
                     if has_more { Duration::ZERO } else { POLL_INTERVAL }
                 }
-                Err(Failed { error, next }) => {
+                Err(DeliveryError { error, retry: next }) => {
                     self.record_failure(manager, error.to_string());
                     failures += 1;
                     let retry_after =
-                        if let Retry::Again(pause) = next { pause } else { Duration::ZERO };
-                    back_off(failures, clock::random()).max(retry_after)
+                        if let Retry::After(pause) = next { pause } else { Duration::ZERO };
+                    backoff_delay(failures, clock::random()).max(retry_after)
                 }
             };
             if clock::mono() >= save_at {
@@ -176,7 +176,11 @@ impl Export {
 
     /// Retries the pending batch, or else collects and sends the next one. Returns whether there
     /// may be more to send.
-    fn send_batch(&self, manager: &Shared, outbox: &mut Option<Outbox>) -> Result<bool, Failed> {
+    fn send_batch(
+        &self,
+        manager: &Shared,
+        outbox: &mut Option<Outbox>,
+    ) -> Result<bool, DeliveryError> {
         let outbox = match outbox {
             Some(outbox) => outbox,
             None => outbox.insert(self.open_outbox(manager)?),
@@ -198,8 +202,8 @@ impl Export {
         };
         Ok(Outbox {
             tail: Tail::new(manager.data(), start),
-            names: NamesSeen::default(),
-            clocks: AllClocks::default(),
+            names: NameInterner::default(),
+            clocks: ClocksCache::default(),
             text: String::new(),
             results: 0,
             missed: 0,
@@ -223,9 +227,10 @@ impl Export {
         };
         // An export that is limited to groups must not reveal agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
-        let part = if has_only_groups { fleet.part(&self.rule.targets) } else { Part::default() };
+        let part =
+            if has_only_groups { fleet.select(&self.rule.targets) } else { Selection::default() };
 
-        let records_per_run = (BATCH_RECORDS / tail.places.len().max(1)).max(10);
+        let records_per_run = (BATCH_RECORDS / tail.positions.len().max(1)).max(10);
         tail.poll(records_per_run, |entry| {
             let record = entry.line.map(|line| Record::parse_checked(line, names));
             // Unparsable lines count as missed, like deleted ones.
@@ -233,7 +238,7 @@ impl Export {
                 *missed += entry.span.count();
                 return ControlFlow::Continue(());
             };
-            let clocks = clocks.of(manager.data(), entry.agent, entry.id);
+            let clocks = clocks.get(manager.data(), entry.agent, entry.id);
             let manager_time = |at| clocks.manager_time(entry.epoch, record.seq, at);
             if part.has_agent(entry.agent) {
                 *results += self.rule.write(
@@ -254,7 +259,7 @@ impl Export {
     /// # Errors
     ///
     /// Fails if a request has to be retried. The unsent lines stay in the outbox.
-    fn deliver(&self, manager: &Shared, outbox: &mut Outbox) -> Result<(), Failed> {
+    fn deliver(&self, manager: &Shared, outbox: &mut Outbox) -> Result<(), DeliveryError> {
         let ExportRule { url, token_file, timeout, .. } = &self.rule;
         let token = match token_file {
             Some(file) => {
@@ -271,11 +276,11 @@ impl Export {
             let lines = part.lines().count();
             match http::post(&manager.resolver, url, &headers, part.as_bytes(), *timeout, REFUSALS)
             {
-                Err(Failed { next: Retry::Less, .. }) if lines > 1 => {
+                Err(DeliveryError { retry: Retry::Shorter, .. }) if lines > 1 => {
                     outbox.part_bytes = len / 2;
                     continue;
                 }
-                Err(Failed { error, next: Retry::Less | Retry::SomethingElse }) => {
+                Err(DeliveryError { error, retry: Retry::Shorter | Retry::SkipMessage }) => {
                     let before = outbox.refused.take().map_or(0, |(count, _)| count);
                     outbox.refused = Some((before + lines as u64, error));
                 }
@@ -296,7 +301,7 @@ impl Export {
         let now = manager.now();
         let mut progress = lock(&self.progress);
         let was_failing = progress.failing.take();
-        progress.places = Some(outbox.tail.places.clone());
+        progress.places = Some(outbox.tail.positions.clone());
         progress.missed += missed;
         progress.refused += refused;
         progress.delivered += delivered;
@@ -316,7 +321,7 @@ impl Export {
         }
         if let (Some((since, _)), None) = (was_failing, refusal) {
             manager
-                .notice(format!("export {name}: delivered after {}", age_text(now.since(since))));
+                .notice(format!("export {name}: delivered after {}", format_age(now.since(since))));
         }
     }
 
@@ -338,15 +343,16 @@ impl Export {
         if *stopped {
             return;
         }
-        if let Err(error) = files::keep(&progress_path(manager.data(), &self.rule.name), &progress)
+        if let Err(error) =
+            files::save_json(&progress_path(manager.data(), &self.rule.name), &progress)
         {
-            manager.failed(error.to_string());
+            manager.report_failure(error.to_string());
         }
     }
 }
 
 /// Returns the longest prefix of whole lines that fits in `bytes_max`, but at least one line.
 fn whole_lines(text: &str, bytes_max: usize) -> &str {
-    let last = cut(text, bytes_max).rfind('\n').or_else(|| text.find('\n'));
+    let last = truncate(text, bytes_max).rfind('\n').or_else(|| text.find('\n'));
     last.map_or(text, |end| &text[..=end])
 }

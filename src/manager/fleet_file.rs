@@ -6,16 +6,20 @@
 use std::path::{Path, PathBuf, absolute};
 
 use crate::base::error::{Error, Result};
-use crate::base::units::size_text;
+use crate::base::units::format_size;
 use crate::model::Wall;
 use crate::model::config::{
-    Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, parse_fleet, problems_at,
+    Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
 };
 use crate::model::maintenance::{Maintenance, Zone};
-use crate::sys::files::{self, Deed, Holder, KeyFile, Owner};
+use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_fleet_file::*;
 
 /// Reads the fleet file as its owner. The output is `None` if the file does not exist.
-pub const READ: Deed = Deed("@read", |path, _| {
+pub const READ: FileOperation = FileOperation("@read", |path, _| {
     if !files::exists(path) {
         return Ok(None);
     }
@@ -26,14 +30,14 @@ pub const READ: Deed = Deed("@read", |path, _| {
 ///
 /// The input is the length of the expected content as a little-endian `usize`, the expected
 /// content, and the new content. The output is `None` if the file has changed in the meantime.
-pub const REPLACE: Deed = Deed("@replace", |path, input| {
+pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let contents = input
         .split_first_chunk()
         .and_then(|(len, rest)| rest.split_at_checked(usize::from_le_bytes(*len)));
     let Some((expected, new)) = contents else {
         return Err(Error::new("expected the old and the new content"));
     };
-    let is_saved = files::save(path, expected, new)?;
+    let is_saved = files::replace_if_unchanged(path, expected, new)?;
     Ok(is_saved.then(Vec::new))
 });
 
@@ -54,31 +58,31 @@ const EXAMPLE_ZONE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
 ///
 /// The error lists every problem on its own line, prefixed with the file's path.
 pub fn check(path: &Path, rule: KeyRule) -> Result<Fleet> {
-    checked(&bytes_of(path)?, path, effective_key_rule(path, rule))
+    parse_and_check(&read_bytes(path)?, path, effective_key_rule(path, rule))
 }
 
 /// Reads the content of a fleet file, which must exist.
-pub fn bytes_of(path: &Path) -> Result<Vec<u8>> {
-    READ.on(path, b"")?
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>> {
+    READ.run(path, b"")?
         .ok_or_else(|| Error::new(format!("read {}: no such file or directory", path.display())))
 }
 
 /// Waives the key check if root is working on another user's fleet file, because root must not open
 /// paths that the user chose.
 fn effective_key_rule(path: &Path, rule: KeyRule) -> KeyRule {
-    if Owner::of(path).is_some() { KeyRule::Waived } else { rule }
+    if Owner::controlling(path).is_some() { KeyRule::Waived } else { rule }
 }
 
 /// Parses and validates `bytes` as the content of the fleet file at `path`. Errors are reported as
 /// by [`check`].
-pub fn checked(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet> {
+pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet> {
     let mut fleet = parse_fleet(bytes, rule).map_err(|problems| list_problems(path, problems))?;
-    fleet.base = base_of(path).to_path_buf();
+    fleet.base = base_dir(path).to_path_buf();
 
     let mut problems = key_problems(&fleet, rule);
     load_zones(&mut fleet.maintenance, &mut problems);
     if !problems.is_empty() {
-        return Err(list_problems(path, problems_at(bytes, problems)));
+        return Err(list_problems(path, locate_problems(bytes, problems)));
     }
     Ok(fleet)
 }
@@ -114,9 +118,9 @@ pub fn change<T>(
     mut change: impl FnMut(&mut Fleet) -> Result<T>,
 ) -> Result<T> {
     loop {
-        let bytes = READ.on(path, b"")?;
+        let bytes = READ.run(path, b"")?;
         let before = match &bytes {
-            Some(bytes) => checked(bytes, path, KeyRule::Waived)?,
+            Some(bytes) => parse_and_check(bytes, path, KeyRule::Waived)?,
             None => Fleet::default(),
         };
         let mut fleet = before.clone();
@@ -126,14 +130,14 @@ pub fn change<T>(
         }
         let text = fleet.to_json();
         if text.len() > FLEET_BYTES_MAX {
-            let limit = size_text(FLEET_BYTES_MAX as u64);
+            let limit = format_size(FLEET_BYTES_MAX as u64);
             return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
         }
-        checked(text.as_bytes(), path, effective_key_rule(path, rule))?;
+        parse_and_check(text.as_bytes(), path, effective_key_rule(path, rule))?;
 
         let expected = bytes.unwrap_or_default();
         let input = [&expected.len().to_le_bytes(), &expected[..], text.as_bytes()].concat();
-        if REPLACE.on(path, &input)?.is_some() {
+        if REPLACE.run(path, &input)?.is_some() {
             return Ok(output);
         }
     }
@@ -141,20 +145,20 @@ pub fn change<T>(
 
 /// Reads a fleet file together with the edit history in `data`, as the manager that uses this data
 /// directory sees it.
-pub fn in_force(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
-    let bytes = bytes_of(path)?;
-    let mut fleet = checked(&bytes, path, KeyRule::Waived)?;
-    remember(&mut fleet, &bytes, data, now);
+pub fn read_with_edits(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
+    let bytes = read_bytes(path)?;
+    let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
+    load_edits(&mut fleet, &bytes, data, now);
     Ok(fleet)
 }
 
 /// Attaches the edit history from the data directory to `fleet`, which was parsed from `bytes`.
 ///
 /// If `bytes` differs from the saved copy, the difference is added as an edit made at `now`.
-pub fn remember(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
+pub fn load_edits(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
     let history = files::read_bounded(&data.join(EDITS_FILE), EDITS_BYTES_MAX).unwrap_or_default();
     let history = String::from_utf8_lossy(&history).into_owned();
-    let previous = match files::read_bounded(&copy_place(data), FLEET_BYTES_MAX) {
+    let previous = match files::read_bounded(&copy_path(data), FLEET_BYTES_MAX) {
         Ok(copy) if copy != bytes => parse_fleet(&copy, KeyRule::Waived).ok(),
         _ => None,
     };
@@ -180,19 +184,19 @@ pub fn set_edits(fleet: &mut Fleet, mut edits: Edits) {
 
 /// Saves the path, content and edit history of the fleet file in the data directory. Files that are
 /// already up to date are not rewritten.
-pub fn keep(data: &Path, path: &Path, bytes: &[u8], edits: &str) -> Result<()> {
+pub fn save_copy(data: &Path, path: &Path, bytes: &[u8], edits: &str) -> Result<()> {
     let edits_file = data.join(EDITS_FILE);
     if !edits.is_empty() && !has_content(&edits_file, edits.as_bytes()) {
         files::replace(&edits_file, edits.as_bytes())?;
     }
 
-    let copy = copy_place(data);
-    let path = whole(path);
+    let copy = copy_path(data);
+    let path = absolute_path(path);
     let path = path.to_string_lossy();
-    if !has_content(&path_place(data), path.as_bytes()) {
+    if !has_content(&last_path_file(data), path.as_bytes()) {
         // The existing copy belongs to a different fleet file.
         files::remove(&copy)?;
-        files::replace(&path_place(data), path.as_bytes())?;
+        files::replace(&last_path_file(data), path.as_bytes())?;
     }
     if !has_content(&copy, bytes) {
         files::replace(&copy, bytes)?;
@@ -202,28 +206,28 @@ pub fn keep(data: &Path, path: &Path, bytes: &[u8], edits: &str) -> Result<()> {
 
 /// Loads the saved copy of the last applied fleet. Returns `None` if there is no copy, if it came
 /// from a file other than `path`, or if it is no longer valid.
-pub fn last(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<Fleet> {
-    if !has_content(&path_place(data), whole(path).to_string_lossy().as_bytes()) {
+pub fn load_copy(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<Fleet> {
+    if !has_content(&last_path_file(data), absolute_path(path).to_string_lossy().as_bytes()) {
         return None;
     }
-    let bytes = files::read_bounded(&copy_place(data), FLEET_BYTES_MAX).ok()?;
-    let mut fleet = checked(&bytes, path, rule).ok()?;
-    remember(&mut fleet, &bytes, data, now);
+    let bytes = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok()?;
+    let mut fleet = parse_and_check(&bytes, path, rule).ok()?;
+    load_edits(&mut fleet, &bytes, data, now);
     Some(fleet)
 }
 
 /// Returns the file that stores the path of the most recently used fleet file.
-pub fn path_place(data: &Path) -> PathBuf {
+pub fn last_path_file(data: &Path) -> PathBuf {
     data.join("fleet")
 }
 
 /// Returns the file that stores a copy of the last applied fleet file.
-pub fn copy_place(data: &Path) -> PathBuf {
+pub fn copy_path(data: &Path) -> PathBuf {
     data.join("fleet.copy")
 }
 
 /// Makes `path` absolute, or returns it unchanged if that fails.
-pub fn whole(path: &Path) -> PathBuf {
+pub fn absolute_path(path: &Path) -> PathBuf {
     absolute(path).unwrap_or_else(|_| path.to_path_buf())
 }
 
@@ -232,7 +236,7 @@ fn has_content(path: &Path, bytes: &[u8]) -> bool {
 }
 
 /// Returns the directory against which relative paths in the fleet file are resolved.
-pub fn base_of(path: &Path) -> &Path {
+pub fn base_dir(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
@@ -244,7 +248,7 @@ fn key_problems(fleet: &Fleet, rule: KeyRule) -> Problems {
     }
     for (index, agent) in fleet.agents.iter().enumerate() {
         let Some(path) = fleet.key_file_of(agent) else { continue };
-        let holder = Holder::ManagerOf(agent.name.clone());
+        let holder = KeyHolder::ManagerOf(agent.name.clone());
         if let Err(error) = KeyFile::open(fleet.base.join(path), holder) {
             problems.report(format_args!("agents[{index}].key_file"), || error.to_string());
         }
@@ -267,7 +271,7 @@ Err(error) => problems.report(format_args!("maintenance[{index}].zone"), || {
 
 fn read_zone(path: &Path) -> Result<Zone> {
     let bytes = files::read_bounded(path, ZONE_BYTES_MAX)?;
-    Zone::of_file(&bytes).ok_or_else(|| {
+    Zone::from_tzif(&bytes).ok_or_else(|| {
         Error::new(format!("read {}: the file does not end with a time zone rule", path.display()))
     })
 }
@@ -282,7 +286,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();
         let master = Key::master([1; 32], Rights::Own);
-        let attic = master.of_agent(&"attic".parse().unwrap());
+        let attic = master.derive_for_agent(&"attic".parse().unwrap());
         files::write_keys(&dir.join("master.key"), &[master]).unwrap();
         files::write_keys(&dir.join("attic.key"), &[attic]).unwrap();
         let (own, all) = (", \"key_file\": \"attic.key\"", "\"key_file\": \"master.key\"");

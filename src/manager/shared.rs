@@ -8,26 +8,30 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use crate::agent::embedded::BuiltIn;
+use crate::agent::embedded::EmbeddedAgent;
 use crate::base::error::{Error, Result};
 use crate::base::units::HostPort;
 use crate::manager::board::Board;
-use crate::manager::silences::{Ask, Silences, all_up};
+use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::history::History;
 use crate::model::config::{self, Edits, Fleet, KeyRule};
 use crate::model::key::Identity;
 
 use crate::model::{Id, Mono, Name, Wall};
-use crate::net::link::channel::{self, Channel, Me};
+use crate::net::link::channel::{self, Channel, LocalEndpoint};
 use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
-use crate::sys::clock::steady::{Reading, Steady};
+use crate::sys::clock::steady::{Reading, SteadyClock};
 use crate::sys::files;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_shared::*;
 
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.
@@ -70,12 +74,12 @@ pub struct Shared {
     /// A random value that identifies this process.
     instance: Id,
     pub resolver: Resolver,
-    pub time: Mutex<Steady>,
+    pub time: Mutex<SteadyClock>,
     board: Mutex<Board>,
     /// Notified whenever the board changes.
-    pub bell: Notifier,
+    pub notifier: Notifier,
     fleet: Mutex<Arc<Fleet>>,
-    /// The value of [`Board::last_noted`] when the events were last saved.
+    /// The value of [`Board::last_sequence_numbers`] when the events were last saved.
     events_saved: Mutex<(u64, u64)>,
     /// The number of the last event that [`Shared::take_notices`] has processed.
     noticed: Mutex<u64>,
@@ -92,30 +96,30 @@ pub struct Shared {
     /// Locked while history is deleted.
     pub retaining: Mutex<()>,
     /// The history limit in bytes, capped according to the size of the disk.
-    pub room: u64,
+    pub history_limit: u64,
     /// The address on which agents are accepted, once the listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
     /// Counts the clock corrections that changed the times of records that were already stored.
-    pub retold: AtomicUsize,
+    pub retroactive_corrections: AtomicUsize,
     /// The embedded agent, which is started on first use.
-    built_in: Mutex<Option<BuiltIn>>,
+    built_in: Mutex<Option<EmbeddedAgent>>,
 }
 
 impl Shared {
     /// Restores the state that is saved in the data directory.
     pub fn load(options: ManagerOptions) -> Result<Shared> {
         let data = &options.data;
-        let announced = files::load_surely(&data.join(EVENTS), "a list of events")?;
-        let board = announced.map_or_else(Board::default, Board::after);
+        let announced = files::load_with_spare(&data.join(EVENTS), "a list of events")?;
+        let board = announced.map_or_else(Board::default, Board::from_saved);
         Ok(Shared {
-            identity: files::own_identity(data)?,
+            identity: files::load_or_create_identity(data)?,
             instance: Id(clock::random()),
             resolver: Resolver::default(),
-            time: Mutex::new(Steady::new(reading(), agent_state::last_saved(data)?)),
-            events_saved: Mutex::new(board.last_noted()),
+            time: Mutex::new(SteadyClock::new(read_clocks(), agent_state::last_saved(data)?)),
+            events_saved: Mutex::new(board.last_sequence_numbers()),
             noticed: Mutex::new(board.last_event()),
             board: Mutex::new(board),
-            bell: Notifier::default(),
+            notifier: Notifier::default(),
             fleet: Mutex::default(),
             failing: Mutex::default(),
             unstored: Mutex::default(),
@@ -124,9 +128,9 @@ impl Shared {
             histories: Mutex::default(),
             syncers: Pool::new("sync", STACK_BYTES, SYNCS_MAX),
             retaining: Mutex::default(),
-            room: files::room_in(data, options.history_limit),
+            history_limit: files::disk_quota(data, options.history_limit),
             listens_on: OnceLock::new(),
-            retold: AtomicUsize::default(),
+            retroactive_corrections: AtomicUsize::default(),
             built_in: Mutex::default(),
             options,
         })
@@ -140,8 +144,8 @@ impl Shared {
         self.board.lock().expect("board")
     }
 
-    pub fn me(&self) -> Me<'_> {
-        Me {
+    pub fn me(&self) -> LocalEndpoint<'_> {
+        LocalEndpoint {
             identity: &self.identity,
             role: Role::Manager,
             name: &self.options.name,
@@ -150,7 +154,7 @@ impl Shared {
     }
 
     /// Connects to the embedded agent, starting it if necessary.
-    pub fn greet_built_in(&self, name: &Name) -> Result<Channel> {
+    pub fn connect_embedded_agent(&self, name: &Name) -> Result<Channel> {
         let mut built_in = self.built_in.lock().expect("the built-in agent");
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
@@ -158,10 +162,10 @@ impl Shared {
                 // The agent's own fsyncs can be rare, because the history is synced first.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
-                built_in.insert(BuiltIn::start(&dir, name, sync_plain_every)?).connect()?
+                built_in.insert(EmbeddedAgent::start(&dir, name, sync_plain_every)?).connect()?
             }
         };
-        channel::greet(TimedStream::new(wire, clock::mono()), &self.me(), None)
+        channel::initiate_handshake(TimedStream::new(wire, clock::mono()), &self.me(), None)
     }
 
     /// Returns the menu command that adds the agent at `address`, or `None` if there is no agent or
@@ -208,14 +212,14 @@ impl Shared {
     ///
     /// # Errors
     ///
-    /// Fails without changing anything if [`Silences::change`] fails, if a target that should be
+    /// Fails without changing anything if [`Silences::apply`] fails, if a target that should be
     /// silenced until it is up is already up, or if the file cannot be written.
-    pub fn mute(&self, ask: &Ask, who: &str) -> Result<String> {
+    pub fn mute(&self, ask: &SilenceRequest, who: &str) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
-        let done = silences.change(ask, &fleet, self.now())?;
-        if let Ask::Silence { targets, from: None, until_up: true, .. } = ask {
+        let done = silences.apply(ask, &fleet, self.now())?;
+        if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = ask {
             let board = self.board();
             let up =
                 targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
@@ -230,13 +234,13 @@ impl Shared {
     }
 
     /// Updates the silences of renamed targets to their new names.
-    pub fn follow_names(&self, edits: &Edits) {
+    pub fn apply_renames(&self, edits: &Edits) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
-        if silences.follow(edits) {
+        if silences.apply_renames(edits) {
             let saved = silences.save(self.data());
             if let Err(error) = saved {
-                self.failed(error.to_string());
+                self.report_failure(error.to_string());
             }
         }
         *self.silences.lock().expect("silences") = Arc::new(silences);
@@ -248,11 +252,13 @@ impl Shared {
         let now = self.now();
         let answered = {
             let board = self.board();
-            self.silences().answered(&fleet, now, |name| board.is_up(name))
+            self.silences().recovered(&fleet, now, |name| board.is_up(name))
         };
         for pattern in answered {
-            if let Err(error) = self.mute(&Ask::Unsilence(Some(vec![pattern])), ": up again") {
-                self.failed(error.to_string());
+            if let Err(error) =
+                self.mute(&SilenceRequest::Unsilence(Some(vec![pattern])), ": up again")
+            {
+                self.report_failure(error.to_string());
             }
         }
     }
@@ -269,12 +275,12 @@ impl Shared {
     /// Logs a message that is not a state change. It always becomes exactly one event, so untrusted
     /// text cannot forge a second one.
     pub fn notice(&self, text: String) {
-        self.board().note(text, self.now());
-        self.bell.ring();
+        self.board().log_event(text, self.now());
+        self.notifier.notify();
     }
 
     /// Logs a failure that will be retried. Repeats of the same text are suppressed while they last.
-    pub fn failed(&self, text: String) {
+    pub fn report_failure(&self, text: String) {
         let now = clock::mono();
         let mut failing = self.failing.lock().expect("failing");
         failing.retain(|_, last| now.since(*last) < FAILING_FOR);
@@ -287,7 +293,7 @@ impl Shared {
     }
 
     /// Records that a write to the data directory has just failed.
-    pub fn not_stored(&self) {
+    pub fn record_storage_error(&self) {
         let now = clock::mono();
         let mut unstored = self.unstored.lock().expect("storing");
         let lasting = unstored.filter(|(_, last)| now.since(*last) < STORES_AFTER);
@@ -300,7 +306,7 @@ impl Shared {
     }
 
     /// Forgets the failures whose text starts with `prefix`, so that the next one is logged again.
-    pub fn recovered(&self, prefix: &str) {
+    pub fn clear_failures(&self, prefix: &str) {
         self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
     }
 
@@ -309,7 +315,7 @@ impl Shared {
     pub fn forget_removed(&self, kind: &str, has: impl Fn(&str) -> bool) -> Result<Vec<String>> {
         let dir = self.data().join(format!("{kind}s"));
         let mut notices = Vec::new();
-        for file in files::names_in(&dir)? {
+        for file in files::list_dir(&dir)? {
             if let Some(name) = file.strip_suffix(".json").filter(|name| !has(name)) {
                 notices.push(match files::remove(&dir.join(&file)) {
                     Ok(()) => format!("{kind} {name} was removed from the fleet"),
@@ -325,28 +331,28 @@ impl Shared {
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();
-        let last = board.last_noted();
+        let last = board.last_sequence_numbers();
         let has_new_gaps = std::mem::take(&mut board.has_unsaved_gaps);
         if last == *saved && !has_new_gaps {
             return;
         }
-        let announced = board.announced();
+        let announced = board.saved_announcements();
         drop(board);
-        match files::keep_surely(&self.data().join(EVENTS), &announced) {
+        match files::save_with_spare(&self.data().join(EVENTS), &announced) {
             Ok(_) => *saved = last,
             Err(error) => {
                 self.board().has_unsaved_gaps |= has_new_gaps;
-                self.failed(error.to_string());
+                self.report_failure(error.to_string());
             }
         }
     }
 }
 
 /// Reads the host's wall and monotonic clocks, and the time that it has spent suspended.
-pub fn reading() -> Reading {
+pub fn read_clocks() -> Reading {
     let wall = clock::wall();
     let mono = clock::mono();
-    let slept_ms = files::up_ms().map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
+    let slept_ms = files::uptime_ms().map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
     Reading { wall, mono, slept_ms }
 }
 
@@ -362,7 +368,13 @@ mod tests {
         std::fs::create_dir(&file).unwrap();
         let targets = vec!["db".parse().unwrap()];
         let until = core.now().after(std::time::Duration::from_secs(60));
-        let ask = Ask::Silence { targets, from: None, until, until_up: false, note: String::new() };
+        let ask = SilenceRequest::Silence {
+            targets,
+            from: None,
+            until,
+            until_up: false,
+            note: String::new(),
+        };
         let error = core.mute(&ask, "").unwrap_err().to_string();
         assert!(error.starts_with("write "), "{error}");
         assert_eq!(*core.silences(), Silences::default());

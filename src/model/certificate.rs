@@ -45,7 +45,7 @@ words! {
 
 impl Flaw {
     /// Describes the flaw in a phrase that follows "the certificate", such as "has expired".
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Flaw::Expired => "has expired",
             Flaw::NotYet => "is not valid yet",
@@ -85,12 +85,12 @@ words! {
 
 impl Trust {
     /// Returns whether verification was inconclusive, so other clients might trust the certificate.
-    pub fn is_unclear(self) -> bool {
+    pub fn is_inconclusive(self) -> bool {
         matches!(self, Trust::Unsupported | Trust::NoAuthorities)
     }
 
     /// Describes the result in a phrase that follows "the certificate", such as "is self-signed".
-    pub fn about(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Trust::Trusted => "is signed by a trusted CA",
             Trust::OldAuthority => "is signed by a CA whose own certificate has expired",

@@ -2,10 +2,10 @@
 
 use std::str::FromStr;
 
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::base::units::HostPort;
 use crate::model::Name;
-use crate::model::key::{Key, SECRET_LEN, secret_from};
+use crate::model::key::{Key, SECRET_LEN, decode_secret};
 
 const PREFIX: &str = "tcpmon:";
 /// The length of a secret in base64, without the final `=`. The parser discards every `=`, because
@@ -44,8 +44,8 @@ impl FromStr for Invitation {
         let parts: Vec<&str> = line.splitn(3, '/').collect();
         let [manager, agent, secret] = parts[..] else { return Err(expected.to_string()) };
         let agent: Name = agent.parse()?;
-        let secret = cut(secret, SECRET_BASE64_LEN).to_string() + "=";
-        let secret = secret_from(&secret).ok_or_else(|| {
+        let secret = truncate(secret, SECRET_BASE64_LEN).to_string() + "=";
+        let secret = decode_secret(&secret).ok_or_else(|| {
             format!("it is cut short or changed: its secret is not {SECRET_LEN} bytes; {expected}")
         })?;
         let key = Key::new(agent.clone(), secret);

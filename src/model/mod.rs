@@ -28,8 +28,8 @@ mod target;
 pub use certificate::{Certificate, Flaw, Tls, Trust};
 pub use check_kind::CheckKind;
 pub use id::{ContentHash, Epoch, Id, KeyId, Revision};
-pub use name::{ByName, Name, NamesSeen, QuickHash};
-pub use rules::{CERT_DAYS_USUAL, DownWhen, Rules, Timed, Until, Watched};
+pub use name::{ByName, Name, NameInterner, QuickHash};
+pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
 pub use sample::{Failure, FailureKind, Phases, Sample};
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 

@@ -59,12 +59,12 @@ impl Hasher for QuickHash {
 
 /// Interns names, so that the many records of a target share one allocation.
 #[derive(Debug, Default)]
-pub struct NamesSeen(HashSet<Name, BuildHasherDefault<QuickHash>>);
+pub struct NameInterner(HashSet<Name, BuildHasherDefault<QuickHash>>);
 
 /// Maximum number of interned names. An agent can send any number of distinct names.
 const NAMES_SEEN_MAX: usize = 1_000;
 
-impl NamesSeen {
+impl NameInterner {
     /// Parses `text` as a name, reusing the interned copy if there is one.
     ///
     /// # Errors
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn the_number_of_remembered_names_is_limited() {
-        let mut seen = NamesSeen::default();
+        let mut seen = NameInterner::default();
         for n in 0..2 * NAMES_SEEN_MAX {
             let text = format!("made-up-{n}");
             assert_eq!(seen.name(&text).unwrap().as_str(), text);

@@ -18,7 +18,7 @@ pub enum DownWhen {
 }
 
 /// Default number of days before a certificate expires at which a warning is raised.
-pub const CERT_DAYS_USUAL: u32 = 14;
+pub const CERT_DAYS_DEFAULT: u32 = 14;
 
 /// Thresholds that turn a target's probe results into its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,7 +35,7 @@ pub struct Rules {
     pub up_after: u32,
     pub down_when: DownWhen,
     /// Days before a certificate expires at which a warning is raised; 0 disables the warning.
-    /// `None` means [`CERT_DAYS_USUAL`], or fewer days for a short-lived certificate.
+    /// `None` means [`CERT_DAYS_DEFAULT`], or fewer days for a short-lived certificate.
     pub cert_days: Option<u32>,
     pub interval: Duration,
 }
@@ -57,7 +57,7 @@ impl Default for Rules {
 
 /// A value together with the history of its earlier values.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Timed<T> {
+pub struct Versioned<T> {
     pub now: T,
     /// Earlier values, oldest first. `None` avoids an allocation if the value never changed.
     earlier: Option<Arc<[Until<T>]>>,
@@ -66,11 +66,11 @@ pub struct Timed<T> {
 /// An earlier value and the time at which it was replaced. Equal values can share one allocation.
 pub type Until<T> = (Wall, Arc<T>);
 
-impl<T> Timed<T> {
+impl<T> Versioned<T> {
     /// Creates a history. `earlier` must be sorted by time.
-    pub fn new(now: T, earlier: Vec<Until<T>>) -> Timed<T> {
+    pub fn new(now: T, earlier: Vec<Until<T>>) -> Versioned<T> {
         let earlier = if earlier.is_empty() { None } else { Some(earlier.into()) };
-        Timed { now, earlier }
+        Versioned { now, earlier }
     }
 
     /// Returns the value that applied at the given time.
@@ -88,16 +88,16 @@ impl<T> Timed<T> {
 
 /// A target with the rules that turn its results into a state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Watched {
+pub struct MonitoredTarget {
     pub target: Target,
-    pub rules: Timed<Rules>,
+    pub rules: Versioned<Rules>,
 }
 
 #[cfg(test)]
-impl From<Target> for Watched {
+impl From<Target> for MonitoredTarget {
     /// Pairs the target with the default rules.
-    fn from(target: Target) -> Watched {
-        let rules = Timed::default();
-        Watched { target, rules }
+    fn from(target: Target) -> MonitoredTarget {
+        let rules = Versioned::default();
+        MonitoredTarget { target, rules }
     }
 }

@@ -25,12 +25,12 @@ words! {
 
 impl FailureKind {
     /// Returns whether the failure is on the agent's side, in which case the target may be healthy.
-    pub fn is_agents(self) -> bool {
+    pub fn is_agent_side(self) -> bool {
         matches!(self, FailureKind::Local | FailureKind::Unsupported)
     }
 
     /// Returns whether the remote host responded, although not in the expected way.
-    pub fn is_heard(self) -> bool {
+    pub fn is_response(self) -> bool {
         use FailureKind::{Closed, Mismatch, Refused, Reset, Unsupported};
         matches!(self, Refused | Reset | Mismatch | Closed | Unsupported)
     }
@@ -87,7 +87,7 @@ pub struct Phases {
 impl Sample {
     /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
     pub fn is_unknown(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| failure.why.is_agents())
+        self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
     }
 
     /// Returns whether the probe failed locally before name resolution completed, which indicates
@@ -99,13 +99,13 @@ impl Sample {
     }
 
     /// Returns whether the remote host responded at all, even if only to refuse the connection.
-    pub fn is_heard(&self) -> bool {
+    pub fn has_response(&self) -> bool {
         let has_connected = self.phases.connect.is_some();
-        has_connected || self.failure.as_ref().is_none_or(|failure| failure.why.is_heard())
+        has_connected || self.failure.as_ref().is_none_or(|failure| failure.why.is_response())
     }
 
     /// Returns whether the probe tried to connect and got no response, not even a refusal.
-    pub fn is_silent(&self) -> bool {
+    pub fn is_unresponsive(&self) -> bool {
         let Some(failure) = &self.failure else {
             return false;
         };
@@ -116,7 +116,7 @@ impl Sample {
 
     /// Returns whether the SYN was probably retransmitted, which indicates packet loss. The initial
     /// retransmission timeout is one second (RFC 6298).
-    pub fn is_resent(&self) -> bool {
+    pub fn is_syn_retransmitted(&self) -> bool {
         self.phases.connect.is_some_and(|us| us >= 1_000_000)
     }
 

@@ -52,7 +52,7 @@ const INTERNED_SETTINGS_MAX: usize = 16;
 
 impl SettingsInterner {
     /// Replaces the target's settings with an equal interned copy, or interns them if they are new.
-    pub fn share(&mut self, target: &mut Target) {
+    pub fn intern(&mut self, target: &mut Target) {
         match self.0.iter().find(|seen| **seen == target.terms) {
             Some(seen) => target.terms = Arc::clone(seen),
             None => {

@@ -17,10 +17,10 @@ impl std::ops::DerefMut for Target {
     }
 }
 
-impl<T> From<T> for Timed<T> {
+impl<T> From<T> for Versioned<T> {
     /// Wraps a value that has never changed.
-    fn from(now: T) -> Timed<T> {
-        Timed::new(now, Vec::new())
+    fn from(now: T) -> Versioned<T> {
+        Versioned::new(now, Vec::new())
     }
 }
 

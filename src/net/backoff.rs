@@ -10,7 +10,7 @@ const DELAY_MAX: Duration = Duration::from_secs(30);
 /// Returns the delay before the next attempt, given the number of consecutive failures.
 ///
 /// `random` adds a jitter of ±25%, so that peers don't all reconnect at the same moment.
-pub fn back_off(failures: u32, random: u64) -> Duration {
+pub fn backoff_delay(failures: u32, random: u64) -> Duration {
     let doublings = failures.saturating_sub(1).min(16);
     let base = INITIAL_DELAY.saturating_mul(1 << doublings).min(DELAY_MAX);
     let jitter = (random % 1001) as u32;
@@ -31,10 +31,10 @@ mod tests {
             (40, 22_500, 37_500),
         ] {
             for random in [0, 500, 1000, 12_345_678_901] {
-                let ms = back_off(failures, random).as_millis();
+                let ms = backoff_delay(failures, random).as_millis();
                 assert!((least_ms..=most_ms).contains(&ms), "{failures}: {ms}");
             }
         }
-        assert_ne!(back_off(5, 0), back_off(5, 1000));
+        assert_ne!(backoff_delay(5, 0), backoff_delay(5, 1000));
     }
 }

@@ -9,10 +9,10 @@ use std::sync::{Mutex, OnceLock};
 
 use super::trust_cache;
 use crate::base::crypto::hmac_sha256;
-use crate::base::error::plain;
+use crate::base::error::tidy_os_message;
 use crate::model::script::CertRule;
 use crate::model::{Certificate, Failure, FailureKind, Tls, Trust};
-use crate::net::dial::why_of;
+use crate::net::dial::failure_kind_of;
 use crate::net::graceful_close::GracefulClose;
 use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
@@ -27,7 +27,7 @@ const READ_BYTES: usize = 4096;
 pub struct Connection {
     pub stream: TimedStream,
     /// Tracks the traffic to determine how to close the connection gracefully.
-    pub leave: GracefulClose,
+    pub graceful_close: GracefulClose,
     /// The server's certificate in DER; empty if it has sent none.
     pub certificate: Vec<u8>,
     /// The set of cipher suites to offer in the TLS handshake.
@@ -41,7 +41,7 @@ impl Connection {
     pub fn new(stream: TimedStream) -> Connection {
         Connection {
             stream,
-            leave: GracefulClose::default(),
+            graceful_close: GracefulClose::default(),
             certificate: Vec::new(),
             offer: Offer::Usable,
             is_offer_refused: false,
@@ -53,15 +53,15 @@ impl Connection {
     /// is set, the server must prove that it holds the private key of its certificate.
     ///
     /// The version, cipher and certificate are returned even if the handshake then fails.
-    pub fn begin(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
+    pub fn start_tls(&mut self, host: &str, wants_proof: bool) -> (Option<Tls>, io::Result<()>) {
         let seed = match seed() {
             Ok(seed) => seed,
             Err(error) => return (None, Err(error)),
         };
         let leaf_der = Cell::default();
         let validate = |chain: &Chain<'_>| {
-            leaf_der.set(chain.own().whole.to_vec());
-            trust_cache::path(chain)
+            leaf_der.set(chain.leaf().whole.to_vec());
+            trust_cache::best_path(chain)
         };
         let mut client = Client::new(host, &seed, clock::wall(), &validate);
         client.wants_proof = wants_proof;
@@ -76,21 +76,21 @@ impl Connection {
             }
             Err(error) => {
                 self.is_offer_refused = tls::is_refusal(&error);
-                self.leave.fall_silent();
+                self.graceful_close.abandon();
                 (details, Err(error))
             }
         }
     }
 
     /// Starts TLS, and fails unless the server has a trusted certificate for `host`.
-    pub fn begin_trusted(&mut self, host: &str) -> Result<(), Failure> {
-        let (details, handshake) = self.begin(host, true);
-        judge_tls(details.as_ref(), handshake, CertRule::Trusted, false)
+    pub fn start_trusted_tls(&mut self, host: &str) -> Result<(), Failure> {
+        let (details, handshake) = self.start_tls(host, true);
+        evaluate_tls(details.as_ref(), handshake, CertRule::Trusted, false)
     }
 
     /// Writes all of `bytes`, encrypted if TLS is active.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.leave.said(bytes);
+        self.graceful_close.record_sent(bytes);
         match &mut self.tls {
             Some(tls) => tls.write(&mut self.stream, bytes),
             None => self.stream.write_all(bytes),
@@ -98,7 +98,7 @@ impl Connection {
     }
 
     /// Reads the next bytes. An empty result means that the server has closed the connection.
-    pub fn hear(&mut self) -> io::Result<Vec<u8>> {
+    pub fn receive(&mut self) -> io::Result<Vec<u8>> {
         let bytes = match &mut self.tls {
             Some(tls) => tls.read(&mut self.stream)?,
             None => {
@@ -109,17 +109,17 @@ impl Connection {
                 bytes
             }
         };
-        self.leave.heard(&bytes);
+        self.graceful_close.record_received(&bytes);
         Ok(bytes)
     }
 
     /// Shuts down the sending side, after a `close_notify` alert if TLS is active.
-    pub fn end(&mut self) -> io::Result<()> {
+    pub fn shutdown(&mut self) -> io::Result<()> {
         if let Some(tls) = &mut self.tls {
             // The connection ends whether or not the alert can be sent.
             let _ = tls.close(&mut self.stream);
         }
-        self.stream.end_writing()
+        self.stream.shutdown_write()
     }
 }
 
@@ -131,7 +131,8 @@ fn seed() -> io::Result<[u8; 32]> {
     let secret = match SECRET.get() {
         Some(secret) => secret,
         None => {
-            let fresh = files::secret().map_err(|error| io::Error::other(error.to_string()))?;
+            let fresh =
+                files::random_secret().map_err(|error| io::Error::other(error.to_string()))?;
             SECRET.get_or_init(|| fresh)
         }
     };
@@ -144,7 +145,7 @@ fn seed() -> io::Result<[u8; 32]> {
 ///
 /// If this is the script's last step (`is_last`), a handshake that this client cannot complete
 /// still passes, provided that the server's certificate was received and `rule` is not `trusted`.
-pub(crate) fn judge_tls(
+pub(crate) fn evaluate_tls(
     details: Option<&Tls>,
     handshake: io::Result<()>,
     rule: CertRule,
@@ -163,7 +164,7 @@ pub(crate) fn judge_tls(
         return Ok(());
     };
 
-    let mut failure = broken("TLS", &error);
+    let mut failure = io_failure("TLS", &error);
     // Anybody can present a copied certificate, so `trusted` needs a complete handshake.
     let is_certificate_usable = certificate.is_some() && rule != CertRule::Trusted;
     if is_certificate_usable && failure.why == FailureKind::Unsupported {
@@ -179,20 +180,22 @@ pub(crate) fn judge_tls(
 fn check_certificate(certificate: &Certificate, rule: CertRule) -> Result<(), Failure> {
     let (why, problem) = match (rule, certificate.flaw, certificate.trust) {
         (CertRule::Warn, ..) => return Ok(()),
-        (_, Some(flaw), _) => (FailureKind::Mismatch, flaw.about()),
+        (_, Some(flaw), _) => (FailureKind::Mismatch, flaw.description()),
         (CertRule::Required, ..) | (_, _, None | Some(Trust::Trusted)) => return Ok(()),
-        (_, _, Some(trust)) if trust.is_unclear() => (FailureKind::Unsupported, trust.about()),
-        (_, _, Some(trust)) => (FailureKind::Mismatch, trust.about()),
+        (_, _, Some(trust)) if trust.is_inconclusive() => {
+            (FailureKind::Unsupported, trust.description())
+        }
+        (_, _, Some(trust)) => (FailureKind::Mismatch, trust.description()),
     };
     Err(Failure { why, text: format!("its certificate {problem}") })
 }
 
 /// Converts an I/O error during `operation`, such as "read", into a probe's failure.
-pub fn broken(operation: &str, error: &io::Error) -> Failure {
-    let why = why_of(error);
+pub fn io_failure(operation: &str, error: &io::Error) -> Failure {
+    let why = failure_kind_of(error);
     let cause = match why {
         FailureKind::Timeout => "timed out".to_string(),
-        _ => plain(&error.to_string()),
+        _ => tidy_os_message(&error.to_string()),
     };
     Failure { why, text: format!("{operation}: {cause}") }
 }
@@ -241,7 +244,7 @@ mod tests {
             });
             let (version, cipher) = (String::new(), String::new());
             let seen = Tls { version, cipher, certificate };
-            let judged = judge_tls(Some(&seen), ended(kind), rule, is_last);
+            let judged = evaluate_tls(Some(&seen), ended(kind), rule, is_last);
             let case = format!("{kind:?} {seen:?} {rule} {is_last}");
             assert_eq!(judged.err().map(|failure| failure.why), why, "{case}");
         }

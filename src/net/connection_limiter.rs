@@ -46,7 +46,7 @@ struct State {
 }
 
 /// A connection's claim on a slot. Dropping it releases the slot.
-pub struct Pass {
+pub struct Permit {
     limiter: Arc<ConnectionLimiter>,
     pub peer: SocketAddr,
     slot_id: u64,
@@ -70,7 +70,7 @@ impl ConnectionLimiter {
     }
 
     /// Creates a limiter for links between agents and managers.
-    pub fn of_links(logger: impl Fn(String) + Send + Sync + 'static) -> Arc<ConnectionLimiter> {
+    pub fn for_links(logger: impl Fn(String) + Send + Sync + 'static) -> Arc<ConnectionLimiter> {
         ConnectionLimiter::new(UNAUTHENTICATED_MAX, RESERVED_MAX, logger)
     }
 
@@ -78,7 +78,7 @@ impl ConnectionLimiter {
     ///
     /// This blocks instead of refusing immediately, because otherwise the peer that retries most
     /// often would get every slot.
-    pub fn admit(self: &Arc<Self>, stream: &Arc<TcpStream>, peer: SocketAddr) -> Option<Pass> {
+    pub fn admit(self: &Arc<Self>, stream: &Arc<TcpStream>, peer: SocketAddr) -> Option<Permit> {
         let deadline = clock::mono().after(WAIT_MAX);
         let mut state = lock(&self.state);
         loop {
@@ -90,7 +90,7 @@ impl ConnectionLimiter {
                 if let Some((evicted_peer, evicted_stream)) = evicted {
                     self.close_evicted(evicted_peer, &evicted_stream);
                 }
-                return Some(Pass { limiter: Arc::clone(self), peer, slot_id: grant.id });
+                return Some(Permit { limiter: Arc::clone(self), peer, slot_id: grant.id });
             }
             if now >= deadline {
                 drop(state);
@@ -116,7 +116,7 @@ impl ConnectionLimiter {
     }
 }
 
-impl Pass {
+impl Permit {
     /// Records when we started waiting for the peer.
     ///
     /// `None` means that the peer is waiting for us, which protects it from eviction.
@@ -125,21 +125,21 @@ impl Pass {
     }
 
     /// Lets the peer's address use the reserved slots from now on, if it authenticated with a key.
-    pub fn proved(&self, has_key: bool) {
+    pub fn record_authenticated(&self, has_key: bool) {
         if has_key {
             lock(&self.limiter.state).slots.trust(self.peer.ip());
         }
     }
 
     /// Logs why authentication failed, unless the connection was evicted, which is already logged.
-    pub fn failed(self, reason: &dyn fmt::Display) {
+    pub fn log_failure(self, reason: &dyn fmt::Display) {
         if lock(&self.limiter.state).slots.is_held(self.slot_id) {
             self.limiter.log(self.peer, &format_args!(": {reason}"));
         }
     }
 }
 
-impl Drop for Pass {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut state = lock(&self.limiter.state);
         state.slots.release(self.slot_id);
@@ -162,7 +162,7 @@ mod tests {
         let limiter = ConnectionLimiter::new(2, 0, move |line| logger.send(line).unwrap());
         let from = |ip: &str| SocketAddr::new(ip.parse().unwrap(), 7);
         let enter = |ip: &str| {
-            let (ours, theirs) = listen::pair().unwrap();
+            let (ours, theirs) = listen::socket_pair().unwrap();
             let ours = Arc::new(ours);
             (limiter.admit(&ours, from(ip)), ours, theirs)
         };
@@ -170,12 +170,12 @@ mod tests {
         let third = enter("10.0.0.2");
         assert!(second.0.is_some() && third.0.is_some());
         assert_eq!(first.2.read(&mut [0]).unwrap(), 0);
-        first.0.unwrap().failed(&"closed");
+        first.0.unwrap().log_failure(&"closed");
         assert!(lines.try_recv().unwrap().starts_with("connection from 10.0.0.1:7 closed: "));
         assert!(lines.try_recv().is_err());
         drop(second);
         for _ in 0..1000 {
-            enter("10.0.0.1").0.unwrap().failed(&"garbage");
+            enter("10.0.0.1").0.unwrap().log_failure(&"garbage");
         }
         assert_eq!(lines.try_iter().count(), LINES_MAX - 1);
         drop(third);

@@ -44,7 +44,7 @@ struct Slot {
 
 /// A newly acquired slot.
 #[derive(Debug, PartialEq, Eq)]
-pub struct GivenSlot {
+pub struct SlotGrant {
     pub id: u64,
     /// The ID of the slot that was evicted to free this one, if any.
     pub evicted: Option<u64>,
@@ -56,7 +56,7 @@ impl Slots {
     }
 
     /// Acquires a slot, which starts out idle. Returns `None` if none is free or can be evicted.
-    pub fn acquire(&mut self, peer: IpAddr, now: Mono) -> Option<GivenSlot> {
+    pub fn acquire(&mut self, peer: IpAddr, now: Mono) -> Option<SlotGrant> {
         let source = source(peer);
         if self.trusted.contains(&source) {
             if let Some(grant) = self.acquire_from_pool(true, source, now) {
@@ -99,7 +99,7 @@ impl Slots {
         is_reserved: bool,
         source: IpAddr,
         now: Mono,
-    ) -> Option<GivenSlot> {
+    ) -> Option<SlotGrant> {
         let capacity = if is_reserved { self.reserved_max } else { self.open_max };
         let in_use = self.taken.iter().filter(|slot| slot.is_reserved == is_reserved).count();
         let mut evicted = None;
@@ -111,7 +111,7 @@ impl Slots {
 
         self.last_id += 1;
         self.taken.push(Slot { id: self.last_id, source, is_reserved, idle_since: Some(now) });
-        Some(GivenSlot { id: self.last_id, evicted })
+        Some(SlotGrant { id: self.last_id, evicted })
     }
 
     /// Returns the ID of the slot that `newcomer` may evict from a full pool, if there is one.
@@ -200,13 +200,13 @@ mod tests {
         let mut slots = six_slots("aaaaaa");
         assert_eq!(
             slots.acquire(address_of('b'), Mono(0)),
-            Some(GivenSlot { id: 7, evicted: Some(1) })
+            Some(SlotGrant { id: 7, evicted: Some(1) })
         );
         assert!(!slots.is_held(1) && slots.is_held(2));
         slots.release(2);
         assert_eq!(
             slots.acquire(address_of('a'), Mono(0)),
-            Some(GivenSlot { id: 8, evicted: None })
+            Some(SlotGrant { id: 8, evicted: None })
         );
         assert_eq!(slots.acquire(address_of('a'), Mono(0)), None);
     }

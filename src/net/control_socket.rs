@@ -13,11 +13,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::crypto::same;
+use crate::base::crypto::constant_time_eq;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
 use crate::sys::clock;
-use crate::sys::files::{self, CONTROL, Deed};
+use crate::sys::files::{self, CONTROL_SOCKET, FileOperation};
 use crate::sys::line_reader::{LineEnd, LineReader};
 use crate::sys::threads::{self, STACK_BYTES};
 
@@ -46,19 +46,21 @@ pub fn serve(
     thread_count: usize,
     answer: impl Fn(&str) -> Result<String> + Send + Sync + 'static,
 ) -> Result<()> {
-    serve_on(system::listen(&dir.join(CONTROL))?, thread_count, answer)
+    serve_on(system::listen(&dir.join(CONTROL_SOCKET))?, thread_count, answer)
 }
 
 /// Sends a request to the program that is running in a directory, and returns its response, or
 /// `None` if no program is listening.
 ///
 /// Fails if the program returns an error, doesn't respond, or belongs to another user.
-pub const ASK: Deed = Deed("@ask", |dir, request| ask(dir, request, IO_TIMEOUT));
-/// Like [`ASK`], but with a timeout suitable for long-running requests.
-pub const AWAIT: Deed = Deed("@await", |dir, request| ask(dir, request, SLOW_RESPONSE_TIMEOUT));
+pub const CONTROL_REQUEST: FileOperation =
+    FileOperation("@ask", |dir, request| ask(dir, request, IO_TIMEOUT));
+/// Like [`CONTROL_REQUEST`], but with a timeout suitable for long-running requests.
+pub const SLOW_CONTROL_REQUEST: FileOperation =
+    FileOperation("@await", |dir, request| ask(dir, request, SLOW_RESPONSE_TIMEOUT));
 
 fn ask(dir: &Path, request: &[u8], read_timeout: Duration) -> Result<Option<Vec<u8>>> {
-    let path = dir.join(CONTROL);
+    let path = dir.join(CONTROL_SOCKET);
     let request = String::from_utf8_lossy(request);
     let response = exchange(&path, system::connect(&path, read_timeout), &request)?;
     Ok(response.map(String::into_bytes))
@@ -96,12 +98,12 @@ fn handle_connection(
     answer: &impl Fn(&str) -> Result<String>,
 ) -> io::Result<()> {
     let mut reader = LineReader::new(&mut stream, REQUEST_BYTES_MAX);
-    let Ok(LineEnd::Whole) = reader.step() else {
+    let Ok(LineEnd::Complete) = reader.read_line() else {
         return Ok(());
     };
     let line = String::from_utf8_lossy(reader.line()).into_owned();
     let (presented, request) = line.split_at_checked(token.len()).unwrap_or_default();
-    if !same(presented.as_bytes(), token.as_bytes()) {
+    if !constant_time_eq(presented.as_bytes(), token.as_bytes()) {
         return Ok(());
     }
     let reply = match answer(request) {
@@ -122,7 +124,7 @@ fn exchange(
     };
     stream.write_all(format!("{token}{request}\n").as_bytes()).context(operation)?;
     let mut reader = LineReader::new(stream, RESPONSE_BYTES_MAX);
-    if reader.step().context(operation)? != LineEnd::Whole {
+    if reader.read_line().context(operation)? != LineEnd::Complete {
         return Err(Error::new(format!("{}: no answer", operation())));
     }
     if let Some(error) = String::from_utf8_lossy(reader.line()).strip_prefix(ERROR_PREFIX) {
@@ -157,7 +159,7 @@ mod socket {
         let mut fallback_dir = None;
         if bound.is_err() {
             let dir = TempDir::new("tcpmon-control-")?;
-            socket_path = dir.path.join(CONTROL);
+            socket_path = dir.path.join(CONTROL_SOCKET);
             // The lock prevents other processes from cleaning up the directory.
             fallback_dir = Some((files::lock(&dir.path)?, dir));
             bound = UnixListener::bind(&socket_path);
@@ -217,7 +219,8 @@ mod loopback {
         let operation = || format!("listen for {}", path.display());
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context(operation)?;
         let port = listener.local_addr().context(operation)?.port();
-        let token: String = files::secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
+        let token: String =
+            files::random_secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
         files::replace(path, format!("{port} {token}\n").as_bytes())?;
         let accept =
             move || listener.accept().and_then(|(stream, _)| with_timeouts(stream, IO_TIMEOUT));
@@ -257,11 +260,11 @@ mod tests {
         // Socket paths are limited to about 100 bytes.
         let deep = dir.path().join("x".repeat(200));
         std::fs::create_dir(&deep).unwrap();
-        assert_eq!(ASK.on(&deep, b"who"), Ok(None));
+        assert_eq!(CONTROL_REQUEST.run(&deep, b"who"), Ok(None));
         serve(&deep, 1, |request| Ok(format!("{request} is it"))).unwrap();
-        assert_eq!(ASK.on(&deep, b"who"), Ok(Some(b"who is it".to_vec())));
+        assert_eq!(CONTROL_REQUEST.run(&deep, b"who"), Ok(Some(b"who is it".to_vec())));
         // Others may be able to read that directory, so the file holds no secret.
-        let socket_path = std::fs::read_to_string(deep.join(CONTROL)).unwrap();
+        let socket_path = std::fs::read_to_string(deep.join(CONTROL_SOCKET)).unwrap();
         let private = std::fs::metadata(Path::new(&socket_path).parent().unwrap()).unwrap();
         assert_eq!(std::os::unix::fs::PermissionsExt::mode(&private.permissions()) & 0o077, 0);
     }
@@ -269,7 +272,7 @@ mod tests {
     #[test]
     fn over_loopback_only_requests_with_the_token_are_answered() {
         let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join(CONTROL);
+        let path = dir.path().join(CONTROL_SOCKET);
         let answer = || {
             let connected = loopback::connect(&path, IO_TIMEOUT);
             exchange(&path, connected, "the status").map_err(|error| error.to_string())

@@ -8,6 +8,10 @@ use std::time::Duration;
 use crate::model::Mono;
 use crate::sys::clock;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_net_stream::*;
+
 /// How long [`TimedStream::finish`] waits for the peer to close.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
 /// Limits how many reads [`TimedStream::finish`] spends on discarding input.
@@ -19,12 +23,12 @@ pub struct TimedStream {
     stream: Arc<TcpStream>,
     pub deadline: Mono,
     /// When the last byte was received. Any byte shows that the peer is alive.
-    pub heard: Mono,
+    pub last_received: Mono,
 }
 
 impl TimedStream {
     pub fn new(stream: impl Into<Arc<TcpStream>>, deadline: Mono) -> TimedStream {
-        TimedStream { stream: stream.into(), deadline, heard: clock::mono() }
+        TimedStream { stream: stream.into(), deadline, last_received: clock::mono() }
     }
 
     pub fn peer(&self) -> Option<IpAddr> {
@@ -32,12 +36,12 @@ impl TimedStream {
     }
 
     /// Returns another handle to the socket. The deadline does not apply to it.
-    pub fn handle(&self) -> io::Result<TcpStream> {
+    pub fn try_clone_socket(&self) -> io::Result<TcpStream> {
         self.stream.try_clone()
     }
 
     /// Shuts down the write half of the connection.
-    pub fn end_writing(&self) -> io::Result<()> {
+    pub fn shutdown_write(&self) -> io::Result<()> {
         self.stream.shutdown(Shutdown::Write)
     }
 
@@ -46,7 +50,7 @@ impl TimedStream {
     /// Closing with unread input would reset the connection, and the peer could lose what was sent.
     pub fn finish(mut self) {
         self.deadline = clock::mono().after(FINISH_TIMEOUT);
-        if self.end_writing().is_err() {
+        if self.shutdown_write().is_err() {
             return;
         }
         let mut discarded = [0; 1024];
@@ -69,7 +73,7 @@ impl TimedStream {
             }
             match operation(&self.stream, Some(remaining)) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                result => return result.map_err(timed_out),
+                result => return result.map_err(normalize_timeout),
             }
         }
     }
@@ -82,7 +86,7 @@ impl Read for TimedStream {
             stream.read(buffer)
         })?;
         if count > 0 {
-            self.heard = clock::mono();
+            self.last_received = clock::mono();
         }
         Ok(count)
     }
@@ -104,7 +108,7 @@ impl Write for TimedStream {
 }
 
 /// Normalizes a socket timeout to `TimedOut`. Unix reports it as `WouldBlock`.
-pub fn timed_out(error: io::Error) -> io::Error {
+pub fn normalize_timeout(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),
         _ => error,

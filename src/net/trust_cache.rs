@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use crate::base::crypto::sha256;
 use crate::model::Trust;
 use crate::net::tls::{CertPath, Chain};
-use crate::sys::files::ca_store::{authorities, places};
+use crate::sys::files::ca_store::{load_ca_certificates, trust_store_paths};
 use crate::sys::threads::lock;
 
 /// Maximum number of cached chains. A full cache is cleared.
@@ -45,9 +45,9 @@ impl Cache {
 }
 
 /// Returns the best path from a server's certificate to a CA that this host trusts.
-pub fn path(chain: &Chain<'_>) -> CertPath {
+pub fn best_path(chain: &Chain<'_>) -> CertPath {
     let digest = sha256(&chain.bytes().flat_map(sha256).collect::<Vec<_>>());
-    let sources = places();
+    let sources = trust_store_paths();
     if let Some(path) = lock(&CACHE).get(&sources, &digest) {
         return path;
     }
@@ -55,7 +55,7 @@ pub fn path(chain: &Chain<'_>) -> CertPath {
     // An environment variable may name a file that does not exist.
     let existing = sources.iter().filter(|(_, modified)| modified.is_some());
     let files: Vec<PathBuf> = existing.map(|(file, _)| file.clone()).collect();
-    let issuers = authorities(&files, |certificate| chain.may_be_from(certificate));
+    let issuers = load_ca_certificates(&files, |certificate| chain.may_be_from(certificate));
     let mut path = chain.path(issuers.as_deref().unwrap_or_default());
     if files.is_empty() || issuers.is_err() {
         path.trust = Trust::NoAuthorities;

@@ -8,8 +8,8 @@ pub mod network_state;
 pub mod schedule;
 pub mod tcp;
 
-use crate::base::text::cut;
-use crate::base::units::Reach;
+use crate::base::text::truncate;
+use crate::base::units::AddressFilter;
 use crate::model::{CheckKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, micros};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
@@ -23,7 +23,7 @@ pub use crate::compat::in_probe::*;
 pub(crate) struct ProbeRequest<'a> {
     pub resolver: &'a Resolver,
     /// The addresses that this agent may contact.
-    pub reach: &'a Reach,
+    pub reach: &'a AddressFilter,
     pub target: &'a Target,
     /// The number of extra attempts that are allowed now, which may be fewer than the target's.
     pub retries: u32,
@@ -57,7 +57,7 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
         sample.phases.connect = None;
     }
     if let Some(failure) = &mut sample.failure {
-        let len = cut(&failure.text, TEXT_LEN_MAX).len();
+        let len = truncate(&failure.text, TEXT_LEN_MAX).len();
         failure.text.truncate(len);
     }
     Ok(sample)

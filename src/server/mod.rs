@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use crate::base::error::{Result, plain};
+use crate::base::error::{Result, tidy_os_message};
 use crate::base::keyword::words;
-use crate::base::units::{duration_text, latency_text, parse_duration};
+use crate::base::units::{format_duration, format_latency, parse_duration};
 use crate::model::micros;
 use crate::model::script;
 use crate::net::listen;
 use crate::net::stream::TimedStream;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES, Thread};
@@ -73,7 +73,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     cli::run(&PROGRAM, args, run)
 }
 
-fn run(args: Args) -> Result<ExitCode, Fail> {
+fn run(args: Args) -> Result<ExitCode, EarlyExit> {
     let behaviour = Arc::new(Behaviour {
         mode: args.value("--mode", str::parse)?,
         banner: args.value("--banner", script::unescape)?,
@@ -83,8 +83,10 @@ fn run(args: Args) -> Result<ExitCode, Fail> {
     let flap = args.parsed("--flap", parse_flap)?;
     let mut addresses = Vec::new();
     for text in args.all("--listen") {
-        addresses
-            .extend(parse_range(text).map_err(|expected| cli::wrong("--listen", &expected, text))?);
+        addresses.extend(
+            parse_range(text)
+                .map_err(|expected| cli::invalid_value_error("--listen", &expected, text))?,
+        );
     }
     if addresses.is_empty() {
         addresses = args.value("--listen", parse_range)?;
@@ -127,10 +129,10 @@ fn accept(
             listen::stop(&stopped, *addr);
         }
         threads.into_iter().for_each(Thread::join);
-        log::line(format_args!("closed for {}", duration_text(down)));
+        log::line(format_args!("closed for {}", format_duration(down)));
         clock::sleep(down);
         listeners = bound.iter().copied().map(listen::bind).collect::<Result<_>>()?;
-        log::line(format_args!("open for {}", duration_text(up)));
+        log::line(format_args!("open for {}", format_duration(up)));
     }
 }
 
@@ -165,10 +167,10 @@ fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     let start = clock::mono();
     let outcome = match respond(&mut TimedStream::new(stream, start), behaviour) {
         Ok(()) => "closed".to_string(),
-        Err(error) => plain(&error.to_string()),
+        Err(error) => tidy_os_message(&error.to_string()),
     };
     if !behaviour.is_quiet {
-        let duration = latency_text(micros(clock::mono().since(start)));
+        let duration = format_latency(micros(clock::mono().since(start)));
         log::line(format_args!("{peer} on port {port}: {outcome} after {duration}"));
     }
 }

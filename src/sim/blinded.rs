@@ -93,7 +93,7 @@ fn open_problems(messages: &[Notification]) -> BTreeMap<Subject, Condition> {
     let mut open = BTreeMap::new();
     // Within a message, the current state comes first.
     for event in messages.iter().flat_map(|message| message.events.iter().rev()) {
-        if event.is_well() {
+        if event.is_recovery() {
             open.remove(&event.subject);
         } else {
             open.insert(event.subject.clone(), event.is.condition);
@@ -183,7 +183,7 @@ fn a_rehearsal_reports_the_same_unchecked_targets() {
     let rules = fleet_file::read(&fleet_path(0)).expect("its fleet file");
     let window = Span { from: Wall(0), until };
     let rehearsal = rehearse::run(&host.dir, &rules, &rules, window).expect("a rehearsal");
-    let rehearsed = rehearsal.receivers[0].now.as_ref().expect("the receiver");
+    let rehearsed = rehearsal.receivers[0].current.as_ref().expect("the receiver");
     let sent = &fleet.delivered[0];
     assert_eq!((sent.len(), rehearsed.len()), (4, 4), "{}\n{rehearsed:#?}", log(&fleet));
     for (sent, rehearsed) in sent.iter().zip(rehearsed) {

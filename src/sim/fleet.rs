@@ -20,7 +20,7 @@ use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
 use crate::model::{FailureKind, Mono, Name};
 use crate::sys::clock;
-use crate::sys::clock::simulated::{self as time, Dice};
+use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files;
 
 pub const AGENTS: usize = 3;
@@ -42,7 +42,7 @@ const LOG_MAX: usize = 200;
 
 /// See the module text.
 pub struct Fleet {
-    pub dice: Dice,
+    pub dice: SeededRng,
     pub operator: Operator,
     pub agents: Vec<Host<SimAgent>>,
     pub managers: Vec<Host<SimManager>>,
@@ -76,7 +76,7 @@ fn fails_to_notify(host: &Host<SimManager>) -> bool {
 impl Fleet {
     /// A fleet in which no program has started yet.
     pub fn new(seed: u64) -> Fleet {
-        let mut dice = Dice::new(seed ^ 0x5eed);
+        let mut dice = SeededRng::new(seed ^ 0x5eed);
         time::set_mono(Mono(1_000_000));
         let managers = 1 + dice.below(2) as usize;
         let mut agents: Vec<Host<SimAgent>> =
@@ -283,7 +283,7 @@ impl Fleet {
             let (silent_until, nameless_until) = (host.silent_until, host.nameless_until);
             agent.is_exhausted = host.handicap == Some(Handicap::Exhausted);
             let is_forbidden = host.handicap == Some(Handicap::Forbidden);
-            let results = agent.turn(|target| {
+            let results = agent.step(|target| {
                 times.probed(epoch, boot, &target.name);
                 let found = finding(&target.name, up, dice);
                 match target.address.literal() {
@@ -462,7 +462,7 @@ impl Fleet {
         let Some(agent) = &self.agents[a].program else {
             return Ok(());
         };
-        let greeted = agent.greet(&hello);
+        let greeted = agent.accept(&hello);
         self.managers[m].enter();
         match greeted {
             Ok((theirs, session)) => match manager.begin(&self.agents[a].name, &theirs) {
@@ -495,7 +495,7 @@ impl Fleet {
                 break;
             };
             side.heard_at = now;
-            ended = side.session.hear(&line).err();
+            ended = side.session.receive(&line).err();
         }
         if ended.is_none() && wire.to_agent.is_ended(now) {
             ended = Some("closed by the manager".to_string());
@@ -504,7 +504,7 @@ impl Fleet {
             ended = Some("silent".to_string());
         }
         while ended.is_none() && side.session.next_at() <= now && wire.to_manager.has_room() {
-            let said = side.session.say();
+            let said = side.session.next_output();
             if said.is_empty() {
                 break;
             }
@@ -638,7 +638,7 @@ pub fn fleet_path(m: usize) -> PathBuf {
 }
 
 /// The result of a probe: how long it took, and why it failed.
-pub fn finding(name: &Name, up: &[bool], dice: &mut Dice) -> Finding {
+pub fn finding(name: &Name, up: &[bool], dice: &mut SeededRng) -> Finding {
     let t = number(name).expect("one of the operator's");
     let quick = Duration::from_micros(500 + dice.below(20_000));
     match up[t] {

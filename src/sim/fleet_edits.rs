@@ -14,7 +14,7 @@ use super::wire::Quality;
 use crate::manager::history::report::Report;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
-use crate::manager::silences::Ask;
+use crate::manager::silences::SilenceRequest;
 use crate::manager::simulated::SimManager;
 use crate::model::Wall;
 use crate::model::alert::{AlertEvent, Condition};
@@ -118,9 +118,15 @@ impl Run {
     fn silence(&mut self, m: usize, until: Wall) {
         let name = self.fleet.operator.name(self.fleet.dice.below(TARGETS as u64) as usize);
         let targets = vec![name.as_str().parse().expect("a name is a pattern")];
-        let silence =
-            Ask::Silence { targets, from: None, until, until_up: false, note: String::new() };
-        let ask = if self.fleet.dice.once_in(4) { Ask::Unsilence(None) } else { silence };
+        let silence = SilenceRequest::Silence {
+            targets,
+            from: None,
+            until,
+            until_up: false,
+            note: String::new(),
+        };
+        let ask =
+            if self.fleet.dice.once_in(4) { SilenceRequest::Unsilence(None) } else { silence };
         self.fleet.managers[m].program.iter().for_each(|manager| manager.mute(&ask));
     }
 

@@ -10,16 +10,16 @@ use std::path::Path;
 
 use super::setting;
 use crate::base::json;
-use crate::base::units::Reach;
+use crate::base::units::AddressFilter;
 use crate::manager::command::add;
 use crate::model::config::tests::cases as fleet_cases;
 use crate::model::config::{KeyRule, parse_agent_config, parse_fleet, parse_modules};
 use crate::model::record::{self, Record};
 use crate::net::http::request::{self, BODY_BYTES_MAX};
 use crate::net::link::protocol::Message;
-use crate::net::link::protocol::encryption::Direction;
+use crate::net::link::protocol::encryption::CipherState;
 use crate::net::link::protocol::handshake::read_opening;
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 use crate::sys::files::{self, disk, simulated};
 use crate::sys::journal::{Depth, Index, list_segments, walk};
 use crate::sys::line_reader::{LineEnd, LineReader};
@@ -37,7 +37,7 @@ fn protocol_lines() -> Vec<Vec<u8>> {
 }
 
 /// A random input from `golden`, with a few changes.
-fn mutated(dice: &mut Dice, golden: &[Vec<u8>]) -> Vec<u8> {
+fn mutated(dice: &mut SeededRng, golden: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = dice.one_of(golden).clone();
     for _ in 0..1 + dice.below(4) {
         let len = bytes.len() as u64;
@@ -45,7 +45,7 @@ fn mutated(dice: &mut Dice, golden: &[Vec<u8>]) -> Vec<u8> {
         let within = at.min(bytes.len().saturating_sub(1));
         match dice.below(8) {
             0 if len > 0 => bytes[within] ^= 1 << dice.below(8),
-            1 if len > 0 => bytes[within] = dice.throw() as u8,
+            1 if len > 0 => bytes[within] = dice.next_u64() as u8,
             2 => bytes.truncate(at),
             3 => bytes.insert(at, *dice.one_of(b"\"\\{}[]:,0123456789-.eE\n\r\t \x00\x1b\xff\xc3")),
             4 => {
@@ -79,7 +79,7 @@ pub fn fuzz(what: &str, golden: &[Vec<u8>], mut check: impl FnMut(&[u8])) {
     assert!(!golden.is_empty(), "{what}: no sample inputs");
     let seed = setting("TCPMON_SEED", 1);
     let cases = setting("TCPMON_CASES", CASES);
-    let mut dice = Dice::new(seed);
+    let mut dice = SeededRng::new(seed);
     for case in 0..cases {
         let input = mutated(&mut dice, golden);
         let done = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| check(&input)));
@@ -130,7 +130,7 @@ fn line_readers_keep_their_limit_and_lose_no_line() {
     fuzz("lines", &golden, |input| {
         let mut reader = LineReader::new(Cursor::new(input), MAX);
         let mut read = Vec::new();
-        while let Ok(LineEnd::Whole) = reader.step() {
+        while let Ok(LineEnd::Complete) = reader.read_line() {
             assert!(reader.line().len() < MAX);
             read.extend_from_slice(reader.line());
             read.push(b'\n');
@@ -145,13 +145,13 @@ fn line_readers_keep_their_limit_and_lose_no_line() {
 
 #[test]
 fn only_unchanged_sealed_lines_open() {
-    let mut sealer = Direction::new([7; 32]);
+    let mut sealer = CipherState::new([7; 32]);
     let mut sealed = Vec::new();
     sealer.seal(b"{\"msg\":\"beat\",\"at\":1763820000000}", &mut sealed);
     sealed.pop();
     fuzz("seals", &[sealed.clone()], |input| {
         let mut plain = Vec::new();
-        let opened = Direction::new([7; 32]).open(input, &mut plain);
+        let opened = CipherState::new([7; 32]).open(input, &mut plain);
         assert_eq!(opened.is_ok(), input == sealed);
     });
 }
@@ -171,7 +171,7 @@ fn fleet_files_are_accepted_or_their_problems_are_listed() {
             }
             Err(problems) => assert!(!problems.is_empty()),
         }
-        let _ = parse_agent_config(input, &Reach::default());
+        let _ = parse_agent_config(input, &AddressFilter::default());
     });
 }
 

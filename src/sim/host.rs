@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::blinded::Handicap;
 use crate::model::{Mono, Name};
 use crate::sys::clock;
-use crate::sys::clock::simulated::{self as time, Dice};
+use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated::{self as disk, Failing};
 
 /// Wall time when a run begins, in Unix milliseconds.
@@ -75,7 +75,7 @@ impl<P> Host<P> {
     }
 
     /// Cuts its power: its program ends, and its disk may lose what is not durable.
-    pub fn cut_power(&mut self, start_at: Mono, dice: &mut Dice) {
+    pub fn cut_power(&mut self, start_at: Mono, dice: &mut SeededRng) {
         self.kill(start_at);
         self.boot = (self.boot.0 + 1, clock::mono());
         disk::with(|disk| disk.cut_power(&self.dir, dice));

@@ -10,7 +10,7 @@ use super::fleet::{AGENTS, TARGETS};
 use crate::base::units::timestamp;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 /// Agents know that it is their own network that fails from as many hosts.
 const HOSTS_MIN: usize = 3;
@@ -55,7 +55,7 @@ pub struct Operator {
 }
 
 impl Operator {
-    pub fn new(dice: &mut Dice) -> Operator {
+    pub fn new(dice: &mut SeededRng) -> Operator {
         let entry = Entry {
             is_listed: true,
             names: 0,
@@ -79,7 +79,7 @@ impl Operator {
     }
 
     /// Makes some changes, which come into force together.
-    pub fn edit(&mut self, dice: &mut Dice) {
+    pub fn edit(&mut self, dice: &mut SeededRng) {
         let was_listed: Vec<bool> = self.targets.iter().map(|entry| entry.is_listed).collect();
         for _ in 0..1 + dice.below(4) {
             let t = dice.below(TARGETS as u64) as usize;
@@ -111,7 +111,7 @@ impl Operator {
     }
 
     /// Changes one of the exceptions.
-    pub fn edit_exceptions(&mut self, dice: &mut Dice, now: Wall) {
+    pub fn edit_exceptions(&mut self, dice: &mut SeededRng, now: Wall) {
         let [a, t] = [AGENTS, TARGETS].map(|count| dice.below(count as u64) as usize);
         match dice.below(6) {
             0 => {
@@ -126,7 +126,7 @@ impl Operator {
     }
 
     /// Adds a single window that is still to come, or a daily one that has begun already.
-    fn plan_maintenance(&mut self, dice: &mut Dice, now: Wall, t: usize) {
+    fn plan_maintenance(&mut self, dice: &mut SeededRng, now: Wall, t: usize) {
         let minute = |no: u64| Wall((now.0 / 60_000 - 5 + no) * 60_000);
         let is_daily = dice.once_in(2);
         let span =

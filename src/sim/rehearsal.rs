@@ -7,7 +7,7 @@ use super::wire::Quality;
 use crate::manager::alerts::rehearse;
 use crate::manager::fleet_file;
 use crate::model::Wall;
-use crate::model::alert::{Notification, On, Subject};
+use crate::model::alert::{EventKind, Notification, Subject};
 use crate::model::maintenance::Span;
 use crate::sys::clock::{self, simulated as time};
 use crate::sys::files::simulated as disk;
@@ -42,12 +42,12 @@ fn hear(seed: u64, lasts: Duration) -> [Vec<Notification>; 2] {
     let rules = fleet_file::read(&fleet_path(0)).expect("its fleet file");
     let window = Span { from: until.before(lasts * 2), until };
     let rehearsal = rehearse::run(&host.dir, &rules, &rules, window).expect("a rehearsal");
-    [fleet.delivered[0].clone(), rehearsal.receivers[0].now.clone().expect("the receiver")]
+    [fleet.delivered[0].clone(), rehearsal.receivers[0].current.clone().expect("the receiver")]
 }
 
 /// The changes of each target, and when messages told of them. The agents that saw one are left out: the
 /// next may do so within a millisecond.
-fn changes(messages: &[Notification]) -> Vec<(Subject, On, Wall)> {
+fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
     let of = |message: &Notification| {
         let events = message.events.iter();
         events.map(|event| (event.subject.clone(), event.on, message.at)).collect::<Vec<_>>()

@@ -11,7 +11,7 @@ use crate::manager::evaluate::row::{RowRecord, RowTimeline};
 use crate::model::maintenance::Span;
 use crate::model::{FailureKind, Mono, Rules, Wall};
 use crate::net::resolve::cache::CachedName;
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -97,7 +97,7 @@ impl World {
         if self.is_up && is_home { Ok(()) } else { Err(FailureKind::Refused) }
     }
 
-    /// The same as [`crate::probe::tcp::tcp`].
+    /// The same as [`crate::probe::tcp::probe_tcp`].
     fn probe(&mut self) -> Result<(), FailureKind> {
         let started = self.now;
         let found = self.once();
@@ -111,7 +111,7 @@ impl World {
     }
 
     /// Something changes.
-    fn turn(&mut self, dice: &mut Dice) {
+    fn turn(&mut self, dice: &mut SeededRng) {
         self.manner = *dice.one_of(&[Manner::Right, Manner::Late, Manner::Away, Manner::Lies]);
         self.is_up = !dice.once_in(4);
         let can_tell = matches!(self.manner, Manner::Right | Manner::Lies);
@@ -130,7 +130,7 @@ impl World {
 #[test]
 fn a_resolver_causes_no_outage_and_hides_none() {
     for seed in 1..=setting("TCPMON_SEEDS", 200) {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let window = Span { from: Wall(0), until: Wall(u64::MAX) };
         let rules = Rules { interval: INTERVAL, ..Rules::default() };
         let mut row = RowTimeline::new(window, rules.into(), None);
@@ -155,11 +155,11 @@ fn a_resolver_causes_no_outage_and_hides_none() {
                 found = world.probe();
                 let at = Wall(due.0 / 1000);
                 let result = |answered_us| RowRecord::Result { answered_us, connect_us: None };
-                row.take_record(
+                row.apply_record(
                     at,
                     match found {
                         Ok(()) => result(Some(1)),
-                        Err(why) if why.is_agents() => RowRecord::Unknown,
+                        Err(why) if why.is_agent_side() => RowRecord::Unknown,
                         Err(_) => result(None),
                     },
                 );

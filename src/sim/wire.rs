@@ -9,8 +9,8 @@ use std::time::Duration;
 use crate::agent::simulated::SimSession;
 use crate::manager::simulated::SimLink;
 use crate::model::{Epoch, Mono};
-use crate::net::link::protocol::SILENCE_MAX_S;
-use crate::sys::clock::simulated::Dice;
+use crate::net::link::protocol::IDLE_TIMEOUT_S;
+use crate::sys::clock::simulated::SeededRng;
 
 /// While so many bytes are under way, a side sends no more.
 const UNDER_WAY_MAX: usize = 128 * 1024;
@@ -38,7 +38,7 @@ impl Pipe {
     }
 
     /// Sends whole lines.
-    pub fn send(&mut self, lines: &[u8], now: Mono, quality: &Quality, dice: &mut Dice) {
+    pub fn send(&mut self, lines: &[u8], now: Mono, quality: &Quality, dice: &mut SeededRng) {
         if self.closed {
             return;
         }
@@ -116,7 +116,7 @@ pub struct Quality {
 
 impl Quality {
     /// A random quality.
-    pub fn any(dice: &mut Dice) -> Quality {
+    pub fn any(dice: &mut SeededRng) -> Quality {
         let delays = [1, 1, 20, 20, 300, 2000];
         Quality {
             delay: Duration::from_millis(*dice.one_of(&delays)),
@@ -140,7 +140,7 @@ impl<S> Side<S> {
 
     /// When it gives up if the peer sends nothing more.
     pub fn silent_at(&self) -> Mono {
-        self.heard_at.after(Duration::from_secs(SILENCE_MAX_S))
+        self.heard_at.after(Duration::from_secs(IDLE_TIMEOUT_S))
     }
 }
 

@@ -17,14 +17,14 @@ pub struct Notifier {
 
 impl Notifier {
     /// Wakes all waiting threads.
-    pub fn ring(&self) {
+    pub fn notify(&self) {
         *self.counter.lock().expect("mutex poisoned") += 1;
         self.changed.notify_all();
     }
 
     /// Returns the current generation. Read it before checking for changes, and then pass it to
     /// [`Notifier::wait`].
-    pub fn heard(&self) -> u64 {
+    pub fn generation(&self) -> u64 {
         *self.counter.lock().expect("mutex poisoned")
     }
 

@@ -17,7 +17,7 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Only the pages that are touched use memory. The system resolver keeps its buffers on the stack,
 /// and parsing maximally nested JSON needs over 64 KiB in a debug build.
 pub const STACK_BYTES: usize = 256 * 1024;
-/// Maximum number of jobs queued in a [`Lane`]. Submitting more blocks the caller.
+/// Maximum number of jobs queued in a [`SerialQueue`]. Submitting more blocks the caller.
 const LANE_JOBS_MAX: usize = 1_000;
 
 /// A handle to a thread. Dropping it detaches the thread.
@@ -61,7 +61,7 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("mutex poisoned")
 }
 
-/// A job for a [`Pool`] or [`Lane`].
+/// A job for a [`Pool`] or [`SerialQueue`].
 pub type Task = Box<dyn FnOnce() + Send>;
 
 /// A thread pool that grows on demand, up to `max` threads, and shrinks when threads are idle.
@@ -145,7 +145,7 @@ impl Pool {
     }
 
     /// Blocks until fewer than `max` jobs are queued or running.
-    pub fn wait_for_room(&self) {
+    pub fn wait_for_capacity(&self) {
         let is_full = |s: &mut PoolState| s.unfinished >= self.max;
         drop(self.job_finished.wait_while(lock(&self.state), is_full).expect("mutex poisoned"));
     }
@@ -175,7 +175,7 @@ impl Pool {
 }
 
 /// A queue of jobs that run one at a time, in order, on the threads of a [`Pool`].
-pub struct Lane {
+pub struct SerialQueue {
     pool: Arc<Pool>,
     state: Mutex<LaneState>,
     /// Signalled when a job is dequeued or the lane becomes idle.
@@ -189,9 +189,13 @@ struct LaneState {
     is_running: bool,
 }
 
-impl Lane {
-    pub fn new(pool: &Arc<Pool>) -> Arc<Lane> {
-        Arc::new(Lane { pool: Arc::clone(pool), state: Mutex::default(), progress: Condvar::new() })
+impl SerialQueue {
+    pub fn new(pool: &Arc<Pool>) -> Arc<SerialQueue> {
+        Arc::new(SerialQueue {
+            pool: Arc::clone(pool),
+            state: Mutex::default(),
+            progress: Condvar::new(),
+        })
     }
 
     /// Queues a job to run after all earlier ones. Blocks while the queue is full.
@@ -199,7 +203,7 @@ impl Lane {
     /// # Errors
     ///
     /// Fails if [`Pool::run`] does. All queued jobs are then dropped.
-    pub fn run(self: &Arc<Lane>, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    pub fn run(self: &Arc<SerialQueue>, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
         #[cfg(test)]
         if crate::sys::clock::simulated::is_on() {
             job();
@@ -274,7 +278,8 @@ mod tests {
     #[test]
     fn jobs_of_a_lane_are_done_in_order_beside_those_of_others() {
         let pool = Pool::new("test", 64 * 1024, 10);
-        let (done, lanes) = (Arc::new(Mutex::new(Vec::new())), [0; 2].map(|_| Lane::new(&pool)));
+        let (done, lanes) =
+            (Arc::new(Mutex::new(Vec::new())), [0; 2].map(|_| SerialQueue::new(&pool)));
         let (release, released) = mpsc::channel::<()>();
         lanes[0].run(move || released.recv().unwrap()).unwrap();
         for n in 0..200 {
@@ -308,6 +313,6 @@ mod tests {
         let mut done: Vec<i32> = finished.iter().take(4).collect();
         done.sort_unstable();
         assert_eq!(done, [0, 1, 2, 3]);
-        pool.wait_for_room();
+        pool.wait_for_capacity();
     }
 }

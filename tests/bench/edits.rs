@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use tcpmon::base::units::{count_text, utc_text};
+use tcpmon::base::units::{format_count, format_utc};
 use tcpmon::model::Wall;
 use tcpmon::sys::clock;
 
@@ -34,7 +34,7 @@ pub fn edits(_: &Dir, table: &mut Table) {
             }
         }
         for (no, figure) in FIGURES.iter().enumerate() {
-            let what = format!("{} targets, edited daily: {figure}", count_text(count as u64));
+            let what = format!("{} targets, edited daily: {figure}", format_count(count as u64));
             table.at_most(&what, "x", goal, least[1][no] / least[0][no]);
         }
     }
@@ -48,7 +48,7 @@ fn year(count: u64) -> String {
         let target =
             |no| format!(r#"{{"name":"{}","address":"10.0.0.7:5432","down_after":2}}"#, name(no));
         let targets: Vec<String> = (0..count / 1_000).map(target).collect();
-        let [from, to] = [7_200_000, 3_600_000].map(|ms| utc_text(Wall(until - ms)));
+        let [from, to] = [7_200_000, 3_600_000].map(|ms| format_utc(Wall(until - ms)));
         let more = match day % 7 {
             0 => format!(r#","defaults":{{"interval":"1h","up_after":{}}}"#, 1 + day % 2),
             1 => format!(r#","renamed":[{{"was":"old-{day}","is":"{}"}}]"#, name(0)),

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use tcpmon::model::key::Identity;
 use tcpmon::model::record::{self, Body, SeqSpan};
 use tcpmon::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Wall};
-use tcpmon::net::link::channel::{self, Channel, ChannelWriter, Me};
+use tcpmon::net::link::channel::{self, Channel, ChannelWriter, LocalEndpoint};
 use tcpmon::net::link::protocol::{EpochRange, Message, Role, Status};
 use tcpmon::sys::clock;
 
@@ -49,13 +49,13 @@ impl Waiting {
     /// asks for them. Later messages of the manager are read and ignored.
     pub fn greet(&self, backlog: u64) -> Fake {
         let (stream, _) = self.listener.accept().expect("a connection");
-        let me = Me {
+        let me = LocalEndpoint {
             identity: &self.identity,
             role: Role::Agent,
             name: &self.name,
             instance: self.identity.id,
         };
-        let answered = channel::answer(stream, &me, |_| Ok(None), |_, _, _| Ok(()));
+        let answered = channel::accept_handshake(stream, &me, |_| Ok(None), |_, _, _| Ok(()));
         let (channel, ()) = answered.unwrap_or_else(|_| panic!("{}: no greeting", self.name));
         let Channel { mut reader, mut writer, .. } = channel;
         let epoch = Epoch(self.identity.id.0);

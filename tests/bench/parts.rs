@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use tcpmon::model::record::{self, Record, SeqSpan};
-use tcpmon::model::{Epoch, Id, NamesSeen, Wall};
+use tcpmon::model::{Epoch, Id, NameInterner, Wall};
 use tcpmon::sys::clock;
-use tcpmon::sys::journal::{Appender, Base, Depth, Index};
+use tcpmon::sys::journal::{Appender, Depth, Index, SegmentHeader};
 
 use crate::fake;
 use crate::support::{AGENT, Dir, Running, arg, name};
@@ -57,7 +57,7 @@ fn json(table: &mut Table) {
 }
 
 fn parse(text: &str) {
-    let mut seen = NamesSeen::default();
+    let mut seen = NameInterner::default();
     for line in text.lines() {
         record::span(line.as_bytes()).expect("a good check");
         let record = Record::parse_checked(line.as_bytes(), &mut seen);
@@ -73,7 +73,7 @@ fn write(out: &mut String, count: u64) {
 }
 
 fn appender(dir: &Path) -> Appender {
-    let base = Base::new(Id(1), Epoch(2), 1);
+    let base = SegmentHeader::new(Id(1), Epoch(2), 1);
     Appender::new(dir, base, 4 << 20)
 }
 

@@ -10,8 +10,8 @@ use std::sync::Mutex;
 
 use tcpmon::model::alert::AlertRule;
 use tcpmon::model::config::{
-    AGENTS_MAX, Defaults, Draft, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
-    PageSettings, ProbeModule, TARGETS_MAX, parse_fleet, parse_modules, settings,
+    AGENTS_MAX, Defaults, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings,
+    ProbeModule, RawStep, TARGETS_MAX, parse_fleet, parse_modules, settings,
 };
 use tcpmon::model::influx::ExportRule;
 use tcpmon::model::maintenance::Maintenance;
@@ -149,7 +149,7 @@ fn the_reference_lists_every_key_of_the_fleet_file() {
     keys("export", r#"{"export":[@]}"#, "export[0]", &usual::<ExportRule>(), &[]);
     keys("page", r#"{"page":@}"#, "page", &usual::<PageSettings>(), &[]);
     let step = r#"{"targets":[{"name":"a","address":"a:1","script":[@]}]}"#;
-    keys("steps", step, "targets[0].script[0]", &usual::<Draft>(), &[]);
+    keys("steps", step, "targets[0].script[0]", &usual::<RawStep>(), &[]);
     let mut of_target = usual::<FleetTarget>();
     of_target.retain(|setting| !matches!(setting[0].as_str(), "name" | "timeout"));
     let module = usual::<ProbeModule>();

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
-use crate::base::units::{Reach, timestamp};
+use crate::base::units::{AddressFilter, timestamp};
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::config::{self, Problem};
 use crate::model::{Id, Revision, Target, Wall};
@@ -57,9 +57,9 @@ fn replaces(
 
 /// The active configuration's revision and file.
 #[derive(Debug)]
-pub struct InForce {
+pub struct ActiveConfig {
     path: PathBuf,
-    reach: Reach,
+    reach: AddressFilter,
     pub revision: Option<Revision>,
     /// Whether the configuration has no targets.
     is_empty: bool,
@@ -67,12 +67,12 @@ pub struct InForce {
     pub rejected: LogLimit,
 }
 
-impl InForce {
+impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
     /// An unusable file is logged and left in place, and yields no targets. `reach` restricts the
     /// configurations that are offered later.
-    pub fn open(dir: &Path, reach: Reach) -> (InForce, Vec<Target>) {
+    pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
         let path = dir.join("config.jsonl");
         let (revision, targets) = match files::stamp(&path).map(|_| read(&path)) {
             None => (None, Vec::new()),
@@ -86,7 +86,7 @@ impl InForce {
             }
         };
         let is_empty = targets.is_empty();
-        (InForce { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
+        (ActiveConfig { path, reach, revision, is_empty, rejected: LogLimit::default() }, targets)
     }
 
     /// Validates, saves and activates an offered configuration.
@@ -146,7 +146,7 @@ fn read(path: &Path) -> Result<(Revision, Vec<Target>), String> {
     let (head, text) = bytes.split_at(newline);
     let value = json::parse(head).map_err(|error| format!("revision line: {error}"))?;
     let revision = Revision::read(&value)?;
-    let targets = config::parse_agent_config(text, &Reach::default())
+    let targets = config::parse_agent_config(text, &AddressFilter::default())
         .map_err(|problems| problem_texts(problems).join("; "))?;
     Ok((revision, targets))
 }

@@ -44,7 +44,7 @@ fn replacing_needs_a_newer_revision_of_the_owner_or_take_over() {
 #[test]
 fn only_a_valid_configuration_is_kept_for_the_next_start() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut settings, targets) = InForce::open(dir.path(), Reach::default());
+    let (mut settings, targets) = ActiveConfig::open(dir.path(), AddressFilter::default());
     assert!(targets.is_empty());
     let good = r#"{"targets":[{"name":"a","address":"h:1","interval_ms":1000,"timeout_ms":500,"retries":0}]}"#;
     let taken = settings.offer(&revision(1, 1, 1), false, good.into()).unwrap().unwrap();
@@ -52,7 +52,7 @@ fn only_a_valid_configuration_is_kept_for_the_next_start() {
     let problems =
         settings.offer(&revision(1, 2, 2), false, r#"{"targets":[{"name":"a b"},{}]}"#.into());
     assert!(problems.unwrap_err().len() > 3);
-    let (again, targets) = InForce::open(dir.path(), Reach::default());
+    let (again, targets) = ActiveConfig::open(dir.path(), AddressFilter::default());
     assert_eq!(again.revision.as_ref(), Some(&revision(1, 1, 1)));
     assert_eq!(targets, taken);
 }
@@ -64,7 +64,7 @@ fn another_manager_can_configure_an_agent_without_targets() {
     let nothing = r#"{"targets":[]}"#;
     let offer = |owner, counter, text: &str| {
         // Each offer comes after a restart.
-        let (mut settings, _) = InForce::open(dir.path(), Reach::default());
+        let (mut settings, _) = ActiveConfig::open(dir.path(), AddressFilter::default());
         let hash = content_hash(text).0;
         let taken = settings.offer(&revision(owner, counter, hash), false, text.to_string());
         taken.is_ok()
@@ -72,25 +72,25 @@ fn another_manager_can_configure_an_agent_without_targets() {
     assert!(offer(1, 5, text) && !offer(2, 1, nothing));
     assert!(offer(1, 6, nothing) && !offer(1, 6, text));
     assert!(offer(2, 1, text) && !offer(1, 7, nothing));
-    let (mut settings, _) = InForce::open(dir.path(), Reach::default());
+    let (mut settings, _) = ActiveConfig::open(dir.path(), AddressFilter::default());
     assert_eq!(settings.forget(Id(1)), Ok(false));
     assert_eq!(settings.forget(Id(2)), Ok(true));
-    assert!(InForce::open(dir.path(), Reach::default()).1.is_empty());
+    assert!(ActiveConfig::open(dir.path(), AddressFilter::default()).1.is_empty());
     assert!(offer(1, 1, text));
 }
 
 #[test]
 fn new_deny_rules_apply_to_offered_configurations_not_saved_ones() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut settings, _) = InForce::open(dir.path(), Reach::default());
+    let (mut settings, _) = ActiveConfig::open(dir.path(), AddressFilter::default());
     let text = r#"{"targets":[{"name":"a","address":"10.0.0.7:1","interval_ms":1000,"timeout_ms":500,"retries":0}]}"#;
     let taken = settings.offer(&revision(1, 1, 1), false, text.to_string()).unwrap();
-    let reach = || Reach::parse([].into_iter(), ["10.0.0.0/8"].into_iter()).unwrap();
-    let (mut again, targets) = InForce::open(dir.path(), reach());
+    let reach = || AddressFilter::parse([].into_iter(), ["10.0.0.0/8"].into_iter()).unwrap();
+    let (mut again, targets) = ActiveConfig::open(dir.path(), reach());
     assert_eq!(Some(targets), taken);
     let problem = "a: 10.0.0.7 is within --deny 10.0.0.0/8";
     let offered = again.offer(&revision(1, 2, 2), false, text.to_string());
     assert_eq!(offered, Err(vec![problem.to_string()]));
-    let (same, _) = InForce::open(dir.path(), reach());
+    let (same, _) = ActiveConfig::open(dir.path(), reach());
     assert_eq!(same.revision, Some(revision(1, 1, 1)));
 }

@@ -18,9 +18,9 @@ use crate::base::json::object_fields;
 use crate::model::key::{Key, Rights};
 use crate::model::record::SEQ_MAX;
 use crate::model::{Epoch, Id, Mono, Name};
-use crate::net::link::protocol::{EpochRange, Fork, Hello, SILENCE_MAX_S};
+use crate::net::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
 use crate::sys::files;
-use crate::sys::journal::UnderWay;
+use crate::sys::journal::InFlight;
 use crate::sys::log;
 
 /// Maximum number of managers for which records are retained.
@@ -59,11 +59,11 @@ object_fields!(KnownManager: id, name, rights, since_run, has_left or false, for
 struct Progress {
     /// The session in which this was last updated.
     serial: u64,
-    under_way: UnderWay,
+    under_way: InFlight,
 }
 
 /// The list of known managers, as saved in `managers.json`.
-pub struct Managers {
+pub struct KnownManagers {
     path: PathBuf,
     /// The `since_run` of a new manager. This is the current run, or 0 if the list was lost,
     /// because the manager may have been on it.
@@ -75,20 +75,20 @@ pub struct Managers {
     unsaved: bool,
 }
 
-impl Managers {
+impl KnownManagers {
     /// Loads the list from `dir`. `run` is the ordinal number of the current run.
     ///
     /// A corrupt file is renamed, and managers are added again as they connect. The first run
     /// always creates the file, so that a later run can tell if it has been lost.
-    pub fn open(dir: &Path, run: u64) -> Result<Managers> {
+    pub fn open(dir: &Path, run: u64) -> Result<KnownManagers> {
         let path = dir.join("managers.json");
-        let known = files::load_own::<Vec<KnownManager>>(&path, "a list of managers")?;
+        let known = files::load_state::<Vec<KnownManager>>(&path, "a list of managers")?;
         let is_new = known.is_none() && run == 1;
         let was_lost = match &known {
             Some(known) => known.iter().any(|known| known.since_run == 0),
             None => !is_new,
         };
-        let managers = Managers {
+        let managers = KnownManagers {
             path,
             since: if was_lost { 0 } else { run },
             known: known.unwrap_or_default(),
@@ -122,7 +122,7 @@ impl Managers {
                 hello.id
             ));
         }
-        let is_unresponsive = now.since(known.last_contact).as_secs() >= SILENCE_MAX_S;
+        let is_unresponsive = now.since(known.last_contact).as_secs() >= IDLE_TIMEOUT_S;
         if rights > known.rights {
             // Cursors reported with a weaker key are outdated or came from an impostor.
             known.cursors.clear();
@@ -190,7 +190,7 @@ impl Managers {
 
     /// Records that a message arrived in a session, and retries any failed save. Returns `false` if
     /// the session has ended or been replaced.
-    pub fn heard(&mut self, serial: u64, now: Mono) -> bool {
+    pub fn record_contact(&mut self, serial: u64, now: Mono) -> bool {
         if self.unsaved {
             self.unsaved = self.save().is_err();
         }
@@ -202,7 +202,7 @@ impl Managers {
     }
 
     /// Marks a session as ended.
-    pub fn left(&mut self, serial: u64) {
+    pub fn end_session(&mut self, serial: u64) {
         if let Some(known) = self.in_session_mut(serial) {
             known.session = None;
         }
@@ -210,7 +210,7 @@ impl Managers {
 
     /// Handles a manager's `bye`. If the manager is new in this run and never asked for records, it
     /// is forgotten, so that no records are retained for it.
-    pub fn said_goodbye(&mut self, serial: u64) {
+    pub fn handle_bye(&mut self, serial: u64) {
         self.known.retain(|known| {
             let is_new = known.since_run == self.since && known.cursors.is_empty();
             !(known.has_session(serial) && is_new)
@@ -219,7 +219,7 @@ impl Managers {
     }
 
     /// Records that the session's manager has removed this agent from its fleet.
-    pub fn note_left(&mut self, serial: u64) {
+    pub fn record_removed_from_fleet(&mut self, serial: u64) {
         if let Some(known) = self.in_session_mut(serial) {
             known.has_left = true;
             self.save_or_log();
@@ -234,7 +234,7 @@ impl Managers {
     /// Records that the session's manager has the records of `epoch` up to `seq`.
     ///
     /// The first report in a session can move the cursor backwards. Later ones only advance it.
-    pub fn reached(&mut self, serial: u64, epoch: Epoch, seq: u64) {
+    pub fn record_acknowledged(&mut self, serial: u64, epoch: Epoch, seq: u64) {
         self.update_cursor(serial, epoch, |under_way| {
             under_way.acknowledged = seq.max(under_way.acknowledged);
             under_way.sent = under_way.acknowledged.max(under_way.sent);
@@ -242,18 +242,18 @@ impl Managers {
     }
 
     /// Records that the records of `epoch` up to `seq` were sent to the session's manager.
-    pub fn sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
+    pub fn record_sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
         self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
     }
 
     /// Updates a cursor, starting from zero if it dates from an earlier session.
-    fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut UnderWay)) {
+    fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
         };
         let mut under_way = match known.cursors.get(&epoch) {
             Some(cursor) if cursor.serial == serial => cursor.under_way,
-            _ => UnderWay::default(),
+            _ => InFlight::default(),
         };
         update(&mut under_way);
         known.cursors.insert(epoch, Progress { serial, under_way });
@@ -261,18 +261,18 @@ impl Managers {
 
     /// Returns the highest sequence number of a run that all managers have, or 0 if there are no
     /// managers.
-    pub fn floor(&self, run: Epoch) -> u64 {
+    pub fn acknowledged_by_all(&self, run: Epoch) -> u64 {
         self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
 
     /// Returns the ranges of a run that were sent to managers and are not acknowledged yet. An
     /// empty range marks each point at which the run was forked.
-    pub fn under_way(&self, run: Epoch) -> Vec<UnderWay> {
+    pub fn in_flight(&self, run: Epoch) -> Vec<InFlight> {
         let mut ranges = Vec::new();
         for known in &self.known {
             for RunPart { range, .. } in known.parts(whole_run(run)) {
                 if range.first > 1 {
-                    ranges.push(UnderWay { acknowledged: range.first - 1, sent: range.first - 1 });
+                    ranges.push(InFlight { acknowledged: range.first - 1, sent: range.first - 1 });
                 }
                 if let Some(cursor) = known.cursors.get(&range.epoch) {
                     ranges.push(cursor.under_way);
@@ -306,7 +306,7 @@ impl Managers {
 
     /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch
     /// starts. An epoch that is not a fork of any manager is a run of its own.
-    pub fn place_of(&self, epoch: Epoch) -> (Epoch, u64) {
+    pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
                 return (rollbacks::run_of(&known.forks, epoch), fork.after);
@@ -335,7 +335,7 @@ impl Managers {
     }
 
     /// Discards the forks of all runs that are not in `runs`.
-    pub fn keep_runs(&mut self, runs: &[RunPart]) {
+    pub fn retain_forks_of(&mut self, runs: &[RunPart]) {
         for known in &mut self.known {
             let all_forks = known.forks.clone();
             known.forks.retain(|fork| {
@@ -363,7 +363,7 @@ impl Managers {
 
     /// Returns the manager that sent the most recent message, and when. The time is zero if none
     /// has connected since the agent started. Managers that have removed this agent are ignored.
-    pub fn last_heard(&self) -> Option<(Name, Mono)> {
+    pub fn last_contact(&self) -> Option<(Name, Mono)> {
         let all = self.known.iter().filter(|known| !known.has_left);
         let last = all.max_by_key(|known| known.last_contact)?;
         Some((last.name.clone(), last.last_contact))
@@ -374,7 +374,7 @@ impl Managers {
     /// # Errors
     ///
     /// Fails with a message for `--forget` unless exactly one manager matches.
-    pub fn meant(&self, name: &Name) -> Result<Id> {
+    pub fn find_id(&self, name: &Name) -> Result<Id> {
         let matches: Vec<Id> = self
             .known
             .iter()
@@ -410,7 +410,7 @@ impl Managers {
     }
 
     fn save(&self) -> Result<()> {
-        files::keep(&self.path, &self.known)
+        files::save_json(&self.path, &self.known)
     }
 }
 

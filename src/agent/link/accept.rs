@@ -10,7 +10,7 @@ use crate::agent::Agent;
 use crate::base::error::{Context, Result};
 use crate::model::key::Key;
 use crate::net::connection_limiter::ConnectionLimiter;
-use crate::net::link::channel::{self, Channel, ChannelReader, ChannelWriter, NoChannel};
+use crate::net::link::channel::{self, AcceptError, Channel, ChannelReader, ChannelWriter};
 use crate::net::link::protocol::handshake;
 use crate::net::link::protocol::{Hello, Open};
 use crate::sys::clock;
@@ -31,21 +31,21 @@ pub fn serve(
     let Some(permit) = limiter.admit(&stream, peer) else {
         return;
     };
-    let handshake = channel::answer(
+    let handshake = channel::accept_handshake(
         stream,
         &agent.me(),
-        |open: &Open| handshake::pick(agent.keys.as_deref(), open),
+        |open: &Open| handshake::select_key(agent.keys.as_deref(), open),
         |hello: &Hello, key: Option<&Key>, _: &_| admit(agent, hello, key, Some(peer.ip())),
     );
     match handshake {
         Ok((channel, session)) => {
-            permit.proved(channel.key.is_some());
+            permit.record_authenticated(channel.key.is_some());
             drop(permit);
-            attend(session, channel, &format!("from {peer}"));
+            run_session(session, channel, &format!("from {peer}"));
         }
-        Err(NoChannel::Left) => {}
-        Err(NoChannel::Failed(error)) => permit.failed(&error),
-        Err(NoChannel::Refused(error)) => {
+        Err(AcceptError::ClosedEarly) => {}
+        Err(AcceptError::Failed(error)) => permit.log_failure(&error),
+        Err(AcceptError::Refused(error)) => {
             log::line(format_args!("connection from {peer}: {error}"));
         }
     }
@@ -55,16 +55,16 @@ pub fn serve(
 /// address.
 ///
 /// Returns whether the manager resumed the transfer of records, as opposed to refusing the agent.
-pub fn attend(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
+pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
     let name = &channel.peer.name;
     let agent = Arc::clone(&session.agent);
-    agent.say(format_args!("manager {name} connected {origin}"));
+    agent.log_info(format_args!("manager {name} connected {origin}"));
     let reason =
         run(&session, channel.reader, channel.writer).unwrap_or_else(|error| error.to_string());
     let has_resumed = lock(&session.shared).resumed;
     let is_undelivered = has_delivered_nothing(&session);
     drop(session);
-    agent.say(format_args!("manager {name} {origin}: {reason}"));
+    agent.log_info(format_args!("manager {name} {origin}: {reason}"));
     if is_undelivered {
         log::line(format_args!(
             "manager {name} acknowledged none of the results sent to it; if this repeats, check \
@@ -88,8 +88,8 @@ fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter)
     let sender = threads::start("send", STACK_BYTES, move || send(&sending, writer))?;
     let ended = session.read(&mut reader);
     lock(&session.shared).ended = true;
-    session.agent.bell.ring();
-    channel::cut(&closer);
+    session.agent.notifier.notify();
+    channel::shut_down(&closer);
     sender.join();
     Ok(ended)
 }
@@ -97,19 +97,19 @@ fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter)
 /// Sends messages until the session ends, then closes the connection.
 fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
     let mut sender = Sender::new(Arc::clone(session));
-    while !session.over() {
-        let generation = session.agent.bell.heard();
+    while !session.has_ended() {
+        let generation = session.agent.notifier.generation();
         let mut out = Vec::new();
         sender.fill(&mut out);
         if out.is_empty() {
-            session.agent.bell.wait(generation, sender.wake_at());
+            session.agent.notifier.wait(generation, sender.wake_at());
         } else if let Err(error) = writer.write(&out) {
             // If we ended the session ourselves, the reason is logged elsewhere.
-            if !session.over() {
+            if !session.has_ended() {
                 log::line(format_args!("send to manager {}: {error}", session.manager.name));
             }
             break;
         }
     }
-    channel::cut(&writer.stream);
+    channel::shut_down(&writer.stream);
 }

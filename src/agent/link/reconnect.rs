@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use super::accept;
 use super::session::{self, Session};
-use crate::agent::{Agent, INVITE};
+use crate::agent::{Agent, JOIN_HINT};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::units::HostPort;
-use crate::net::backoff::back_off;
+use crate::net::backoff::backoff_delay;
 use crate::net::link::channel::{self, Channel};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
@@ -33,7 +33,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
         match connect(agent, resolver, address, &mut key_index) {
             Ok((channel, session)) => {
                 last_logged.clear();
-                if accept::attend(session, channel, &format!("at {address}")) {
+                if accept::run_session(session, channel, &format!("at {address}")) {
                     failures = 0;
                 }
             }
@@ -41,7 +41,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
                 let mut text = error.to_string();
                 let is_auth_failure = error.kind() == ErrorKind::AuthenticationFailed;
                 if is_auth_failure {
-                    text += &format!("; to join again, {INVITE}");
+                    text += &format!("; to join again, {JOIN_HINT}");
                 }
                 let key_count = agent.keys.as_ref().map_or(0, Vec::len);
                 let has_untried_key = is_auth_failure && failures as usize + 1 < key_count;
@@ -53,7 +53,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
             }
         }
         failures = failures.saturating_add(1);
-        clock::sleep(back_off(failures, clock::random()));
+        clock::sleep(backoff_delay(failures, clock::random()));
     }
 }
 

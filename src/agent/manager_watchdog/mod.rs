@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use super::Agent;
 use crate::base::error::Result;
-use crate::base::units::{HostPort, age_text};
-use crate::model::alert::{AlertEvent, AlertRule, Change, Condition, Notification, Subject, Way};
+use crate::base::units::{HostPort, format_age};
+use crate::model::alert::{
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject,
+};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::deliver;
 use crate::net::http::Retry;
@@ -83,7 +85,7 @@ impl Watchdog {
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, rule: AlertRule, dir: &Path) -> Result<()> {
     let agent = Arc::clone(agent);
     let path = dir.join("away.json");
-    let notified = files::load_own(&path, "a time")?;
+    let notified = files::load_state(&path, "a time")?;
     let mut watchdog = Watchdog { notified, ..Watchdog::default() };
     threads::start("alert", STACK_BYTES, move || {
         loop {
@@ -102,7 +104,7 @@ fn poll(
     watchdog: &mut Watchdog,
     path: &Path,
 ) {
-    let Some((manager, last_contact)) = lock(&agent.managers).last_heard() else {
+    let Some((manager, last_contact)) = lock(&agent.managers).last_contact() else {
         return;
     };
     let now = clock::mono();
@@ -124,9 +126,9 @@ fn poll(
         if watchdog.failed.is_none() {
             log::line(format!("alert: {}", failed.error));
         }
-        let retry_at = match failed.next {
-            Retry::Again(pause) => clock::mono().after(pause.max(RETRY_DELAY_MIN)),
-            Retry::Less | Retry::SomethingElse | Retry::Nothing => Mono(u64::MAX),
+        let retry_at = match failed.retry {
+            Retry::After(pause) => clock::mono().after(pause.max(RETRY_DELAY_MIN)),
+            Retry::Shorter | Retry::SkipMessage | Retry::Never => Mono(u64::MAX),
         };
         watchdog.failed = Some((id, retry_at));
         return;
@@ -135,7 +137,7 @@ fn poll(
     *watchdog = Watchdog::default();
     let saved = if condition == Condition::Away {
         watchdog.notified = Some(since);
-        files::keep(path, &since)
+        files::save_json(path, &since)
     } else {
         files::remove(path)
     };
@@ -146,9 +148,14 @@ fn poll(
 ///
 /// If the receiver is a webhook on another host, this connects to it. Otherwise it checks whether
 /// any remote target has responded at or after `since`.
-fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall) -> bool {
+fn is_online(
+    resolver: &Resolver,
+    way: &DeliveryMethod,
+    targets: &[TargetNow],
+    since: Wall,
+) -> bool {
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
-    if let Way::Webhook { url, .. } = way {
+    if let DeliveryMethod::Webhook { url, .. } = way {
         if is_remote(resolver, &url.address, deadline) {
             return dial_once(resolver, &url.address, deadline).outcome.is_ok();
         }
@@ -160,7 +167,7 @@ fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall)
             continue;
         }
         has_remote_targets = true;
-        let responded = target.failure.as_ref().is_none_or(|(kind, _)| kind.is_heard());
+        let responded = target.failure.as_ref().is_none_or(|(kind, _)| kind.is_response());
         if responded && target.at >= since {
             return true;
         }
@@ -172,7 +179,7 @@ fn is_online(resolver: &Resolver, way: &Way, targets: &[TargetNow], since: Wall)
 /// Returns whether `address` is on another host. A name that doesn't resolve counts as remote.
 fn is_remote(resolver: &Resolver, address: &HostPort, deadline: Mono) -> bool {
     let addrs = resolver.resolve(address, deadline).unwrap_or_default();
-    !addrs.iter().any(|addr| listen::is_own(addr.ip()))
+    !addrs.iter().any(|addr| listen::is_local_address(addr.ip()))
 }
 
 /// Builds the notification that `manager` is now in `condition`. `since` is when it disconnected.
@@ -184,7 +191,7 @@ fn message(
     now: Wall,
 ) -> Notification {
     let subject = Subject::Manager(manager.clone());
-    let absence = age_text(now.since(since));
+    let absence = format_age(now.since(since));
     let change;
     let text;
     if condition == Condition::Away {

@@ -8,16 +8,22 @@ use super::join::Joined;
 use super::known_managers::MANAGERS_MAX;
 use super::{http, spool};
 use crate::base::error::{Error, Result};
-use crate::base::units::{HostPort, Reach, duration_text, parse_duration, size_from};
+use crate::base::units::{
+    AddressFilter, HostPort, format_duration, parse_duration, parse_size_at_least,
+};
 use crate::model::Name;
-use crate::model::alert::{AlertRule, Form, Way};
+use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
 use crate::model::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
 use crate::model::key::Key;
 use crate::net::http::access::{self, Access};
 use crate::net::listen;
-use crate::sys::cli::{self, Args, Fail, Program};
-use crate::sys::files::{self, Holder, KeyFile};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files::{self, KeyFile, KeyHolder};
 use crate::sys::log;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_agent_options::*;
 
 /// Maximum value of `--flush`, the time for which records are batched before being written.
 const FLUSH_MAX: Duration = Duration::from_secs(10);
@@ -79,7 +85,7 @@ pub struct AgentOptions {
     pub name: Name,
     pub spool: spool::SpoolOptions,
     /// The addresses that may be probed.
-    pub reach: Reach,
+    pub reach: AddressFilter,
     pub web: Option<http::WebOptions>,
     /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertRule>,
@@ -87,26 +93,27 @@ pub struct AgentOptions {
 
 impl AgentOptions {
     /// Returns the options of an agent that is started without arguments.
-    pub fn usual(joined: Option<Joined>) -> Result<AgentOptions, Fail> {
+    pub fn with_defaults(joined: Option<Joined>) -> Result<AgentOptions, EarlyExit> {
         AgentOptions::read(&cli::parse(&PROGRAM, Vec::new())?, joined)
     }
 
     /// Returns the options of the manager's built-in agent.
     pub fn built_in(name: &Name, sync_plain_every: Duration) -> AgentOptions {
-        let mut defaults = AgentOptions::usual(None).expect("the default options are valid");
+        let mut defaults =
+            AgentOptions::with_defaults(None).expect("the default options are valid");
         defaults.spool.sync_plain_every = sync_plain_every.max(defaults.spool.sync_plain_every);
         AgentOptions { is_built_in: true, listen: None, name: name.clone(), ..defaults }
     }
 
     /// Builds the options from `args` and loads the key files. If the agent has joined a manager,
     /// that manager and its key are added to those on the command line.
-    pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, Fail> {
+    pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, EarlyExit> {
         let mut managers = manager_addresses(args)?;
         managers.extend(joined.as_ref().map(|joined| joined.manager.clone()));
         let listen = if managers.is_empty() {
-            Some(args.value("--listen", listen::address)?)
+            Some(args.value("--listen", listen::parse_address)?)
         } else {
-            args.parsed("--listen", listen::address)?
+            args.parsed("--listen", listen::parse_address)?
         };
         let mut key_files: Vec<PathBuf> = args.all("--key-file").map(PathBuf::from).collect();
         key_files.extend(joined.map(|joined| joined.key_file));
@@ -124,11 +131,12 @@ impl AgentOptions {
             alert: args.parsed("--alert", |text| parse_alert(&name, text))?,
             name,
             spool: spool::SpoolOptions {
-                limit: args.value("--spool-limit", |text| size_from(spool::LIMIT_MIN, text))?,
-                flush: args.value("--flush", |text| flush_within(FLUSH_MAX, text))?,
+                limit: args
+                    .value("--spool-limit", |text| parse_size_at_least(spool::LIMIT_MIN, text))?,
+                flush: args.value("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?,
                 sync_plain_every: spool::SYNC_PLAIN_EVERY,
             },
-            reach: Reach::parse(args.all("--allow"), args.all("--deny"))?,
+            reach: AddressFilter::parse(args.all("--allow"), args.all("--deny"))?,
             web: read_web(args)?,
         })
     }
@@ -137,9 +145,9 @@ impl AgentOptions {
 /// Parses `--alert`: an executable, a webhook URL, or a file that contains such a URL. The payload
 /// format of a webhook is inferred from its URL.
 fn parse_alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
-    let path = absolute(text).ok().filter(|path| files::is_program(path));
+    let path = absolute(text).ok().filter(|path| files::is_executable(path));
     let way = if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
-        Way::Run(vec![path])
+        DeliveryMethod::Run(vec![path])
     } else {
         let url = if text.contains("://") {
             text.parse()?
@@ -148,19 +156,19 @@ fn parse_alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
                 format!("expected a program that can be run, or a URL ({error})")
             })?
         };
-        let body = Form::of(&url);
+        let body = PayloadFormat::detect(&url);
         body.check(&url)?;
-        Way::Webhook { url, body }
+        DeliveryMethod::Webhook { url, body }
     };
     Ok(AlertRule { name: agent.clone(), way, ..AlertRule::default() })
 }
 
 /// Reads the options of the HTTP server. Returns `None` without `--http`.
-fn read_web(args: &Args) -> Result<Option<http::WebOptions>, Fail> {
+fn read_web(args: &Args) -> Result<Option<http::WebOptions>, EarlyExit> {
     let file = args.get("--modules");
     let Some(access) = Access::read(args)? else {
         return match file {
-            Some(_) => Err(Fail::Usage("--modules: requires --http".into())),
+            Some(_) => Err(EarlyExit::Usage("--modules: requires --http".into())),
             None => Ok(None),
         };
     };
@@ -173,7 +181,7 @@ fn read_web(args: &Args) -> Result<Option<http::WebOptions>, Fail> {
         modules.push(ProbeModule { name, ..ProbeModule::default() });
     }
     let allowed = match args.get("--allow") {
-        Some(_) => Some(Reach::parse(args.all("--allow"), args.all("--deny"))?),
+        Some(_) => Some(AddressFilter::parse(args.all("--allow"), args.all("--deny"))?),
         None => None,
     };
     Ok(Some(http::WebOptions { access, modules, allowed }))
@@ -190,18 +198,19 @@ fn read_modules(path: &str) -> Result<Vec<ProbeModule>> {
     })
 }
 
-fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
+fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, EarlyExit> {
     let mut managers: Vec<HostPort> = Vec::new();
     for text in args.all("--manager") {
-        let address =
-            text.parse().map_err(|expected: String| cli::wrong("--manager", &expected, text))?;
+        let address = text
+            .parse()
+            .map_err(|expected: String| cli::invalid_value_error("--manager", &expected, text))?;
         if managers.contains(&address) {
-            return Err(Fail::Usage(format!("--manager {address}: given twice")));
+            return Err(EarlyExit::Usage(format!("--manager {address}: given twice")));
         }
         managers.push(address);
     }
     if managers.len() > MANAGERS_MAX {
-        Err(Fail::Usage(format!("--manager: at most {MANAGERS_MAX} are allowed")))
+        Err(EarlyExit::Usage(format!("--manager: at most {MANAGERS_MAX} are allowed")))
     } else {
         Ok(managers)
     }
@@ -211,7 +220,7 @@ fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, Fail> {
 fn read_keys(files: Vec<PathBuf>) -> Result<Option<Vec<Key>>> {
     let mut keys = Vec::new();
     for path in files {
-        keys.extend(KeyFile::open(path, Holder::Agent)?.reread().0);
+        keys.extend(KeyFile::open(path, KeyHolder::Agent)?.reread().0);
     }
     Ok(if keys.is_empty() { None } else { Some(keys) })
 }
@@ -222,10 +231,10 @@ fn check_exposure(
     insecure: bool,
     listen: Option<SocketAddr>,
     managers: &[HostPort],
-) -> Result<(), Fail> {
+) -> Result<(), EarlyExit> {
     if keyed && insecure {
         let text = "--insecure: this agent has a key, and never connects without it";
-        return Err(Fail::Usage(text.into()));
+        return Err(EarlyExit::Usage(text.into()));
     }
     if keyed {
         return Ok(());
@@ -244,17 +253,17 @@ fn check_exposure(
         ));
         return Ok(());
     }
-    Err(Fail::Usage(format!(
+    Err(EarlyExit::Usage(format!(
         "{option} {exposed}: a non-loopback link needs a key, or anyone could read and configure this agent; run tcpmon-manager invite NAME on the manager's host to join it, or use --key-file or --insecure"
     )))
 }
 
 /// Parses the value of `--flush`: `0`, or a duration of at most `max`.
-pub fn flush_within(max: Duration, text: &str) -> Result<Duration, String> {
+pub fn parse_flush_delay(max: Duration, text: &str) -> Result<Duration, String> {
     match text {
         "0" => Ok(Duration::ZERO),
         _ => match parse_duration(text)? {
-            d if d > max => Err(format!("expected at most {}", duration_text(max))),
+            d if d > max => Err(format!("expected at most {}", format_duration(max))),
             d => Ok(d),
         },
     }

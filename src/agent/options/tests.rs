@@ -17,9 +17,9 @@ fn an_alert_is_a_program_a_url_or_a_private_file_with_one() {
     let way = |text: &str| parse_alert(&"attic".parse().unwrap(), text).map(|rule| rule.way);
     let file = |name: &str| dir.path().join(name).display().to_string();
     let posts = way(url);
-    assert!(matches!(posts, Ok(Way::Webhook { .. })));
+    assert!(matches!(posts, Ok(DeliveryMethod::Webhook { .. })));
     assert_eq!(way(&file("url")), posts);
-    assert_eq!(way(&file("run.sh")), Ok(Way::Run(vec![file("run.sh")])));
+    assert_eq!(way(&file("run.sh")), Ok(DeliveryMethod::Run(vec![file("run.sh")])));
     for (name, why) in [("open", "others may read it"), ("none", "no such file")] {
         let wrong = way(&file(name)).unwrap_err();
         assert!(wrong.contains(why) && !wrong.contains("secret"), "{wrong}");

@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::extra_opts;
 use super::getopt::{self, CommandLine, Word};
 use crate::base::keyword::words;
-use crate::base::units::{Family, dns_name, parse_seconds};
-use crate::sys::cli::{self, Fail, Opt, Program, wrong};
+use crate::base::units::{Family, host_to_ascii, parse_seconds};
+use crate::sys::cli::{self, EarlyExit, Opt, Program, invalid_value_error};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent check",
@@ -103,7 +103,7 @@ pub struct Check {
     /// The warning and critical thresholds for the number of days until the certificate expires.
     pub days: Option<(u64, u64)>,
     pub send: Option<Word>,
-    pub wanted: Wanted,
+    pub wanted: Expectation,
     pub quit: Option<Word>,
     /// Stop reading after this many bytes. 0 means no limit.
     pub bytes_max: usize,
@@ -115,7 +115,7 @@ pub struct Check {
 
 /// The strings that the response must contain.
 #[derive(Debug, Default)]
-pub struct Wanted {
+pub struct Expectation {
     /// The strings as written. Each matches either literally or with its escapes decoded.
     pub texts: Vec<Word>,
     /// Whether a match must be at the start of the response.
@@ -124,7 +124,7 @@ pub struct Wanted {
     pub all: bool,
 }
 
-impl Wanted {
+impl Expectation {
     /// Adds a string that can match anywhere. If the protocol has a single default, this replaces
     /// it.
     fn add(&mut self, text: Word) {
@@ -136,7 +136,7 @@ impl Wanted {
     }
 
     /// Returns whether `response` matches, or `None` if that depends on data not yet received.
-    pub fn judge(&self, response: &[u8]) -> Option<bool> {
+    pub fn evaluate(&self, response: &[u8]) -> Option<bool> {
         let matched = self
             .texts
             .iter()
@@ -197,7 +197,7 @@ pub fn read(name: &str, words: Vec<OsString>) -> Result<Invocation, String> {
 
     let mut names = given.options.iter().map(|(name, _)| *name);
     if let Some(print) = names.find(|name| ["-h", "--help", "-V", "--version"].contains(name)) {
-        if let Err(Fail::Printed(text, _)) = cli::parse(&PROGRAM, vec![print.into()]) {
+        if let Err(EarlyExit::Printed(text, _)) = cli::parse(&PROGRAM, vec![print.into()]) {
             return Ok(Invocation::Print(text));
         }
     }
@@ -244,7 +244,7 @@ fn default_check(service: &str, name: String) -> Check {
         tls: (!tls.is_empty()).then_some(""),
         days: None,
         send: decode_field(send),
-        wanted: Wanted { texts: texts.collect(), at_start: true, all: false },
+        wanted: Expectation { texts: texts.collect(), at_start: true, all: false },
         quit: decode_field(quit),
         bytes_max: 0,
         delay: Duration::ZERO,
@@ -293,7 +293,7 @@ impl Check {
         }
         if let Some(host) = host {
             let host = std::str::from_utf8(host).unwrap_or_default();
-            self.host = dns_name(host).into_owned().leak();
+            self.host = host_to_ascii(host).into_owned().leak();
         }
         if self.tls.is_some() || sni.is_some() || self.days.is_some() {
             let default_name = if self.host.starts_with('/') { "" } else { self.host };
@@ -309,7 +309,7 @@ fn parse_value<T>(
     text: &str,
     parse: fn(&str) -> Result<T, &'static str>,
 ) -> Result<T, String> {
-    parse(text).map_err(|expected| wrong(name, expected, text))
+    parse(text).map_err(|expected| invalid_value_error(name, expected, text))
 }
 
 /// Parses a non-negative integer as `check_tcp` does: surrounding spaces are ignored, and an empty

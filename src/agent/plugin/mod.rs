@@ -21,7 +21,7 @@ use crate::sys::cli;
 use crate::sys::clock;
 pub use arguments::PROGRAM;
 use arguments::{Check, Invocation, PluginState};
-use probe::{Probed, ask, validity};
+use probe::{CheckResult, check_expiry, run_probe};
 
 /// Returns the plugin name if the program was invoked through a link: `imap` for `check_imap`.
 pub fn plugin() -> Option<String> {
@@ -32,7 +32,7 @@ pub fn plugin() -> Option<String> {
 /// Runs a plugin. `args` excludes the program and subcommand names.
 pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
     let (text, state) = match arguments::read(plugin, args) {
-        Ok(Invocation::Check(check)) => report(&check, &ask(&check), clock::wall()),
+        Ok(Invocation::Check(check)) => report(&check, &run_probe(&check), clock::wall()),
         // Help exits as UNKNOWN, so that mistyping -H as -h does not look like a passing check.
         Ok(Invocation::Print(text)) => (text, PluginState::Unknown),
         Err(error) => {
@@ -46,7 +46,7 @@ pub fn main(plugin: &str, args: Vec<OsString>) -> ExitCode {
 }
 
 /// Returns the plugin's output (a status line followed by any verbose trace) and its state.
-fn report(check: &Check, result: &Probed, now: Wall) -> (String, PluginState) {
+fn report(check: &Check, result: &CheckResult, now: Wall) -> (String, PluginState) {
     let elapsed_s = result.took.as_secs_f64();
     let latency_state = if check.critical.is_some_and(|limit| result.took > limit) {
         PluginState::Critical
@@ -67,7 +67,7 @@ fn report(check: &Check, result: &Probed, now: Wall) -> (String, PluginState) {
             (state, failure.text.clone())
         }
         None => {
-            let (cert_state, cert_text) = validity(check, result.tls.as_ref(), now);
+            let (cert_state, cert_text) = check_expiry(check, result.tls.as_ref(), now);
             let slow = result.slow.map(|addr| format!(", {} did not answer quickly", addr.ip()));
             let slow = slow.unwrap_or_default();
             let endpoint = if check.host.starts_with('/') {

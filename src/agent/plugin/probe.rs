@@ -7,13 +7,13 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::arguments::{Check, PluginState};
-use crate::base::text::cut;
-use crate::base::units::{HostPort, duration_text};
-use crate::model::script::KEPT_BYTES_MAX;
+use crate::base::text::truncate;
+use crate::base::units::{HostPort, format_duration};
+use crate::model::script::RESPONSE_BYTES_MAX;
 use crate::model::{Certificate, Failure, FailureKind, Flaw, Mono, Tls, Wall};
 use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{quoted, with_address};
-use crate::probe::tcp::{Call, broken};
+use crate::probe::tcp::{InteractiveConnection, io_failure};
 use crate::sys::clock;
 
 /// How long to wait for more data once the server has started to respond.
@@ -27,7 +27,7 @@ const SHOWN_BYTES_MAX: usize = 80;
 
 /// The result of the probe.
 #[derive(Debug, Default)]
-pub struct Probed {
+pub struct CheckResult {
     /// The response time, excluding any `--delay`.
     pub took: Duration,
     pub tls: Option<Tls>,
@@ -57,11 +57,11 @@ impl Trace {
 }
 
 /// Runs the probe and closes the connection gracefully.
-pub fn ask(check: &Check) -> Probed {
+pub fn run_probe(check: &Check) -> CheckResult {
     let start = clock::mono();
     let until = start.after(check.timeout);
     let mut trace = Trace { start, text: check.is_verbose.then(String::new) };
-    let mut result = Probed::default();
+    let mut result = CheckResult::default();
     let endpoint = endpoint_text(check);
     trace.add(format_args!("connect to {endpoint}"));
     match connect(check, until) {
@@ -70,11 +70,11 @@ pub fn ask(check: &Check) -> Probed {
             let ip = call.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
             trace.add(format_args!("connected{ip}"));
             let mut outcome = exchange(check, &mut call, until, &mut result, &mut trace);
-            if call.line.is_offer_refused {
+            if call.connection.is_offer_refused {
                 trace.add(format_args!("TLS handshake refused; reconnecting with all ciphers"));
                 if let Ok(second) = connect(check, until) {
                     call = second;
-                    call.line.offer = Offer::Full;
+                    call.connection.offer = Offer::Full;
                     outcome = exchange(check, &mut call, until, &mut result, &mut trace);
                 }
             }
@@ -83,7 +83,7 @@ pub fn ask(check: &Check) -> Probed {
             let now = clock::mono();
             result.took = now.since(start).saturating_sub(call.paused);
             result.slow = call.slow;
-            call.leave_within(until.since(now).min(CLOSE_TIMEOUT));
+            call.close_within(until.since(now).min(CLOSE_TIMEOUT));
             trace.add(format_args!("closed"));
         }
     }
@@ -105,34 +105,34 @@ fn endpoint_text(check: &Check) -> String {
     }
 }
 
-fn connect(check: &Check, until: Mono) -> Result<Call, Failure> {
+fn connect(check: &Check, until: Mono) -> Result<InteractiveConnection, Failure> {
     if check.host.starts_with('/') {
-        return Call::connect_local(check.host, until);
+        return InteractiveConnection::connect_local(check.host, until);
     }
     let Ok(port @ 1..) = u16::try_from(check.port) else {
         let cause = if check.port == 0 { "-p PORT is missing" } else { "port out of range" };
         let text = format!("connect to {}: {cause}", endpoint_text(check));
         return Err(Failure { why: FailureKind::Refused, text });
     };
-    Call::connect(&HostPort { host: check.host.into(), port }, check.family, until)
+    InteractiveConnection::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
 
 /// Performs the TLS handshake, if any, then sends the request and checks the response.
 fn exchange(
     check: &Check,
-    call: &mut Call,
+    call: &mut InteractiveConnection,
     until: Mono,
-    result: &mut Probed,
+    result: &mut CheckResult,
     trace: &mut Trace,
 ) -> Result<(), Failure> {
-    call.line.stream.deadline = until;
+    call.connection.stream.deadline = until;
     if let Some(name) = &check.tls {
-        let (tls, handshake) = call.line.begin(name, false);
+        let (tls, handshake) = call.connection.start_tls(name, false);
         if let Some(tls) = &tls {
             trace.add(format_args!("{} with {}", tls.version, tls.cipher));
             if let Some(trust) = tls.certificate.as_ref().and_then(|certificate| certificate.trust)
             {
-                trace.add(format_args!("its certificate {}", trust.about()));
+                trace.add(format_args!("its certificate {}", trust.description()));
             }
         }
         result.tls = tls;
@@ -158,9 +158,9 @@ fn exchange(
         outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
     if let Some(text) = &check.quit {
         // Some servers need a protocol-specific goodbye, which takes precedence over `--quit`.
-        if may_quit && !call.line.leave.knows_better() {
+        if may_quit && !call.connection.graceful_close.overrides_script_goodbye() {
             send(call, text, trace);
-            call.line.leave.fall_silent();
+            call.connection.graceful_close.abandon();
         }
     }
     outcome
@@ -170,17 +170,17 @@ fn exchange(
 /// already fails the check, or if the handshake is unsupported but only the certificate was needed.
 fn should_exchange(
     check: &Check,
-    result: &Probed,
+    result: &CheckResult,
     handshake: io::Result<()>,
 ) -> Result<bool, Failure> {
     let has_certificate = result.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
-    let certificate_fails =
-        has_certificate && validity(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
+    let certificate_fails = has_certificate
+        && check_expiry(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
     let Err(error) = handshake else {
         return Ok(!certificate_fails);
     };
 
-    let failure = broken("TLS", &error);
+    let failure = io_failure("TLS", &error);
     if failure.why != FailureKind::Unsupported {
         // Neither `--refuse` nor `--mismatch` applies to a failed handshake.
         return Err(Failure { why: FailureKind::Closed, ..failure });
@@ -193,22 +193,27 @@ fn should_exchange(
 }
 
 /// Sends `text`. A write error is only traced, because it will show up as a missing response.
-fn send(call: &mut Call, text: &[u8], trace: &mut Trace) {
-    let quoted_text = quoted(text, KEPT_BYTES_MAX);
-    match call.line.send(text) {
+fn send(call: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
+    let quoted_text = quoted(text, RESPONSE_BYTES_MAX);
+    match call.connection.send(text) {
         Ok(()) => trace.add(format_args!("sent {quoted_text}")),
         Err(error) => trace.add(format_args!("sent {quoted_text}: {error}")),
     }
 }
 
 /// Reads until the response matches or can no longer match.
-fn receive(check: &Check, call: &mut Call, until: Mono, trace: &mut Trace) -> Result<(), Failure> {
+fn receive(
+    check: &Check,
+    call: &mut InteractiveConnection,
+    until: Mono,
+    trace: &mut Trace,
+) -> Result<(), Failure> {
     let mut response = Vec::new();
     loop {
         let idle_deadline =
             if response.is_empty() { until } else { clock::mono().after(IDLE_TIMEOUT) };
-        call.line.stream.deadline = until.min(idle_deadline);
-        let received = match call.line.hear() {
+        call.connection.stream.deadline = until.min(idle_deadline);
+        let received = match call.connection.receive() {
             Ok(received) if !received.is_empty() => received,
             end => {
                 let failure = end_of_response(check, &response, end.err());
@@ -216,7 +221,7 @@ fn receive(check: &Check, call: &mut Call, until: Mono, trace: &mut Trace) -> Re
                 return Err(failure);
             }
         };
-        trace.add(format_args!("received {}", quoted(&received, KEPT_BYTES_MAX)));
+        trace.add(format_args!("received {}", quoted(&received, RESPONSE_BYTES_MAX)));
         for part in received.chunks(CHUNK_BYTES) {
             let is_first = response.is_empty();
             response.extend_from_slice(part);
@@ -224,8 +229,8 @@ fn receive(check: &Check, call: &mut Call, until: Mono, trace: &mut Trace) -> Re
                 // At `--maxbytes` the content is not examined, and only a first chunk passes.
                 Some(is_first)
             } else {
-                match check.wanted.judge(&response) {
-                    None if response.len() >= KEPT_BYTES_MAX => Some(false),
+                match check.wanted.evaluate(&response) {
+                    None if response.len() >= RESPONSE_BYTES_MAX => Some(false),
                     verdict => verdict,
                 }
             };
@@ -243,7 +248,7 @@ fn receive(check: &Check, call: &mut Call, until: Mono, trace: &mut Trace) -> Re
 
 /// Returns the failure for a response that ended without a match. `error` is `None` at EOF.
 fn end_of_response(check: &Check, response: &[u8], error: Option<io::Error>) -> Failure {
-    let (why, cause) = match error.map(|error| broken("read", &error)) {
+    let (why, cause) = match error.map(|error| io_failure("read", &error)) {
         None => (FailureKind::Closed, "the connection closed".to_string()),
         Some(failure) if failure.why == FailureKind::Timeout => {
             (FailureKind::Timeout, timeout_message(check))
@@ -254,7 +259,7 @@ fn end_of_response(check: &Check, response: &[u8], error: Option<io::Error>) -> 
 }
 
 fn timeout_message(check: &Check) -> String {
-    format!("got nothing within {}", duration_text(check.timeout))
+    format!("got nothing within {}", format_duration(check.timeout))
 }
 
 /// Returns a mismatch or, if nothing was received, a failure with the given reason and cause.
@@ -269,12 +274,12 @@ fn unexpected(check: &Check, response: &[u8], why: FailureKind, cause: &str) -> 
     } else {
         (FailureKind::Mismatch, format!("got {}", quoted(response, SHOWN_BYTES_MAX)))
     };
-    Failure { why, text: format!("expected {}, {found}", cut(&wanted, 2 * SHOWN_BYTES_MAX)) }
+    Failure { why, text: format!("expected {}, {found}", truncate(&wanted, 2 * SHOWN_BYTES_MAX)) }
 }
 
 /// Checks the certificate's expiry if `-D` was given. Returns the state and a suffix for the
 /// output.
-pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
+pub fn check_expiry(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, String) {
     let Some((warning, critical)) = check.days else {
         return (PluginState::Ok, String::new());
     };
@@ -290,7 +295,7 @@ pub fn validity(check: &Check, tls: Option<&Tls>, now: Wall) -> (PluginState, St
         PluginState::Critical
     };
     let expiry = if *flaw == Some(Flaw::Expired) {
-        Flaw::Expired.about().to_string()
+        Flaw::Expired.description().to_string()
     } else {
         format!("ends in {days_left} days")
     };

@@ -21,11 +21,11 @@ fn check(line: &str) -> Result<Check, String> {
 }
 
 /// Returns the result of a probe that took 250 ms, with a certificate that expires in `days` days.
-fn probe_result(failure: Option<FailureKind>, days: u32) -> Probed {
+fn probe_result(failure: Option<FailureKind>, days: u32) -> CheckResult {
     let until = NOW.after(DAY * days);
     let certificate =
         Some(Certificate { until, from: None, issuer: String::new(), flaw: None, trust: None });
-    Probed {
+    CheckResult {
         took: Duration::from_millis(250),
         tls: Some(Tls { version: String::new(), cipher: String::new(), certificate }),
         slow: None,
@@ -136,7 +136,7 @@ fn an_answer_is_judged_as_soon_as_it_can_be() {
         ("nntp", "", "201", Some(true)),
     ] {
         let check = read(plugin, format!("-p 1 {line}").trim_end()).unwrap();
-        assert_eq!(check.wanted.judge(heard.as_bytes()), expected, "{plugin} {line}: {heard}");
+        assert_eq!(check.wanted.evaluate(heard.as_bytes()), expected, "{plugin} {line}: {heard}");
     }
 }
 
@@ -166,6 +166,6 @@ fn an_expired_certificate_is_critical_and_reported_as_expired() {
     let mut probe_result = probe_result(None, 0);
     let certificate = probe_result.tls.as_mut().and_then(|tls| tls.certificate.as_mut()).unwrap();
     (certificate.until, certificate.flaw) = (NOW.before(DAY), Some(Flaw::Expired));
-    let (state, text) = validity(&check("-p 1 -D 30").unwrap(), probe_result.tls.as_ref(), NOW);
+    let (state, text) = check_expiry(&check("-p 1 -D 30").unwrap(), probe_result.tls.as_ref(), NOW);
     assert_eq!((state.as_str(), &*text), ("CRITICAL", ", its certificate has expired"));
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::recorder::Recorder;
 use crate::base::error::Result;
-use crate::base::units::{Distance, HostPort, Reach};
+use crate::base::units::{AddressFilter, AddressScope, HostPort};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
 use crate::model::{Mono, Name, Sample, Target};
@@ -44,7 +44,7 @@ const STACK_BYTES: usize = 64 * 1024;
 /// Runs probes on schedule and passes their results to the [`Recorder`].
 pub struct Prober {
     resolver: Resolver,
-    reach: Reach,
+    reach: AddressFilter,
     recorder: Arc<Recorder>,
     pool: Mutex<PoolState>,
     pending_file: Mutex<PendingFile>,
@@ -63,8 +63,8 @@ struct PoolState {
     saved_changes: u64,
     /// The targets whose cached addresses the latest lookup has not confirmed.
     unconfirmed: BTreeMap<Name, HostPort>,
-    /// The number of connected managers at each [`Distance`].
-    managers: [usize; Distance::ALL.len()],
+    /// The number of connected managers at each [`AddressScope`].
+    managers: [usize; AddressScope::ALL.len()],
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
@@ -142,7 +142,11 @@ impl PoolState {
 
 impl Prober {
     /// Starts a prober with no targets. Targets outside `reach` will fail without being contacted.
-    pub fn start(resolver: Resolver, reach: Reach, recorder: Arc<Recorder>) -> Result<Arc<Prober>> {
+    pub fn start(
+        resolver: Resolver,
+        reach: AddressFilter,
+        recorder: Arc<Recorder>,
+    ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
         let prober = Arc::new(Prober {
             resolver,
@@ -158,7 +162,7 @@ impl Prober {
 
     /// Replaces the list of targets, and records which were added and removed. `resumed` is set if
     /// the list was loaded from disk at startup.
-    pub fn replace(&self, targets: Vec<Target>, resumed: bool) {
+    pub fn replace_targets(&self, targets: Vec<Target>, resumed: bool) {
         let mut pool = lock(&self.pool);
         let PoolState { schedule, network, unconfirmed, .. } = &mut *pool;
         let earlier = std::mem::take(unconfirmed);
@@ -171,7 +175,7 @@ impl Prober {
         // Pending results of removed or changed targets can no longer be classified, so record them
         // as they are.
         for (job, sample) in network.forget(|index| schedule.is_new(*index)) {
-            self.recorder.result(&job.target, sample, job.started);
+            self.recorder.record_result(&job.target, sample, job.started);
         }
         self.record_events(&mut pool);
         self.wake.notify_all();
@@ -206,7 +210,7 @@ impl Prober {
                 is_first: job.is_first,
             };
             match probe::run(request) {
-                Ok(sample) => self.done(&job, sample),
+                Ok(sample) => self.handle_result(&job, sample),
                 Err(text) => self.skip(&job, &text),
             }
         }
@@ -231,7 +235,7 @@ impl Prober {
                 pool = self.sleep(pool, now, now.after(SPAWN_DELAY));
                 continue;
             }
-            let job = pool.schedule.take(now.after(EARLY_MAX), skip_reason);
+            let job = pool.schedule.take_due(now.after(EARLY_MAX), skip_reason);
             self.record_events(&mut pool);
             if let Some(mut job) = job {
                 job.started = now;
@@ -239,8 +243,8 @@ impl Prober {
                 return Some(job);
             }
             skip_reason = SkipReason::Stall;
-            // Cover the next two ticks, so that one worker is still available while another takes
-            // the first.
+            // Keep a worker waiting for each of the next two ticks, so that one is still free while
+            // the other runs its probe.
             let wakes_at = pool.first_uncovered_tick(2).unwrap_or(now.after(SLEEP_MAX));
             pool = self.sleep(pool, now, wakes_at);
         }
@@ -289,8 +293,8 @@ impl Prober {
     fn skip(&self, job: &Job, text: &str) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
-        if pool.schedule.wanted(job) {
-            pool.schedule.missed(job, now);
+        if pool.schedule.is_current(job) {
+            pool.schedule.record_missed(job, now);
         }
         self.record_events(&mut pool);
         pool.log_error(format!("{text}: not probed"), now);
@@ -300,10 +304,10 @@ impl Prober {
     ///
     /// The result is discarded if the target was removed or changed during the probe. That change
     /// is already recorded, so managers would attribute the result to the new settings.
-    pub fn done(&self, job: &Job, mut sample: Sample) {
+    pub fn handle_result(&self, job: &Job, mut sample: Sample) {
         let mut pool = lock(&self.pool);
         pool.late.add(sample.late_us);
-        if pool.schedule.wanted(job) {
+        if pool.schedule.is_current(job) {
             let now = clock::mono();
             record_connect_outcome(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
@@ -345,11 +349,11 @@ impl Prober {
 
     /// Records the schedule's pending events, such as added or removed targets and skipped probes.
     fn record_events(&self, pool: &mut PoolState) {
-        for event in pool.schedule.events() {
+        for event in pool.schedule.take_events() {
             if let Body::Skip { count, .. } = event {
                 pool.skipped += count;
             }
-            self.recorder.event(clock::wall(), &event);
+            self.recorder.record_event(clock::wall(), &event);
         }
     }
 }

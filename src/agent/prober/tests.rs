@@ -22,7 +22,7 @@ impl Prober {
     /// Takes the next probe, if it is due.
     pub fn take(&self) -> Option<Job> {
         let mut pool = lock(&self.pool);
-        let job = pool.schedule.take(clock::mono(), SkipReason::Workers);
+        let job = pool.schedule.take_due(clock::mono(), SkipReason::Workers);
         self.record_events(&mut pool);
         job
     }
@@ -42,18 +42,18 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     let bell = &recorder.spool.bell;
     let resolver = Resolver::with(|_| Err(io::Error::other("no such host")));
     let same = Arc::clone(&recorder);
-    let prober = Prober::start(resolver, Reach::default(), same).unwrap();
+    let prober = Prober::start(resolver, AddressFilter::default(), same).unwrap();
     let seldom = every("seldom", Duration::from_secs(3600));
-    prober.replace(vec![seldom.clone()], false);
+    prober.replace_targets(vec![seldom.clone()], false);
     let deadline = clock::mono().after(Duration::from_secs(20));
     // Its second probe comes after minutes.
     while lock(&prober.pool).idle.iter().min().is_none_or(|wakes| *wakes < deadline) {
         assert!(clock::mono() < deadline);
         std::thread::yield_now();
     }
-    prober.replace(vec![seldom, every("often", Duration::from_millis(100))], false);
+    prober.replace_targets(vec![seldom, every("often", Duration::from_millis(100))], false);
     loop {
-        let heard = bell.heard();
+        let heard = bell.generation();
         let states = recorder.states(&recorder.targets(), u64::MAX).1;
         // It is probed again, although the other workers sleep.
         if states.iter().any(|s| s.target.as_str() == "often") && prober.load().late.count() > 3 {
@@ -62,7 +62,7 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
         assert!(clock::mono() < deadline);
         bell.wait(heard, deadline);
     }
-    prober.replace(Vec::new(), false);
+    prober.replace_targets(Vec::new(), false);
 }
 
 /// Of two hosts, one is silent, and the other may still answer. Then the agent is killed.
@@ -72,20 +72,23 @@ fn a_result_that_waits_outlives_the_agent() {
     let start = || {
         let recorder = recorder(Path::new("/a"));
         let resolver = Resolver::default();
-        (Prober::start(resolver, Reach::default(), Arc::clone(&recorder)).unwrap(), recorder)
+        (
+            Prober::start(resolver, AddressFilter::default(), Arc::clone(&recorder)).unwrap(),
+            recorder,
+        )
     };
     let target = |name: &str, address: &str| {
         let target = every(name, Duration::from_secs(3600));
         Target { address: address.parse().unwrap(), ..target }
     };
     let (prober, recorder) = start();
-    prober.replace(vec![target("db", "10.0.0.1:80"), target("nas", "10.0.0.2:80")], false);
+    prober.replace_targets(vec![target("db", "10.0.0.1:80"), target("nas", "10.0.0.2:80")], false);
     simulated::set_mono(prober.next_at().unwrap());
     let job = prober.take().unwrap();
     let silent = Some(FailureKind::Timeout);
     let sample = sample(&job.target.name, Duration::from_secs(3), silent, Duration::ZERO);
     let before = recorder.spool.last();
-    prober.done(&job, sample);
+    prober.handle_result(&job, sample);
     assert_eq!(recorder.spool.last(), before, "it does not wait");
     drop((prober, recorder));
     let (prober, recorder) = start();
@@ -99,17 +102,18 @@ fn stale_addresses_are_noticed_between_probes() {
     let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
     let recorder = recorder(Path::new("/a"));
     let resolver = Resolver::with(|_| Err(io::Error::other("SERVFAIL")));
-    let prober = Prober::start(resolver.clone(), Reach::default(), Arc::clone(&recorder)).unwrap();
+    let prober =
+        Prober::start(resolver.clone(), AddressFilter::default(), Arc::clone(&recorder)).unwrap();
     let host = "shop.example";
     let addrs = vec!["10.0.0.1".parse().unwrap()];
     let mut target = every("shop", Duration::from_secs(3600));
     target.address = "shop.example:80".parse().unwrap();
-    prober.replace(vec![target.clone()], false);
+    prober.replace_targets(vec![target.clone()], false);
     simulated::set_mono(prober.next_at().unwrap());
     resolver.answer(host, Ok(addrs.clone()));
     resolver.answer(host, Err(io::Error::other("SERVFAIL")));
     let job = prober.take().unwrap();
-    prober.done(&job, sample(&target.name, Duration::from_secs(3), None, Duration::ZERO));
+    prober.handle_result(&job, sample(&target.name, Duration::from_secs(3), None, Duration::ZERO));
 
     for is_stale in [false, false, false, true] {
         simulated::set_mono(clock::mono().after(Duration::from_secs(10)));
@@ -119,7 +123,7 @@ fn stale_addresses_are_noticed_between_probes() {
     }
 
     // A new configuration must not interrupt the rechecks.
-    prober.replace(vec![target], false);
+    prober.replace_targets(vec![target], false);
     resolver.answer(host, Ok(addrs));
     prober.recheck_names();
     assert!(!recorder.has_stale_targets());

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::sync::MutexGuard;
 
 use super::{PoolState, Prober, Recorder, lock};
-use crate::agent::recorder::up;
-use crate::base::text::cut;
-use crate::base::units::Distance;
+use crate::agent::recorder::uptime_at;
+use crate::base::text::truncate;
+use crate::base::units::AddressScope;
 use crate::model::record::{Body, Record};
 use crate::model::{FailureKind, Mono, Sample, TEXT_LEN_MAX, Target, Wall};
-use crate::net::link::protocol::Up;
+use crate::net::link::protocol::HostUptime;
 use crate::net::listen;
 use crate::probe::network_state::{NetworkState, Silence, host_no};
 use crate::probe::schedule::{ConnectOutcome, Job};
@@ -37,7 +37,7 @@ impl PendingFile {
         let path = recorder.spool.data.join("waiting");
         let lines = files::read_bounded(&path, FILE_BYTES_MAX).unwrap_or_default();
         let mut records = lines.split_inclusive(|byte| *byte == b'\n').flat_map(Record::parse);
-        let this_boot = up(clock::mono()).boot;
+        let this_boot = uptime_at(clock::mono()).boot;
         let is_from_this_boot = matches!(
             records.next(),
             Some(Record { body: Body::Clock { boot, .. }, .. }) if boot == this_boot
@@ -62,7 +62,7 @@ impl Prober {
             let mut lines = String::new();
             for (seq, (_, sample)) in (2..).zip(pool.network.waiting()) {
                 if lines.is_empty() {
-                    let Up { boot, up_ms } = up(clock::mono());
+                    let HostUptime { boot, up_ms } = uptime_at(clock::mono());
                     let body = Body::Clock { boot, up_ms };
                     Record { seq: 1, at: clock::wall(), body }.write(&mut lines);
                 }
@@ -74,7 +74,7 @@ impl Prober {
             if !(lines.is_empty() && pending_file.is_empty) {
                 pending_file.is_empty = lines.is_empty();
                 // If the write fails, the results are still in memory.
-                let _ = files::jot(&pending_file.path, lines.as_bytes());
+                let _ = files::write_unsynced(&pending_file.path, lines.as_bytes());
             }
             drop(pending_file);
             pool = lock(&self.pool);
@@ -89,11 +89,11 @@ impl Prober {
         sample: Sample,
         now: Mono,
     ) {
-        let target = job.place;
-        let is_unresponsive = sample.is_silent();
-        let has_response = sample.is_heard();
+        let target = job.slot;
+        let is_unresponsive = sample.is_unresponsive();
+        let has_response = sample.has_response();
         let distance = if is_unresponsive || has_response {
-            pool.schedule.note(job, has_response, || distance_of(&job.target, &sample))
+            pool.schedule.record_response(job, has_response, || distance_of(&job.target, &sample))
         } else {
             None
         };
@@ -109,20 +109,20 @@ impl Prober {
             (is_unresponsive && distance.is_some()) || pool.network.has_waiting(&target);
         if !must_wait {
             self.record_decided(pool, now);
-            self.recorder.result(&job.target, sample, job.started);
+            self.recorder.record_result(&job.target, sample, job.started);
             return;
         }
 
         let silence = Silence {
             target,
             host: host_no(&job.target.address.host),
-            distance: distance.unwrap_or(Distance::Public),
+            distance: distance.unwrap_or(AddressScope::Public),
             began: job.started,
         };
         pool.network.silent(silence, (job.clone(), sample));
         self.record_decided(pool, now);
         if pool.network.is_open() {
-            pool.schedule.ask_others(job, now);
+            pool.schedule.probe_other_hosts(job, now);
         }
     }
 
@@ -133,13 +133,13 @@ impl Prober {
         network.settle(
             |distance| {
                 let has_manager = managers[distance as usize..].iter().any(|count| *count > 0);
-                schedule.may_answer(distance) || has_manager
+                schedule.has_responsive_target(distance) || has_manager
             },
             now,
         );
 
         for ((job, mut sample), network_worked) in network.decided() {
-            let is_unresponsive = sample.is_silent();
+            let is_unresponsive = sample.is_unresponsive();
             sample.network = is_unresponsive.then_some(network_worked);
             if is_unresponsive && !network_worked {
                 if let Some(failure) = &mut sample.failure {
@@ -147,22 +147,22 @@ impl Prober {
                     // failure.
                     failure.why = FailureKind::Local;
                     let text = format!("no network: {}", failure.text);
-                    failure.text = cut(&text, TEXT_LEN_MAX).to_string();
+                    failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
                 }
             }
-            self.recorder.result(&job.target, sample, job.started);
+            self.recorder.record_result(&job.target, sample, job.started);
         }
         for index in network.to_probe_again() {
-            schedule.again(index, now);
+            schedule.bring_forward(index, now);
         }
         if before != network.state() {
             // Wake the senders, so that they query their managers or report the new state.
-            self.recorder.spool.bell.ring();
+            self.recorder.spool.bell.notify();
         }
     }
 
     /// Records that a manager at `distance` has connected or disconnected.
-    pub fn note_manager(&self, distance: Distance, is_connected: bool) {
+    pub fn set_manager_connected(&self, distance: AddressScope, is_connected: bool) {
         let mut pool = lock(&self.pool);
         let count = &mut pool.managers[distance as usize];
         *count = if is_connected { *count + 1 } else { *count - 1 };
@@ -170,7 +170,7 @@ impl Prober {
     }
 
     /// Records a message from a manager, which proves that the network works up to `distance`.
-    pub fn hear_manager(&self, distance: Distance) {
+    pub fn record_manager_message(&self, distance: AddressScope) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
         pool.network.answered(distance, now, now);
@@ -179,7 +179,7 @@ impl Prober {
 
     /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it
     /// works, and `None` if that is unknown.
-    pub fn offline(&self) -> Option<Wall> {
+    pub fn offline_since(&self) -> Option<Wall> {
         let network = self.network();
         match network.fails {
             Some(failed_at) => Some(clock::wall().before(clock::mono().since(failed_at))),
@@ -219,7 +219,9 @@ pub(super) fn record_connect_outcome(
 }
 
 /// Returns the network distance to the address that was probed.
-fn distance_of(target: &Target, sample: &Sample) -> Distance {
+fn distance_of(target: &Target, sample: &Sample) -> AddressScope {
     let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
-    addr.map_or(Distance::Public, |addr| Distance::of(addr.ip(), listen::is_own))
+    addr.map_or(AddressScope::Public, |addr| {
+        AddressScope::classify(addr.ip(), listen::is_local_address)
+    })
 }

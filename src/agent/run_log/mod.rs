@@ -11,7 +11,7 @@ use crate::base::json::object_fields;
 use crate::model::{Epoch, Mono};
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::journal::UnderWay;
+use crate::sys::journal::InFlight;
 
 /// Maximum number of runs to remember, which takes about 70 KB. A manager remembers the same number
 /// of deleted runs. The shortest runs are forgotten first.
@@ -30,16 +30,16 @@ pub struct Run {
     /// The last sequence number that is known to have been written.
     pub last: u64,
     /// Ranges that this process has sent and that are not acknowledged yet.
-    under_way: Vec<UnderWay>,
+    under_way: Vec<InFlight>,
     /// Ranges that were in flight when an earlier process exited.
-    left_over: Vec<UnderWay>,
+    left_over: Vec<InFlight>,
 }
 
-object_fields!(UnderWay: acknowledged, sent);
+object_fields!(InFlight: acknowledged, sent);
 object_fields!(Run: epoch, order, last, left_over; under_way);
 
 /// The agent's runs, as saved in `runs.json`.
-pub struct OwnRuns {
+pub struct RunLog {
     path: PathBuf,
     /// The runs, oldest first.
     pub all: Vec<Run>,
@@ -47,13 +47,13 @@ pub struct OwnRuns {
     save_at: Mono,
 }
 
-impl OwnRuns {
+impl RunLog {
     /// Loads the list from the data directory. A corrupt file is renamed and ignored.
-    pub fn open(dir: &Path) -> Result<OwnRuns> {
+    pub fn open(dir: &Path) -> Result<RunLog> {
         let path = dir.join("runs.json");
-        let runs = files::load_own(&path, "a list of runs")?;
+        let runs = files::load_state(&path, "a list of runs")?;
         let runs = runs.unwrap_or_default();
-        Ok(OwnRuns { path, all: runs, is_dirty: false, save_at: clock::mono() })
+        Ok(RunLog { path, all: runs, is_dirty: false, save_at: clock::mono() })
     }
 
     /// Returns the ordinal number for a new run.
@@ -62,7 +62,7 @@ impl OwnRuns {
     }
 
     /// Records that a run has reached sequence number `last`, adding the run if it is new.
-    pub fn reached(&mut self, epoch: Epoch, order: u64, last: u64) {
+    pub fn record_last_seq(&mut self, epoch: Epoch, order: u64, last: u64) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
             self.is_dirty |= last > run.last;
             run.last = last.max(run.last);
@@ -90,27 +90,27 @@ impl OwnRuns {
     }
 
     /// Records that saving failed, so that the next attempt is due immediately.
-    pub fn note_unsaved(&mut self) {
+    pub fn mark_unsaved(&mut self) {
         self.is_dirty = true;
         self.save_at = Mono(0);
     }
 
     /// Replaces the in-flight ranges of a run.
-    pub fn note_under_way(&mut self, epoch: Epoch, under_way: Vec<UnderWay>) {
+    pub fn set_in_flight(&mut self, epoch: Epoch, under_way: Vec<InFlight>) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
             run.under_way = under_way;
         }
     }
 
     /// Returns the ranges of a run that were sent to managers and are not acknowledged yet.
-    pub fn under_way(&self, epoch: Epoch) -> Vec<UnderWay> {
+    pub fn in_flight(&self, epoch: Epoch) -> Vec<InFlight> {
         let run = self.all.iter().find(|run| run.epoch == epoch);
         run.map(Run::all_in_flight).unwrap_or_default()
     }
 
     /// Returns the file's path and a snapshot of its content, so that the caller can write it
     /// without holding a lock.
-    pub fn file(&self) -> (PathBuf, Vec<Run>) {
+    pub fn snapshot(&self) -> (PathBuf, Vec<Run>) {
         let runs = self.all.iter().map(|run| Run { left_over: run.all_in_flight(), ..run.clone() });
         (self.path.clone(), runs.collect())
     }
@@ -118,7 +118,7 @@ impl OwnRuns {
 
 impl Run {
     /// Returns the in-flight ranges of this process, followed by those of earlier ones.
-    fn all_in_flight(&self) -> Vec<UnderWay> {
+    fn all_in_flight(&self) -> Vec<InFlight> {
         let mut all = self.under_way.clone();
         all.extend(self.left_over.iter().filter(|range| !self.under_way.contains(range)));
         all.truncate(IN_FLIGHT_MAX);

@@ -22,16 +22,18 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
 use queue::{QUEUE_MAX, Queue, span_of};
-use size_limit::Room;
+use size_limit::SpaceLimits;
 
-use super::run_log::OwnRuns;
+use super::run_log::RunLog;
 use crate::base::error::{Error, Result};
 use crate::model::record::{Body, GapReason};
 use crate::model::{Epoch, Id, Mono, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::journal::{Appender, Base, Depth, Follower, Index, SyncJob, UnderWay, gap_of};
+use crate::sys::journal::{
+    Appender, Depth, Follower, InFlight, Index, SegmentHeader, SyncJob, gap_of,
+};
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
@@ -69,8 +71,8 @@ pub struct Spool {
     wake_syncer: Condvar,
     index: Mutex<Index>,
     appender: Mutex<Appender>,
-    runs: Mutex<OwnRuns>,
-    room: Mutex<Room>,
+    runs: Mutex<RunLog>,
+    room: Mutex<SpaceLimits>,
     /// Notifies the senders of new records. The agent also uses it for anything else that is to be
     /// sent.
     pub bell: Arc<Notifier>,
@@ -113,14 +115,14 @@ impl Spool {
         for note in notes {
             log::line(format_args!("spool: {note}"));
         }
-        let mut runs = OwnRuns::open(data)?;
+        let mut runs = RunLog::open(data)?;
         for held in index.epochs() {
-            runs.reached(held.epoch, held.order, held.last());
+            runs.record_last_seq(held.epoch, held.order, held.last());
         }
         let order = index.next_order().max(runs.next_order());
-        let base = Base::new(agent, Epoch(clock::random()), order);
-        let room = Room::new(data, options.limit);
-        room.reserve();
+        let base = SegmentHeader::new(agent, Epoch(clock::random()), order);
+        let room = SpaceLimits::new(data, options.limit);
+        room.create_reserves();
         let appender = Appender::new(dir, base, room.segment_bytes);
         let spool = Arc::new(Spool {
             queue: Mutex::default(),
@@ -233,9 +235,9 @@ impl Spool {
 
     /// Returns the disk error, if writes are failing. A disk that only refuses new files is
     /// detected within a minute.
-    pub fn trouble(&self) -> Option<String> {
+    pub fn disk_error(&self) -> Option<String> {
         let queue = lock(&self.queue);
-        queue.trouble.as_ref().or(queue.unsaved.as_ref()).cloned()
+        queue.disk_error.as_ref().or(queue.unsaved.as_ref()).cloned()
     }
 
     /// Returns the number of records dropped since the start because the queue was full.
@@ -244,8 +246,8 @@ impl Spool {
     }
 
     /// Sets the ranges of `epoch` that are in flight to managers, which must not be summarised.
-    pub fn note_under_way(&self, epoch: Epoch, under_way: Vec<UnderWay>) {
-        lock(&self.runs).note_under_way(epoch, under_way);
+    pub fn set_in_flight(&self, epoch: Epoch, under_way: Vec<InFlight>) {
+        lock(&self.runs).set_in_flight(epoch, under_way);
     }
 
     /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.
@@ -284,7 +286,7 @@ impl Spool {
     /// Writes one batch of queued records and schedules its sync.
     fn write(&self) {
         let mut appender = lock(&self.appender);
-        let (lines, is_urgent) = lock(&self.queue).take_part(appender.taken.last);
+        let (lines, is_urgent) = lock(&self.queue).take_batch(appender.taken.last);
         match self.append(&mut appender, &lines) {
             Ok(()) => self.schedule_sync(&appender, is_urgent),
             Err(error) => self.handle_disk_error(&mut appender, &error),
@@ -296,7 +298,7 @@ impl Spool {
             return Ok(());
         }
         if appender.begins_segment() {
-            files::check_own(&self.data, appender.durable.agent)?;
+            files::check_dir_identity(&self.data, appender.durable.agent)?;
         }
         for line in lines.split_inclusive('\n') {
             let span = span_of(line);
@@ -310,7 +312,7 @@ impl Spool {
         index.grow(&appender.taken, written.bytes);
         drop(index);
         lock(&self.queue).written = appender.taken.last;
-        self.bell.ring();
+        self.bell.notify();
         Ok(())
     }
 
@@ -319,7 +321,7 @@ impl Spool {
         let mut queue = lock(&self.queue);
         // The first sync is immediate, because it also saves where the earlier runs ended.
         let is_first = queue.durable == 0;
-        let is_pressing = is_first || queue.trouble.is_some() || queue.count > QUEUE_MAX / 2;
+        let is_pressing = is_first || queue.disk_error.is_some() || queue.count > QUEUE_MAX / 2;
         let pause = match appender.unsynced_bytes {
             0 => return,
             _ if is_pressing || appender.has_full() => Duration::ZERO,
@@ -365,16 +367,16 @@ impl Spool {
         let mut queue = lock(&self.queue);
         queue.durable = last;
         queue.drop_through(last);
-        if queue.trouble.take().is_some() {
+        if queue.disk_error.take().is_some() {
             log::line("spool: writing again");
-            self.bell.ring();
+            self.bell.notify();
         }
         drop(queue);
         self.wake_writer.notify_one();
         // Save the run's end first, because nothing else records it once its files are deleted.
         self.save_run_end(last);
         if job.has_fresh {
-            lock(&self.room).reserve();
+            lock(&self.room).create_reserves();
         }
         self.keep_within_limit(last);
     }
@@ -382,15 +384,15 @@ impl Spool {
     /// Records the last durable number of this run, and saves the list of runs if that is due.
     fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
-        runs.reached(self.epoch, self.order, last);
+        runs.record_last_seq(self.epoch, self.order, last);
         if !runs.take_save_due(clock::mono()) {
             return;
         }
-        let (path, kept) = runs.file();
+        let (path, kept) = runs.snapshot();
         drop(runs);
-        let kept = files::keep(&path, &kept);
+        let kept = files::save_json(&path, &kept);
         if kept.is_err() {
-            lock(&self.runs).note_unsaved();
+            lock(&self.runs).mark_unsaved();
         }
         let unsaved = kept.err().map(|error| error.to_string());
         let mut queue = lock(&self.queue);
@@ -404,17 +406,17 @@ impl Spool {
     fn handle_disk_error(&self, appender: &mut Appender, error: &Error) {
         appender.give_up();
         let mut queue = lock(&self.queue);
-        queue.write_again();
-        if queue.trouble.is_none() {
+        queue.mark_unwritten();
+        if queue.disk_error.is_none() {
             log::line(format_args!(
                 "spool: {error}; records are queued in memory and sent to managers from there"
             ));
         }
-        queue.trouble = Some(error.to_string());
+        queue.disk_error = Some(error.to_string());
         drop(queue);
-        self.bell.ring();
-        if error.is_of_full_disk() {
-            self.make_way(&appender.durable);
+        self.bell.notify();
+        if error.is_disk_full() {
+            self.handle_full_disk(&appender.durable);
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::sys::journal::gap_line;
 
 /// Maximum size of one write, and the amount that triggers a write immediately. After a disk
 /// failure, the whole queue might not fit on the disk at once.
-pub const PART_BYTES: usize = 32 * 1024;
+pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
 /// The capacity that the line buffer keeps when it is drained.
@@ -41,7 +41,7 @@ pub struct Queue {
     /// When the next sync is due.
     pub sync_at: Option<Mono>,
     /// The error from the last write or sync, while the disk fails.
-    pub trouble: Option<String>,
+    pub disk_error: Option<String>,
     /// When to try the disk again after a failure.
     retry_at: Mono,
     /// The error from the last attempt to save the list of runs, if it failed.
@@ -66,7 +66,7 @@ impl Queue {
         }
         let before = self.unwritten_bytes();
         self.write(span, at, body);
-        let is_full = before < PART_BYTES && self.unwritten_bytes() >= PART_BYTES;
+        let is_full = before < BATCH_BYTES && self.unwritten_bytes() >= BATCH_BYTES;
         (self.last, before == 0 || is_full)
     }
 
@@ -87,9 +87,9 @@ impl Queue {
     /// queued.
     pub fn write_at(&self, flush: Duration) -> Option<Mono> {
         match self.unwritten_bytes() {
-            _ if self.trouble.is_some() => Some(self.retry_at),
+            _ if self.disk_error.is_some() => Some(self.retry_at),
             0 => None,
-            PART_BYTES.. => Some(self.oldest_unwritten_at),
+            BATCH_BYTES.. => Some(self.oldest_unwritten_at),
             _ => Some(self.oldest_unwritten_at.after(flush)),
         }
     }
@@ -97,23 +97,23 @@ impl Queue {
     /// Returns the last record that may be sent. Records must be written first, unless the disk
     /// fails.
     pub fn ready(&mut self) -> u64 {
-        let must_be_written = self.trouble.is_none();
+        let must_be_written = self.disk_error.is_none();
         self.ready = self.ready.max(if must_be_written { self.written } else { self.last });
         self.ready
     }
 
     /// Returns the next batch of lines to write after record `last`, and whether it needs a prompt
     /// sync.
-    pub fn take_part(&mut self, last: u64) -> (String, bool) {
+    pub fn take_batch(&mut self, last: u64) -> (String, bool) {
         let mut bytes = 0;
         for line in self.lines[self.written_bytes..].split_inclusive('\n') {
-            if bytes > 0 && bytes + line.len() > PART_BYTES {
+            if bytes > 0 && bytes + line.len() > BATCH_BYTES {
                 break;
             }
             bytes += line.len();
         }
         let part = &self.lines[self.written_bytes..][..bytes];
-        let part = following(last, part);
+        let part = with_leading_gap(last, part);
         self.written_bytes += bytes;
         self.retry_at = clock::mono().after(RETRY_EVERY);
         let is_urgent = self.is_urgent;
@@ -122,7 +122,7 @@ impl Queue {
     }
 
     /// Marks all records that are not durable as unwritten, after a failed write or sync.
-    pub fn write_again(&mut self) {
+    pub fn mark_unwritten(&mut self) {
         self.written = self.durable;
         self.written_bytes = 0;
         self.is_urgent = true;
@@ -174,7 +174,7 @@ pub fn span_of(line: &str) -> SeqSpan {
 
 /// Returns `lines`, preceded by a gap if they don't directly follow record `last`. The missing
 /// records left the queue because every manager has them.
-pub fn following(last: u64, lines: &str) -> String {
+pub fn with_leading_gap(last: u64, lines: &str) -> String {
     let first = lines.split_inclusive('\n').next().map_or(0, |line| span_of(line).first);
     if first > last + 1 {
         let span = SeqSpan { first: last + 1, seq: first - 1 };

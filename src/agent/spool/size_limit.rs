@@ -11,14 +11,14 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::queue::{QUEUE_MAX, following};
-use super::{Spool, UnderWay, lock};
+use super::queue::{QUEUE_MAX, with_leading_gap};
+use super::{InFlight, Spool, lock};
 use crate::base::error::{Error, Result};
 use crate::model::Mono;
 use crate::sys::clock;
 use crate::sys::files::{self, disk};
 use crate::sys::journal::{
-    Base, EpochIndex, Index, Segment, Totals, base_of, shrink, summary, thin,
+    EpochIndex, Index, Segment, SegmentHeader, Totals, compact, read_header, shrink, summary,
 };
 use crate::sys::log;
 
@@ -44,7 +44,7 @@ const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
 const END: &str = "{\"base\":";
 
 /// The spool's size limits and reserves.
-pub(super) struct Room {
+pub(super) struct SpaceLimits {
     data: PathBuf,
     /// Maximum size of all segments, in bytes.
     limit: u64,
@@ -76,8 +76,8 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
 }
 
 /// Returns the base line of a reserve if the reserve reaches beyond the segments of its run.
-fn base_of_unique_records(path: &Path, index: &Index) -> Option<Base> {
-    let base = base_of(path).ok()?;
+fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
+    let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
     let last_stored = index.epoch(base.epoch).map_or(0, EpochIndex::last);
     (end.last > last_stored).then_some(base)
@@ -102,14 +102,14 @@ fn erase(path: &Path) {
     let _ = disk::overwrite(path, &files::placeholder(len).as_bytes()[..len]);
 }
 
-impl Room {
+impl SpaceLimits {
     /// Computes the limits for a spool in `data`. On a small disk, the limit is lower than
     /// `allowed`.
-    pub fn new(data: &Path, allowed: u64) -> Room {
-        let limit = files::room_in(data, allowed);
+    pub fn new(data: &Path, allowed: u64) -> SpaceLimits {
+        let limit = files::disk_quota(data, allowed);
         let segment_bytes =
             (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-        Room {
+        SpaceLimits {
             data: data.into(),
             limit,
             segment_bytes,
@@ -120,7 +120,7 @@ impl Room {
     }
 
     /// Creates the missing reserves, as far as there is space.
-    pub fn reserve(&self) {
+    pub fn create_reserves(&self) {
         // Earlier versions used a single reserve with this name.
         let _ = files::remove(&self.data.join("reserve"));
         let missing = reserves(&self.data).filter(|path| !files::exists(path));
@@ -152,7 +152,7 @@ fn log_error(error: &Error) {
 impl Spool {
     /// Saves the queued records as far as a full disk allows. `durable` is the end of the records
     /// on disk.
-    pub(super) fn make_way(&self, durable: &Base) {
+    pub(super) fn handle_full_disk(&self, durable: &SegmentHeader) {
         let mut room = lock(&self.room);
         let now = clock::mono();
         if now < room.next_reserve_write {
@@ -171,17 +171,17 @@ impl Spool {
 
     /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
     /// summary also replaces the queued records. Returns whether both have space left.
-    fn save_queue_to_reserve(&self, room: &mut Room, durable: &Base) -> bool {
+    fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
-            (following(durable.last, &queue.lines), queue.last)
+            (with_leading_gap(durable.last, &queue.lines), queue.last)
         };
         if lines.is_empty() {
             return true;
         }
         let began = clock::mono();
-        let base = Base { totals: Totals::default(), ..*durable };
-        let under_way = lock(&self.runs).under_way(self.epoch);
+        let base = SegmentHeader { totals: Totals::default(), ..*durable };
+        let under_way = lock(&self.runs).in_flight(self.epoch);
         let text = summary(&base, lines.as_bytes(), &under_way);
         let fits = room.write(&text);
         let took = clock::mono().since(began);
@@ -213,7 +213,7 @@ impl Spool {
     ///
     /// Until the segment is deleted, its records exist twice, and readers skip the duplicates.
     fn merge_summary(&self, segment: &Segment, text: &str) -> Result<bool> {
-        let Base { epoch, last, .. } = segment.base;
+        let SegmentHeader { epoch, last, .. } = segment.base;
         let before = lock(&self.index).locate(epoch, last).cloned();
         let Some(before) = before.filter(|b| b.base.thinned && b.last == last) else {
             return Ok(false);
@@ -221,7 +221,7 @@ impl Spool {
         let mut joined = files::read_bounded(&before.path, MERGED_BYTES_MAX)?;
         joined.extend_from_slice(text.as_bytes());
         files::replace(&before.path, &joined)?;
-        lock(&self.index).note_joined(&before.path, segment, joined.len())
+        lock(&self.index).record_merge(&before.path, segment, joined.len())
     }
 
     /// Takes one step towards `limit`, and returns whether another step may be needed.
@@ -233,7 +233,7 @@ impl Spool {
         if index.bytes() <= limit {
             return Ok(false);
         }
-        match index.oldest_whole(Some(self.epoch)).cloned() {
+        match index.oldest_uncompacted(Some(self.epoch)).cloned() {
             None => self.drop_oldest(&mut index),
             // The segment is not fully durable, so it has to wait for the next sync.
             Some(current) if current.base.epoch == self.epoch && current.last > durable => {
@@ -266,11 +266,11 @@ impl Spool {
 
     /// Replaces a segment with its summary. No summary crosses `edges`, the boundaries of other
     /// segments, or includes records that are in flight to a manager.
-    fn summarise(&self, segment: &Segment, edges: Vec<UnderWay>) -> Result<()> {
+    fn summarise(&self, segment: &Segment, edges: Vec<InFlight>) -> Result<()> {
         let mut boundaries = edges;
-        boundaries.extend(lock(&self.runs).under_way(segment.base.epoch));
+        boundaries.extend(lock(&self.runs).in_flight(segment.base.epoch));
         // Don't keep the results around isolated failures, because they take space.
-        let text = thin(segment, &boundaries, 0);
+        let text = compact(segment, &boundaries, 0);
         if let Some(text) = &text {
             if self.merge_summary(segment, text).unwrap_or(false) {
                 return Ok(());
@@ -279,6 +279,6 @@ impl Spool {
         }
         // A segment that can't be read or doesn't shrink still counts as compacted, so that it is
         // dropped sooner. After a write error it doesn't, and the next successful sync tries again.
-        lock(&self.index).note_thinned(segment, text.as_deref())
+        lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

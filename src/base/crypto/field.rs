@@ -87,12 +87,12 @@ impl<const N: usize> PrimeField<N> {
     }
 
     /// Converts a number to Montgomery form.
-    pub const fn inward(&self, a: Number<N>) -> Number<N> {
+    pub const fn to_montgomery(&self, a: Number<N>) -> Number<N> {
         self.product(a, self.square)
     }
 
     /// Converts a number out of Montgomery form.
-    pub fn outward(&self, a: Number<N>) -> Number<N> {
+    pub fn to_standard(&self, a: Number<N>) -> Number<N> {
         self.product(a, small(1))
     }
 
@@ -114,14 +114,14 @@ impl<const N: usize> PrimeField<N> {
     }
 
     /// Returns whether a number is less than the prime.
-    pub fn has(&self, limbs: Number<N>) -> bool {
+    pub fn is_reduced(&self, limbs: Number<N>) -> bool {
         subtract_limbs(limbs, self.prime).1 != 0
     }
 
     /// Subtracts the prime unless the number is already less than it. `top` is the carry limb.
     const fn reduced(&self, limbs: Number<N>, top: u64) -> Number<N> {
         let (difference, borrow) = subtract_limbs(limbs, self.prime);
-        either(borrow.wrapping_add(top), limbs, difference)
+        select(borrow.wrapping_add(top), limbs, difference)
     }
 }
 
@@ -161,7 +161,7 @@ const fn subtract_limbs<const N: usize>(a: Number<N>, b: Number<N>) -> (Number<N
 
 /// Selects `a` if `mask` is all ones and `b` if it is zero, without branching.
 #[inline(always)]
-pub const fn either<const N: usize>(mask: u64, a: Number<N>, b: Number<N>) -> Number<N> {
+pub const fn select<const N: usize>(mask: u64, a: Number<N>, b: Number<N>) -> Number<N> {
     let mut limbs = [0; N];
     let mut index = 0;
     while index < N {

@@ -2,7 +2,7 @@
 //!
 //! No branch or index depends on the scalar, which is secret during key agreement.
 
-use super::field::{Number, either};
+use super::field::{Number, select};
 
 /// A point in projective coordinates X, Y and Z, each in Montgomery form. Its affine coordinates
 /// are (X / Z, Y / Z).
@@ -13,7 +13,7 @@ pub type Point<const N: usize> = [Number<N>; 3];
 /// Each of the `digits` holds two bits of `a` above two bits of `b`, most significant first. For
 /// each digit, the accumulator is doubled `doublings` times and the matching combination of the two
 /// points is added. `zero` is the identity element.
-pub fn multiples<const N: usize>(
+pub fn double_scalar_multiply<const N: usize>(
     points: [Point<N>; 2],
     digits: &[u8],
     doublings: usize,
@@ -40,14 +40,14 @@ pub fn multiples<const N: usize>(
         for (index, entry) in (0u8..).zip(table) {
             // All ones if `index == digit`, otherwise zero.
             let mask = (u64::from(index ^ digit).wrapping_sub(1) >> 63).wrapping_neg();
-            selected = std::array::from_fn(|axis| either(mask, entry[axis], selected[axis]));
+            selected = std::array::from_fn(|axis| select(mask, entry[axis], selected[axis]));
         }
         result = add(result, selected);
     }
     result
 }
 
-/// Interleaves two scalars into digits for [`multiples`], to be used with two doublings per digit.
+/// Interleaves two scalars into digits for [`double_scalar_multiply`], to be used with two doublings per digit.
 pub fn digits<const N: usize>(numbers: [Number<N>; 2]) -> Vec<u8> {
     let bit_pairs =
         |index: usize| numbers.map(|number| (number[index / 32] >> (index % 32 * 2) & 3) as u8);

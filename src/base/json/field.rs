@@ -79,7 +79,7 @@ fn field_error(key: &str, text: &str) -> String {
 }
 
 /// Like [`Value::field`], but searches members that have already been collected.
-pub fn field_of<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
+pub fn read_member<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
     let member = members.iter().rfind(|member| member.key == key);
     read_field(member.map(|member| member.value), key)
 }
@@ -94,7 +94,7 @@ impl Object<'_> {
     }
 
     /// Writes all fields of `object`, which must serialize as a non-empty object, into this one.
-    pub fn fields_of(&mut self, object: &impl Field) -> &mut Self {
+    pub fn flatten(&mut self, object: &impl Field) -> &mut Self {
         let json = object.json();
         self.next().push_str(&json[1..json.len() - 1]);
         self
@@ -293,7 +293,7 @@ macro_rules! object_fields {
                 let members = value.object().unwrap_or_default();
                 Ok(Self {
                     $($name: {
-                        let value = $crate::base::json::field_of(&members, stringify!($name))?;
+                        let value = $crate::base::json::read_member(&members, stringify!($name))?;
                         $(let value = $crate::base::json::at_most(stringify!($name), value, $max as u64)?;)?
                         $(let value = Option::unwrap_or(value, $default);)?
                         value
@@ -320,7 +320,7 @@ macro_rules! text_fields {
     ($($type:ty),*) => {$(
         impl $crate::base::json::Field for $type {
             fn read(value: &$crate::base::json::Value<'_>) -> std::result::Result<$type, String> {
-                $crate::base::json::read_text(value)
+                $crate::base::json::read_from_str(value)
             }
 
             fn write(&self, out: &mut String) {
@@ -333,7 +333,7 @@ macro_rules! text_fields {
 pub(crate) use text_fields;
 
 /// Deserializes a JSON string with `FromStr`.
-pub fn read_text<T: FromStr<Err = String>>(value: &Value<'_>) -> Result<T, String> {
+pub fn read_from_str<T: FromStr<Err = String>>(value: &Value<'_>) -> Result<T, String> {
     let text = value.expected(value.str(), "a text")?;
     text.parse().map_err(|expected| format!("{expected}, found {}", value.brief()))
 }

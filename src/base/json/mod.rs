@@ -19,7 +19,7 @@ pub mod tests;
 use std::borrow::Cow;
 use std::fmt;
 
-pub use field::{Field, at_most, document, field_of, read_text};
+pub use field::{Field, at_most, document, read_from_str, read_member};
 pub(crate) use field::{object_fields, text_fields};
 pub use reader::Kind;
 use reader::Reader;

@@ -11,7 +11,7 @@ use super::QUOTES;
 /// Converts text to UTF-8 with LF line endings and no byte order mark.
 ///
 /// Invalid UTF-8 is passed through, so that the caller's parser can report its position.
-pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
+pub fn normalize(bytes: &[u8]) -> Cow<'_, [u8]> {
     // UTF-16 without a byte order mark is recognised by the zero byte in each ASCII character.
     let text = match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
@@ -43,12 +43,12 @@ fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, [u
     Cow::Owned(text.into_bytes())
 }
 
-/// Like [`plain`], but also repairs JSON that was edited in a word processor.
+/// Like [`normalize`], but also repairs JSON that was edited in a word processor.
 ///
 /// Curly quotes that delimit a string become straight quotes, and Unicode spaces between tokens
 /// become ASCII spaces. The contents of strings are unchanged.
-pub fn json(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let plain = plain(bytes);
+pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
+    let plain = normalize(bytes);
     let Some(text) = std::str::from_utf8(&plain).ok().filter(|text| !text.is_ascii()) else {
         return plain;
     };
@@ -77,8 +77,8 @@ pub fn json(bytes: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Returns the single value in a file, such as a token, without surrounding whitespace or quotes.
-pub fn word(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(&plain(bytes)).trim().trim_matches(QUOTES).to_string()
+pub fn single_value(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(&normalize(bytes)).trim().trim_matches(QUOTES).to_string()
 }
 
 #[cfg(test)]
@@ -103,13 +103,16 @@ mod tests {
             utf16(text, u16::to_le_bytes),
             utf16(text, u16::to_be_bytes),
         ] {
-            assert_eq!(plain(&saved), text.as_bytes(), "{saved:?}");
+            assert_eq!(normalize(&saved), text.as_bytes(), "{saved:?}");
         }
         for saved in ["secret", " secret \r\n", "\"secret\"\n", "“secret”"] {
-            assert_eq!(word(&utf16(&format!("\u{feff}{saved}"), u16::to_le_bytes)), "secret");
+            assert_eq!(
+                single_value(&utf16(&format!("\u{feff}{saved}"), u16::to_le_bytes)),
+                "secret"
+            );
         }
-        assert_eq!(plain(b"\xff\xfea"), &b""[..]);
-        assert_eq!(plain(b"a\xe4"), &b"a\xe4"[..]);
+        assert_eq!(normalize(b"\xff\xfea"), &b""[..]);
+        assert_eq!(normalize(b"a\xe4"), &b"a\xe4"[..]);
     }
 
     #[test]
@@ -120,7 +123,10 @@ mod tests {
             (r#"["\"“", “x\”y”, 1] "#, r#"["\"“", "x\”y", 1] "#),
             ("[“open", "[\"open"),
         ] {
-            assert_eq!(String::from_utf8(json(saved.as_bytes()).into()).unwrap(), expected);
+            assert_eq!(
+                String::from_utf8(normalize_json(saved.as_bytes()).into()).unwrap(),
+                expected
+            );
             assert_eq!(saved.chars().count(), expected.chars().count());
         }
     }

@@ -9,21 +9,25 @@ pub mod table;
 
 use std::borrow::{Borrow, Cow};
 
-/// Maximum length in bytes of a word for which [`nearest`] suggests a spelling.
+/// Maximum length in bytes of a word for which [`closest_match`] suggests a spelling.
 const HINT_LEN_MAX: usize = 40;
 
 /// Quotation marks and invisible characters that often surround pasted text.
 pub const QUOTES: &[char] = &['"', '\'', '“', '”', '„', '‘', '’', '\u{200b}'];
 
-/// Replaces each character for which [`disturbs`] is true with `\xHH` or `\u{HHHH}`.
+/// Replaces each character for which [`needs_escaping`] is true with `\xHH` or `\u{HHHH}`.
 ///
 /// Backslashes are not escaped, so the result is for display only and cannot be unescaped.
 pub fn escape(text: &str) -> Cow<'_, str> {
-    if text.contains(disturbs) { text.chars().map(escape_char).collect() } else { text.into() }
+    if text.contains(needs_escaping) {
+        text.chars().map(escape_char).collect()
+    } else {
+        text.into()
+    }
 }
 
 fn escape_char(char: char) -> String {
-    if !disturbs(char) {
+    if !needs_escaping(char) {
         return char.to_string();
     }
     match u32::from(char) {
@@ -41,7 +45,7 @@ pub fn escape_lines(text: &str) -> String {
 ///
 /// Newlines and the sequences that set colours, move the cursor home or erase text are preserved.
 /// All other control characters are escaped.
-pub fn tame(text: &str) -> String {
+pub fn sanitize_frame(text: &str) -> String {
     let mut parts = text.split("\x1b[");
     let mut out = escape_lines(parts.next().unwrap_or_default());
     for part in parts {
@@ -57,14 +61,14 @@ pub fn tame(text: &str) -> String {
 ///
 /// This covers control characters, bidirectional formatting, line and paragraph separators, and the
 /// byte order mark.
-pub fn disturbs(char: char) -> bool {
+pub fn needs_escaping(char: char) -> bool {
     let is_mark = matches!(char, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{feff}');
     let changes_layout = matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     char.is_control() || is_mark || changes_layout
 }
 
 /// Escapes `text` for use in HTML or XML content and attributes, after applying [`escape`].
-pub fn html(text: &str) -> String {
+pub fn escape_html(text: &str) -> String {
     let text = escape(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('"', "&quot;").replace('\'', "&#39;")
 }
@@ -84,7 +88,7 @@ pub fn fit(text: &str, columns: usize) -> String {
 }
 
 /// Returns the candidate that `word` is most likely a misspelling of, if any is close enough.
-pub fn nearest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest_match<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let distance_max = if word.len() > 4 { 2 } else { 1 };
     let word = word.to_ascii_lowercase();
     let (candidate, distance) = candidates
@@ -109,7 +113,7 @@ fn edit_distance(a: &str, b: &str) -> usize {
 }
 
 /// Truncates `text` to at most `max` bytes, at a character boundary.
-pub fn cut(text: &str, max: usize) -> &str {
+pub fn truncate(text: &str, max: usize) -> &str {
     (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
 }
 
@@ -132,7 +136,7 @@ fn is_word_separator(char: char) -> bool {
 }
 
 /// Lists up to `max` names and counts the rest: `a, b and 3 more`.
-pub fn listed<S: Borrow<str>>(names: &[S], max: usize) -> String {
+pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
     let shown = names[..names.len().min(max)].join(", ");
     match names.len().saturating_sub(max) {
         0 => shown,

@@ -30,7 +30,7 @@ pub fn table<const N: usize>(titles: [&str; N], rows: &[[String; N]]) -> String 
 }
 
 /// Renders a table preceded by a blank line, or nothing if there are no rows.
-pub fn below<const N: usize>(titles: [&str; N], rows: Vec<[String; N]>) -> String {
+pub fn following_table<const N: usize>(titles: [&str; N], rows: Vec<[String; N]>) -> String {
     if rows.is_empty() { String::new() } else { format!("\n{}", table(titles, &rows)) }
 }
 

@@ -6,13 +6,13 @@ use super::*;
 fn html_escapes_markup_and_control_characters() {
     let text = "<b a='1' c=\"2\">&\u{1b}\u{202e}é</b>";
     let shown = "&lt;b a=&#39;1&#39; c=&quot;2&quot;&gt;&amp;\\x1b\\u{202e}é&lt;/b&gt;";
-    assert_eq!(html(text), shown);
+    assert_eq!(escape_html(text), shown);
 }
 
 #[test]
 fn a_tame_text_can_draw_and_do_nothing_else() {
     for text in ["", "a\nb é\n", "\x1b[H\x1b[1;31mdown\x1b[0m\x1b[K\n\x1b[J"] {
-        assert_eq!(tame(text), text);
+        assert_eq!(sanitize_frame(text), text);
     }
     for (text, expected) in [
         ("\x1b]0;title\x07x", "\\x1b]0;title\\x07x"),
@@ -20,7 +20,7 @@ fn a_tame_text_can_draw_and_do_nothing_else() {
         ("\x1b[2J\x1b[5;1H# ", "\\x1b[2J\\x1b[5;1H# "),
         ("\r\u{9b}31m\u{202e}é", "\\x0d\\x9b31m\\u{202e}é"),
     ] {
-        assert_eq!(tame(text), expected);
+        assert_eq!(sanitize_frame(text), expected);
     }
     assert_eq!(escape_lines("a\n\x1b[Hb\n"), "a\n\\x1b[Hb\n");
 }
@@ -29,7 +29,7 @@ fn a_tame_text_can_draw_and_do_nothing_else() {
 fn texts_are_cut_between_characters() {
     let text = "é".repeat(200);
     for (max, len) in [(0, 0), (1, 0), (2, 2), (301, 300), (400, 400), (999, 400)] {
-        assert_eq!(cut(&text, max).len(), len, "{max}");
+        assert_eq!(truncate(&text, max).len(), len, "{max}");
     }
 }
 
@@ -82,6 +82,6 @@ fn a_misspelling_finds_the_nearest_name() {
         (&"a".repeat(200), None),
     ];
     for (word, want) in cases {
-        assert_eq!(nearest(word, names.into_iter()), want, "{word}");
+        assert_eq!(closest_match(word, names.into_iter()), want, "{word}");
     }
 }

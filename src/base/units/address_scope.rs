@@ -7,7 +7,7 @@ use std::net::IpAddr;
 /// A response proves only that the network works up to that scope: a home router still responds
 /// while its internet connection is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Distance {
+pub enum AddressScope {
     /// One of this host's own addresses.
     Own,
     /// A private, link-local or shared address.
@@ -15,21 +15,22 @@ pub enum Distance {
     Public,
 }
 
-impl Distance {
-    pub const ALL: [Distance; 3] = [Distance::Own, Distance::Private, Distance::Public];
+impl AddressScope {
+    pub const ALL: [AddressScope; 3] =
+        [AddressScope::Own, AddressScope::Private, AddressScope::Public];
 
-    /// Classifies `ip`. `is_own` tests whether an address belongs to this host.
-    pub fn of(ip: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> Distance {
+    /// Classifies `ip`. `is_local_address` tests whether an address belongs to this host.
+    pub fn classify(ip: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> AddressScope {
         let ip = ip.to_canonical();
         match ip {
-            _ if ip.is_loopback() || is_own(ip) => Distance::Own,
-            IpAddr::V4(v4) if v4.is_private() || v4.is_link_local() => Distance::Private,
+            _ if ip.is_loopback() || is_own(ip) => AddressScope::Own,
+            IpAddr::V4(v4) if v4.is_private() || v4.is_link_local() => AddressScope::Private,
             // Shared address space (RFC 6598), used by carrier-grade NAT and overlay networks.
-            IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]) => Distance::Private,
+            IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]) => AddressScope::Private,
             IpAddr::V6(v6) if v6.is_unique_local() || v6.is_unicast_link_local() => {
-                Distance::Private
+                AddressScope::Private
             }
-            _ => Distance::Public,
+            _ => AddressScope::Public,
         }
     }
 }
@@ -41,22 +42,26 @@ mod tests {
     #[test]
     fn addresses_are_own_private_or_public() {
         for (ip, expected) in [
-            ("127.0.0.9", Distance::Own),
-            ("::1", Distance::Own),
-            ("192.168.1.2", Distance::Own),
-            ("192.168.1.3", Distance::Private),
-            ("::ffff:10.1.1.1", Distance::Private),
-            ("100.64.0.1", Distance::Private),
-            ("100.127.255.1", Distance::Private),
-            ("100.128.0.1", Distance::Public),
-            ("100.63.0.1", Distance::Public),
-            ("fd00::1", Distance::Private),
-            ("fe80::1", Distance::Private),
-            ("2001:db8::1", Distance::Public),
-            ("8.8.8.8", Distance::Public),
+            ("127.0.0.9", AddressScope::Own),
+            ("::1", AddressScope::Own),
+            ("192.168.1.2", AddressScope::Own),
+            ("192.168.1.3", AddressScope::Private),
+            ("::ffff:10.1.1.1", AddressScope::Private),
+            ("100.64.0.1", AddressScope::Private),
+            ("100.127.255.1", AddressScope::Private),
+            ("100.128.0.1", AddressScope::Public),
+            ("100.63.0.1", AddressScope::Public),
+            ("fd00::1", AddressScope::Private),
+            ("fe80::1", AddressScope::Private),
+            ("2001:db8::1", AddressScope::Public),
+            ("8.8.8.8", AddressScope::Public),
         ] {
             let own: IpAddr = "192.168.1.2".parse().unwrap();
-            assert_eq!(Distance::of(ip.parse().unwrap(), |ip| ip == own), expected, "{ip}");
+            assert_eq!(
+                AddressScope::classify(ip.parse().unwrap(), |ip| ip == own),
+                expected,
+                "{ip}"
+            );
         }
     }
 }

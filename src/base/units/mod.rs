@@ -14,9 +14,9 @@ use std::time::Duration;
 use crate::base::json::{Field, Value};
 
 pub use address::{Family, Host, HostPort, is_host};
-pub use address_scope::Distance;
-pub use cidr::{Cidr, Reach};
-pub use punycode::{HOST_LEN_MAX, dns_name};
+pub use address_scope::AddressScope;
+pub use cidr::{AddressFilter, Cidr};
+pub use punycode::{HOST_LEN_MAX, host_to_ascii};
 pub use url::{HttpUrl, URL_LEN_MAX};
 
 /// A wall-clock time, in milliseconds since the Unix epoch. It jumps when the host's clock is set.
@@ -36,7 +36,7 @@ impl Wall {
     }
 
     /// Returns this time shifted by a signed number of milliseconds.
-    pub fn moved(self, by_ms: i64) -> Wall {
+    pub fn offset_by(self, by_ms: i64) -> Wall {
         Wall(self.0.saturating_add_signed(by_ms))
     }
 
@@ -135,7 +135,7 @@ fn split_number(text: &str) -> Option<(u64, &str)> {
 }
 
 /// Parses a duration that may contain spaces and spelled-out units, such as `1 hour` or `90 min`.
-pub fn spoken_duration(text: &str) -> Result<Duration, String> {
+pub fn parse_human_duration(text: &str) -> Result<Duration, String> {
     let mut short = text.replace(' ', "");
     if let Some(weeks) = short.trim_end_matches('s').strip_suffix("week") {
         return parse_duration(&format!("{weeks}d")).map(|days| days.saturating_mul(7));
@@ -164,7 +164,7 @@ pub fn parse_seconds(text: &str) -> Option<Duration> {
 }
 
 /// Formats a duration for [`parse_duration`], truncated to milliseconds: `1h30m`, `1s500ms`, `0s`.
-pub fn duration_text(d: Duration) -> String {
+pub fn format_duration(d: Duration) -> String {
     let mut rest = millis(d);
     if rest == 0 {
         return "0s".to_string();
@@ -183,10 +183,10 @@ pub fn duration_text(d: Duration) -> String {
 /// Parses a size such as `512B`, `64KiB` or `1GiB`, which must be at least `min` bytes.
 ///
 /// A number without a unit is a number of bytes.
-pub fn size_from(min: u64, text: &str) -> Result<u64, String> {
+pub fn parse_size_at_least(min: u64, text: &str) -> Result<u64, String> {
     match parse_bytes(text) {
         None => Err("expected a size such as \"64MiB\"".to_string()),
-        Some(bytes) if bytes < min => Err(format!("expected at least {}", size_text(min))),
+        Some(bytes) if bytes < min => Err(format!("expected at least {}", format_size(min))),
         Some(bytes) => Ok(bytes),
     }
 }
@@ -201,7 +201,7 @@ fn parse_bytes(text: &str) -> Option<u64> {
 }
 
 /// Formats a size in the largest unit that divides it exactly: `64KiB`, `1025B`, `0B`.
-pub fn size_text(bytes: u64) -> String {
+pub fn format_size(bytes: u64) -> String {
     for (unit, unit_bytes) in SIZE_UNITS {
         if bytes > 0 && bytes % unit_bytes == 0 {
             return format!("{}{unit}", bytes / unit_bytes);
@@ -212,9 +212,9 @@ pub fn size_text(bytes: u64) -> String {
 
 /// Formats an RFC 3339 timestamp in UTC with milliseconds: `2026-11-24T20:01:02.345Z`.
 pub fn timestamp(at: Wall) -> String {
-    let (year, month, day) = civil(at.0 / 1000 / DAY_S);
+    let (year, month, day) = civil_from_days(at.0 / 1000 / DAY_S);
     let ms = at.0 % 1000;
-    format!("{year:04}-{month:02}-{day:02}T{}.{ms:03}Z", clock_text(at))
+    format!("{year:04}-{month:02}-{day:02}T{}.{ms:03}Z", format_time_of_day(at))
 }
 
 /// Parses a point in time as a user would type it.
@@ -222,9 +222,9 @@ pub fn timestamp(at: Wall) -> String {
 /// Accepts a duration before `now` (`24h`, `2 days ago`), a relative day (`yesterday`, `today
 /// 08:00`), or any timestamp that tcpmon prints (`2026-12-01`, `2026-12-01T22:00Z`, `2026-12-01
 /// 22:00:30 UTC`). A time without an offset such as `+01:00` is taken as UTC.
-pub fn parse_moment(text: &str, now: Wall) -> Result<Wall, String> {
+pub fn parse_human_time(text: &str, now: Wall) -> Result<Wall, String> {
     let text = text.trim();
-    if let Ok(ago) = spoken_duration(text.trim_end_matches("ago")) {
+    if let Ok(ago) = parse_human_duration(text.trim_end_matches("ago")) {
         return Ok(now.before(ago));
     }
     let absolute = expand_relative_day(text, now);
@@ -266,7 +266,7 @@ pub fn parse_utc(text: &str) -> Result<Wall, String> {
 
 /// Formats a time for [`parse_utc`], such as `2026-12-01T22:00Z`. Seconds are included only if they
 /// are not zero, and milliseconds are dropped.
-pub fn utc_text(at: Wall) -> String {
+pub fn format_utc(at: Wall) -> String {
     let text = &timestamp(at)[..DATE_TIME_LEN];
     text.strip_suffix(":00").unwrap_or(text).to_string() + "Z"
 }
@@ -282,14 +282,14 @@ fn parse_timestamp(text: &str) -> Option<Wall> {
 
     let seconds = if time.len() == "HH:MM".len() { ":00" } else { "" };
     let local = parse_date_time(&format!("{date}T{time}{seconds}"))?;
-    Some(local.moved(-parse_zone_offset_ms(zone)?))
+    Some(local.offset_by(-parse_zone_offset_ms(zone)?))
 }
 
 /// Parses exactly the format `YYYY-MM-DDTHH:MM:SS`.
 fn parse_date_time(text: &str) -> Option<Wall> {
     let two_digits = |index: usize| text.get(index..index + 2)?.parse::<u64>().ok();
     let year = two_digits(0)? * 100 + two_digits(2)?;
-    let days = days_until(year as i64, two_digits(5)? as i64, two_digits(8)? as i64);
+    let days = days_from_civil(year as i64, two_digits(5)? as i64, two_digits(8)? as i64);
     let minutes = (u64::try_from(days).ok()? * 24 + two_digits(11)?) * 60 + two_digits(14)?;
     let at = Wall(minutes * 60_000 + two_digits(17)? * 1000);
 
@@ -321,10 +321,10 @@ const MONTHS: [&str; 12] =
 pub fn http_date(at: Wall) -> String {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     let days = at.0 / 1000 / DAY_S;
-    let (year, month, day) = civil(days);
+    let (year, month, day) = civil_from_days(days);
     let weekday = DAYS[days as usize % 7];
     let month = MONTHS[month as usize - 1];
-    format!("{weekday}, {day:02} {month} {year:04} {} GMT", clock_text(at))
+    format!("{weekday}, {day:02} {month} {year:04} {} GMT", format_time_of_day(at))
 }
 
 /// Parses an HTTP date, ignoring case.
@@ -336,13 +336,13 @@ pub fn parse_http_date(text: &str) -> Option<Wall> {
 }
 
 /// Formats the time of day in UTC: `20:01:02`.
-pub fn clock_text(at: Wall) -> String {
+pub fn format_time_of_day(at: Wall) -> String {
     let s = at.0 / 1000 % DAY_S;
     format!("{:02}:{:02}:{:02}", s / 3600, s / 60 % 60, s % 60)
 }
 
 /// Returns the number of days from 1970-01-01 to the given date.
-pub fn days_until(year: i64, month: i64, day: i64) -> i64 {
+pub fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     // Start the year in March, so that the leap day is its last day.
     let (years, months) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     let leap_days = years / 4 - years / 100 + years / 400;
@@ -352,7 +352,7 @@ pub fn days_until(year: i64, month: i64, day: i64) -> i64 {
 /// Converts a number of days since 1970-01-01 to a year, month and day.
 ///
 /// The calculation uses the 400-year eras after which the Gregorian calendar repeats.
-pub fn civil(days: u64) -> (u64, u64, u64) {
+pub fn civil_from_days(days: u64) -> (u64, u64, u64) {
     // Move the epoch from 1970-01-01 to 0000-03-01.
     let days = days + 719_468;
     let era = days / 146_097;
@@ -368,21 +368,21 @@ pub fn civil(days: u64) -> (u64, u64, u64) {
 }
 
 /// Formats a latency in at most six characters: `850µs`, `1.2ms`, `12ms`, `3.0s`, `45s`, `17m`.
-pub fn latency_text(us: u64) -> String {
+pub fn format_latency(us: u64) -> String {
     let ms = us as f64 / 1e3;
     match us {
         0..1_000 => format!("{us}µs"),
         1_000..10_000 => format!("{ms:.1}ms"),
         10_000..1_000_000 => format!("{ms:.0}ms"),
         1_000_000..10_000_000 => format!("{:.1}s", ms / 1e3),
-        _ => age_text(Duration::from_micros(us)),
+        _ => format_age(Duration::from_micros(us)),
     }
 }
 
 /// Formats an age, rounded down to its largest unit: `4s`, `12m`, `3h`, `5d`.
 ///
 /// The age is capped at 9999 days, so the result has at most five characters.
-pub fn age_text(age: Duration) -> String {
+pub fn format_age(age: Duration) -> String {
     match age.as_secs() {
         s @ 0..60 => format!("{s}s"),
         s @ 60..3_600 => format!("{}m", s / 60),
@@ -392,16 +392,16 @@ pub fn age_text(age: Duration) -> String {
 }
 
 /// Formats a count with thousands separators: `1,234`.
-pub fn count_text(n: u64) -> String {
+pub fn format_count(n: u64) -> String {
     let digits = n.to_string();
     let parts = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
     parts.collect::<Vec<_>>().join(",")
 }
 
 /// Formats a count followed by a singular or plural noun: `1 agent`, `2,000 agents`.
-pub fn counted(n: usize, noun: &str) -> String {
+pub fn pluralize(n: usize, noun: &str) -> String {
     let s = if n == 1 { "" } else { "s" };
-    format!("{} {noun}{s}", count_text(n as u64))
+    format!("{} {noun}{s}", format_count(n as u64))
 }
 
 #[cfg(test)]

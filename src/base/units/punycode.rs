@@ -13,7 +13,7 @@ const INITIAL_BIAS: u32 = 72;
 /// Converts a host name to ASCII, replacing each non-ASCII label with its `xn--` form.
 ///
 /// Text that cannot be a host name is returned unchanged.
-pub fn dns_name(host: &str) -> Cow<'_, str> {
+pub fn host_to_ascii(host: &str) -> Cow<'_, str> {
     if host.is_ascii()
         || host.len() > HOST_LEN_MAX
         || !host.chars().all(|c| c.is_alphanumeric() || ".-_".contains(c))
@@ -103,7 +103,7 @@ mod tests {
             ("WWW.example.org", "WWW.example.org"),
             ("a b–c", "a b–c"),
         ] {
-            assert_eq!(dns_name(host), expected);
+            assert_eq!(host_to_ascii(host), expected);
         }
     }
 }

@@ -132,12 +132,12 @@ fn durations_are_written_and_read_back() {
         (u64::MAX, "213503982334d14h25m51s615ms"),
     ] {
         let d = Duration::from_millis(ms);
-        assert_eq!(duration_text(d), text);
+        assert_eq!(format_duration(d), text);
         assert_eq!(parse_duration(text), Ok(d));
     }
-    assert_eq!(duration_text(Duration::from_micros(999)), "0s");
-    assert_eq!(duration_text(Duration::from_micros(2_999)), "2ms");
-    assert_eq!(duration_text(Duration::MAX), duration_text(Duration::from_millis(u64::MAX)));
+    assert_eq!(format_duration(Duration::from_micros(999)), "0s");
+    assert_eq!(format_duration(Duration::from_micros(2_999)), "2ms");
+    assert_eq!(format_duration(Duration::MAX), format_duration(Duration::from_millis(u64::MAX)));
 }
 
 #[test]
@@ -156,9 +156,9 @@ fn sizes_are_read_and_written() {
         ("17179869183GiB", u64::MAX - (1 << 30) + 1, "17179869183GiB"),
         ("18446744073709551615", u64::MAX, "18446744073709551615B"),
     ] {
-        assert_eq!(size_from(0, text), Ok(bytes), "{text}");
-        assert_eq!(size_text(bytes), written);
-        assert_eq!(size_from(0, written), Ok(bytes));
+        assert_eq!(parse_size_at_least(0, text), Ok(bytes), "{text}");
+        assert_eq!(format_size(bytes), written);
+        assert_eq!(parse_size_at_least(0, written), Ok(bytes));
     }
     for text in [
         "",
@@ -184,14 +184,14 @@ fn sizes_are_read_and_written() {
         "1TiB",
     ] {
         let error = "expected a size such as \"64MiB\"".to_string();
-        assert_eq!(size_from(0, text), Err(error), "{text:?}");
+        assert_eq!(parse_size_at_least(0, text), Err(error), "{text:?}");
     }
 }
 
 #[test]
 fn a_moment_is_a_duration_ago_or_a_utc_time() {
     let now = Wall(1_795_552_862_345);
-    let at = |text| parse_moment(text, now);
+    let at = |text| parse_human_time(text, now);
     assert_eq!(at("1h"), Ok(Wall(now.0 - 3_600_000)));
     assert_eq!(at("90000d"), Ok(Wall(0)));
     assert_eq!([at("1 week"), at("2 weeks ago")], [at("7d"), at("14d")]);
@@ -204,10 +204,10 @@ fn a_moment_is_a_duration_ago_or_a_utc_time() {
     ] {
         assert_eq!(timestamp(at(text).unwrap()), written);
         assert_eq!(parse_utc(text), at(text));
-        let short = utc_text(at(text).unwrap());
+        let short = format_utc(at(text).unwrap());
         assert_eq!(parse_utc(&short), at(text));
     }
-    let short = |text| utc_text(at(text).unwrap());
+    let short = |text| format_utc(at(text).unwrap());
     // As logs, reports and pages write them.
     for (text, written) in [
         ("2026-12-01T22:00:30.500Z", "2026-12-01T22:00:30Z"),
@@ -269,7 +269,7 @@ fn times_are_utc() {
         (253_402_300_799_999, "9999-12-31T23:59:59.999Z"),
     ] {
         assert_eq!(timestamp(Wall(ms)), text, "{ms}");
-        assert_eq!(clock_text(Wall(ms)), &text[11..19]);
+        assert_eq!(format_time_of_day(Wall(ms)), &text[11..19]);
     }
     assert!(timestamp(Wall(u64::MAX)).ends_with("T14:25:51.615Z"));
 }
@@ -279,7 +279,7 @@ fn every_date_of_400_years_is_right() {
     let leap = |y: u64| y % 4 == 0 && (y % 100 != 0 || y % 400 == 0);
     let (mut year, mut month, mut day) = (1970, 1, 1);
     for days in 0..146_097 {
-        assert_eq!(civil(days), (year, month, day), "{days}");
+        assert_eq!(civil_from_days(days), (year, month, day), "{days}");
         let len = match month {
             2 => 28 + u64::from(leap(year)),
             4 | 6 | 9 | 11 => 30,
@@ -310,7 +310,7 @@ fn latencies_fit_six_characters() {
         (1_020_000_000, "17m"),
         (u64::MAX, "9999d"),
     ] {
-        assert_eq!(latency_text(us), text, "{us}");
+        assert_eq!(format_latency(us), text, "{us}");
         assert!(text.chars().count() <= 6);
     }
 }
@@ -329,9 +329,9 @@ fn ages_fit_five_characters() {
         (9_999 * 86_400, "9999d"),
         (u64::MAX, "9999d"),
     ] {
-        assert_eq!(age_text(Duration::from_secs(s)), text, "{s}");
+        assert_eq!(format_age(Duration::from_secs(s)), text, "{s}");
     }
-    assert_eq!(age_text(Duration::from_millis(4_999)), "4s");
+    assert_eq!(format_age(Duration::from_millis(4_999)), "4s");
 }
 
 #[test]
@@ -345,6 +345,6 @@ fn counts_have_commas_between_thousands() {
         (1_000_000, "1,000,000"),
         (u64::MAX, "18,446,744,073,709,551,615"),
     ] {
-        assert_eq!(count_text(n), text);
+        assert_eq!(format_count(n), text);
     }
 }

@@ -16,11 +16,11 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::base::json::object_fields;
-use crate::base::text::listed;
-use crate::base::units::{latency_text, micros};
-use crate::manager::board::{BlindSpot, Sight};
+use crate::base::text::format_list;
+use crate::base::units::{format_latency, micros};
+use crate::manager::board::{BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
-use crate::model::alert::{Condition, Fact};
+use crate::model::alert::{Condition, TimedCondition};
 use crate::model::{Name, Wall};
 
 /// Stands for all agents whose names a receiver must not learn.
@@ -47,7 +47,7 @@ object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 pub(super) struct Observer<'a> {
     /// The blind spots that concern the receiver, and that no other message explains.
     pub spots: &'a [BlindSpot<'a>],
-    pub sight: &'a dyn Fn(&Name) -> Sight,
+    pub sight: &'a dyn Fn(&Name) -> Visibility,
     pub group_wait: Duration,
     pub now: Wall,
 }
@@ -113,7 +113,7 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     let mut has_dropped = false;
     for incident in incidents.iter_mut() {
         let count = incident.targets.len();
-        incident.targets.retain(|target| (observer.sight)(target) != Sight::Removed);
+        incident.targets.retain(|target| (observer.sight)(target) != Visibility::Removed);
         has_dropped |= incident.targets.len() < count;
     }
     incidents.retain(|incident| !incident.targets.is_empty());
@@ -162,18 +162,18 @@ impl Incident {
         let mut ended_at = None;
         for target in &self.targets {
             match (observer.sight)(target) {
-                Sight::Lost => return None,
-                Sight::Visible(since) => ended_at = ended_at.max(Some(since)),
-                Sight::Muted | Sight::Removed => {}
+                Visibility::Lost => return None,
+                Visibility::Visible(since) => ended_at = ended_at.max(Some(since)),
+                Visibility::Muted | Visibility::Removed => {}
             }
         }
         ended_at
     }
 
-    fn names(&self, observer: &Observer<'_>, is_named: fn(Sight) -> bool) -> Option<String> {
+    fn names(&self, observer: &Observer<'_>, is_named: fn(Visibility) -> bool) -> Option<String> {
         let targets = self.targets.iter().filter(|target| is_named((observer.sight)(target)));
         let names: Vec<&str> = targets.map(Name::as_str).collect();
-        (!names.is_empty()).then(|| listed(&names, TARGETS_NAMED_MAX))
+        (!names.is_empty()).then(|| format_list(&names, TARGETS_NAMED_MAX))
     }
 }
 
@@ -192,14 +192,14 @@ impl AgentReview {
     }
 
     /// Returns the agent's condition, or `None` while all affected targets are muted.
-    pub fn fact(&self, observer: &Observer<'_>) -> Option<Fact> {
+    pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();
             return Some(Condition::Fine.since(ended_at.unwrap_or(observer.now)));
         };
         let mut targets = self.open().flat_map(|incident| &incident.targets);
         let is_audible =
-            self.has_news() || targets.any(|target| (observer.sight)(target) != Sight::Muted);
+            self.has_news() || targets.any(|target| (observer.sight)(target) != Visibility::Muted);
         is_audible.then_some(Condition::Trouble.since(since))
     }
 
@@ -210,14 +210,14 @@ impl AgentReview {
             name => format!("agent {name}"),
         };
         let describe_open = |incident: &Incident, verb: &str| {
-            let targets = incident.names(observer, |sight| sight == Sight::Lost)?;
+            let targets = incident.names(observer, |sight| sight == Visibility::Lost)?;
             Some(format!("{agent} {verb} {targets}: {}", incident.reason))
         };
         let mut parts = Vec::new();
         parts.extend(self.opened.iter().filter_map(|new| describe_open(new, "cannot check")));
         for (incident, at) in &self.ended {
-            let lasted = latency_text(micros(at.since(incident.since)));
-            let targets = incident.names(observer, |sight| sight != Sight::Muted);
+            let lasted = format_latency(micros(at.since(incident.since)));
+            let targets = incident.names(observer, |sight| sight != Visibility::Muted);
             parts.extend(
                 targets.map(|names| format!("monitoring of {names} resumed after {lasted}")),
             );

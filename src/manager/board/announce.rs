@@ -14,11 +14,11 @@
 use std::time::Duration;
 
 use super::live_row::LiveRow;
-use super::{Board, Condition, Fact, State};
+use super::{Board, Condition, State, TimedCondition};
 use crate::base::json::object_fields;
-use crate::manager::evaluate::certificate::{ending_since, worst};
+use crate::manager::evaluate::certificate::{latest_warning, worst};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
-use crate::manager::evaluate::quorum::state_of;
+use crate::manager::evaluate::quorum::target_state;
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Subject};
 use crate::model::maintenance::Span;
@@ -31,27 +31,29 @@ const REPORTS_WITHIN: Duration = Duration::from_secs(15);
 
 /// The subject of an announcement, identified by index instead of by name as in [`Subject`].
 #[derive(Debug, Clone, Copy)]
-pub(super) enum What {
+pub(super) enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
     Agent(AgentNo),
     /// Whether all agents agree about the target.
-    Places(TargetNo),
+    PartialOutage(TargetNo),
 }
 
-impl What {
+impl SubjectIndex {
     /// Returns the target concerned, or `None` for an agent.
     pub fn target(self) -> Option<TargetNo> {
         match self {
-            What::Target(target) | What::Certificate(target) | What::Places(target) => Some(target),
-            What::Agent(_) => None,
+            SubjectIndex::Target(target)
+            | SubjectIndex::Certificate(target)
+            | SubjectIndex::PartialOutage(target) => Some(target),
+            SubjectIndex::Agent(_) => None,
         }
     }
 }
 
 /// A finished outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ended {
+pub struct FinishedOutage {
     /// The sequence number across all targets, starting at 1, in order of discovery. It is 0 if the
     /// outage triggers no notification.
     pub no: u64,
@@ -59,27 +61,27 @@ pub struct Ended {
     pub until: Wall,
 }
 
-object_fields!(Ended: no, from, until);
+object_fields!(FinishedOutage: no, from, until);
 
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
 pub(super) struct AnnouncedTarget {
     /// The last announced condition of the target.
-    pub announced: Option<Fact>,
+    pub announced: Option<TimedCondition>,
     /// The last announced condition of its certificate.
-    pub certificate: Option<Fact>,
+    pub certificate: Option<TimedCondition>,
     /// The last announced condition regarding a partial outage.
-    pub partly: Option<Fact>,
+    pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
     /// The next scheduled evaluation: when the certificate crosses an expiry threshold, or a
     /// disagreement between agents becomes a partial outage.
-    pub next_step: Option<Wall>,
+    pub timer_at: Option<Wall>,
     pub muted: Option<Cause>,
     /// When the board started holding back the current outage.
     pub held_since: Option<Wall>,
     /// The most recent finished outages, in order of discovery.
-    pub ended: Vec<Ended>,
+    pub finished_outages: Vec<FinishedOutage>,
     /// Whether the target has not been evaluated since the fleet was loaded.
     ///
     /// Removing an agent drops its rows, and the remaining rows may then appear to show past
@@ -99,13 +101,18 @@ impl Board {
     /// Emits an event if `current` differs from the condition last announced for the subject.
     ///
     /// Does nothing if `current` is `None`, which means that the condition is not known.
-    pub(super) fn announce(&mut self, what: What, current: Option<Fact>, now: Wall) {
+    pub(super) fn announce(
+        &mut self,
+        what: SubjectIndex,
+        current: Option<TimedCondition>,
+        now: Wall,
+    ) {
         let Some(current) = current else { return };
         let announced = match what {
-            What::Target(target) => &mut self.targets[target].announced,
-            What::Certificate(target) => &mut self.targets[target].certificate,
-            What::Agent(agent) => &mut self.agents[agent].announced,
-            What::Places(target) => &mut self.targets[target].partly,
+            SubjectIndex::Target(target) => &mut self.targets[target].announced,
+            SubjectIndex::Certificate(target) => &mut self.targets[target].certificate,
+            SubjectIndex::Agent(agent) => &mut self.agents[agent].announced,
+            SubjectIndex::PartialOutage(target) => &mut self.targets[target].partial_outage,
         };
         if announced.is_some_and(|previous| !current.differs_from(previous)) {
             return;
@@ -113,7 +120,7 @@ impl Board {
         let previous = announced.replace(current);
 
         // A target that is healthy when first seen needs no event.
-        let is_agent = matches!(what, What::Agent(_));
+        let is_agent = matches!(what, SubjectIndex::Agent(_));
         if previous.is_none() && current.condition == Condition::Fine && !is_agent {
             return;
         }
@@ -124,10 +131,10 @@ impl Board {
     /// Returns the current condition of a target.
     ///
     /// Returns `None` if its state is unknown, or if it is flapping and still counts as down.
-    pub(super) fn condition(&self, target: TargetNo, now: Wall) -> Option<Fact> {
+    pub(super) fn target_condition(&self, target: TargetNo, now: Wall) -> Option<TimedCondition> {
         let timeline = self.verdicts.target(target);
         // A stale, unknown or unreachable target has no condition.
-        timeline.state().answers()?;
+        timeline.state().is_responding()?;
         let (state, since) = timeline.latest()?;
         let down_since = self.targets[target].announced_down();
         Some(match (state, timeline.flapping(now)) {
@@ -146,7 +153,7 @@ impl Board {
     /// Only a new outage is held back: while an agent has yet to send its first report on the
     /// target, a parent or an anchor, and for up to [`DOUBT_MAX`] while it is uncertain that the
     /// target itself is at fault.
-    pub(super) fn is_held(&self, target: TargetNo, fact: Fact, now: Wall) -> bool {
+    pub(super) fn is_held(&self, target: TargetNo, fact: TimedCondition, now: Wall) -> bool {
         if fact.condition != Condition::Down || self.targets[target].announced_down().is_some() {
             return false;
         }
@@ -168,17 +175,18 @@ impl Board {
     /// failures may have another cause.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
-            State::Down if self.rows[row].answers() => State::Unknown,
+            State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
             State::Down if self.may_have_other_cause(target, row) => State::Unknown,
             state => state,
         });
-        state_of(self.plan.targets[target].rules.now.down_when, states)
+        target_state(self.plan.targets[target].rules.now.down_when, states)
     }
 
     /// Returns whether the manager has just started and is still waiting for first reports.
     pub fn has_just_started(&self, now: Wall) -> bool {
         let mut rows = RowNo::all(&self.rows);
-        now.since(self.began) < REPORTS_WITHIN && rows.any(|row| self.awaits_first_report(row, now))
+        now.since(self.started_at) < REPORTS_WITHIN
+            && rows.any(|row| self.awaits_first_report(row, now))
     }
 
     /// Returns whether a row is new and its agent is still expected to send a first report on it.
@@ -186,7 +194,7 @@ impl Board {
         let announced = self.agents[self.plan.agents[row]].announced;
         let is_disconnected = announced.is_some_and(|fact| fact.condition == Condition::Away);
         let row = &self.rows[row];
-        !row.reported && !is_disconnected && now.since(row.born) < REPORTS_WITHIN
+        !row.reported && !is_disconnected && now.since(row.created_at) < REPORTS_WITHIN
     }
 
     /// Returns whether a row's failure may be due to an outage of its agent's uplink or of a parent
@@ -205,10 +213,10 @@ impl Board {
         let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
             State::Stale => false,
             // The row may not have failed often enough yet to count as down.
-            State::Unknown => self.rows[row].fails(),
+            State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });
-        is_probed && !rows.clone().any(|row| self.rows[row].answered >= since)
+        is_probed && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
     }
 
     /// Updates the state of an agent's uplink.
@@ -225,7 +233,7 @@ impl Board {
         } else {
             // Use the raw timelines, because `Verdicts::row` itself depends on the uplink's state.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
-            let is_up = states.any(|state| state.answers() == Some(true));
+            let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))
         };
         let uplink_down = &mut self.agents[agent].uplink_down;
@@ -239,10 +247,14 @@ impl Board {
     }
 
     /// Returns whether a target's certificate expires soon or is invalid, or `None` if it has none.
-    pub(super) fn certificate_condition(&self, target: TargetNo, now: Wall) -> Option<Fact> {
+    pub(super) fn certificate_condition(
+        &self,
+        target: TargetNo,
+        now: Wall,
+    ) -> Option<TimedCondition> {
         let certificate = self.certificate(target)?;
         let warning_days = self.plan.targets[target].rules.now.cert_days;
-        if let Some(since) = ending_since(certificate, warning_days, now) {
+        if let Some(since) = latest_warning(certificate, warning_days, now) {
             return Some(Condition::Certificate.since(since));
         }
         // A warning period of zero days turns certificate warnings off.
@@ -257,17 +269,23 @@ impl Board {
     }
 
     /// Converts a subject from its index form to its named form.
-    pub(super) fn subject(&self, what: What) -> Subject {
+    pub(super) fn subject(&self, what: SubjectIndex) -> Subject {
         match what {
-            What::Target(target) => Subject::Target(self.configured(target).name.clone()),
-            What::Certificate(target) => Subject::Certificate(self.configured(target).name.clone()),
-            What::Agent(agent) => Subject::Agent(self.agents[agent].name.clone()),
-            What::Places(target) => Subject::Places(self.configured(target).name.clone()),
+            SubjectIndex::Target(target) => {
+                Subject::Target(self.target_config(target).name.clone())
+            }
+            SubjectIndex::Certificate(target) => {
+                Subject::Certificate(self.target_config(target).name.clone())
+            }
+            SubjectIndex::Agent(agent) => Subject::Agent(self.agents[agent].name.clone()),
+            SubjectIndex::PartialOutage(target) => {
+                Subject::Locations(self.target_config(target).name.clone())
+            }
         }
     }
 
     /// Returns the rows of a target whose own state is consistent with `condition`.
-    pub(super) fn agreeing(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
+    pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {
             let timeline = self.verdicts.row(row);
@@ -275,7 +293,7 @@ impl Board {
                 Condition::Flapping => timeline.changes.len() > 1,
                 Condition::Down => timeline.state() == State::Down,
                 Condition::Slow => timeline.state() == State::Slow,
-                _ => timeline.state().answers() == Some(true),
+                _ => timeline.state().is_responding() == Some(true),
             };
             if agrees {
                 rows.push(&self.rows[row]);

@@ -6,28 +6,29 @@ use std::borrow::Borrow;
 use std::time::Duration;
 
 use super::Board;
-use super::announce::What;
-use super::live_row::latest;
+use super::announce::SubjectIndex;
+use super::live_row::latest_result;
 use super::sight::NOT_DELIVERING;
-use crate::base::text::{listed, with_cause};
-use crate::base::units::{duration_text, latency_text, micros, timestamp};
-use crate::manager::evaluate::certificate::about;
+use crate::base::text::{format_list, with_cause};
+use crate::base::units::{format_duration, format_latency, micros, timestamp};
+use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{Change, Condition};
-use crate::model::stats::Share;
+use crate::model::stats::Ratio;
 use crate::model::{Rules, Wall};
 
 /// Maximum number of agents or targets listed by name in one description.
-pub const NAMED_MAX: usize = 4;
+pub const MAX_LISTED_NAMES: usize = 4;
 /// Maximum number of unchecked targets listed by name in one description.
 const LOST_MAX: usize = 20;
 
 impl Board {
     /// Returns the one-line description of a change.
-    pub(super) fn text(&self, change: &Change, now: Wall) -> String {
+    pub(super) fn describe_change(&self, change: &Change, now: Wall) -> String {
         let name = change.subject.name();
         let condition = change.is.condition;
-        let subject = if condition == Condition::Gone { None } else { self.find(&change.subject) };
+        let subject =
+            if condition == Condition::Gone { None } else { self.find_subject(&change.subject) };
         match subject {
             None if condition == Condition::Alive => format!("manager {name} is alive"),
             None if condition == Condition::Fine => format!("alert {name} works again"),
@@ -37,26 +38,26 @@ impl Board {
             }
             None => format!("{name} was removed from the fleet"),
             Some(_) if change.is_past() => describe_past_outage(change),
-            Some(What::Agent(agent)) => self.describe_agent(agent, change),
-            Some(What::Certificate(target)) => {
-                let about = self.certificate(target).map(|certificate| about(certificate, now));
+            Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change),
+            Some(SubjectIndex::Certificate(target)) => {
+                let about = self.certificate(target).map(|certificate| describe(certificate, now));
                 format!("certificate of {name} {}", about.unwrap_or_default())
             }
-            Some(What::Places(target)) if condition == Condition::Partly => {
-                format!("{name} up, but {}", self.apart(target))
+            Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
+                format!("{name} up, but {}", self.describe_partial_outage(target))
             }
-            Some(What::Target(target) | What::Places(target)) => {
+            Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
                 self.describe_target(target, change)
             }
         }
     }
 
     fn describe_target(&self, target: TargetNo, change: &Change) -> String {
-        let name = &self.configured(target).name;
-        let rows = self.agreeing(target, change.is.condition);
+        let name = &self.target_config(target).name;
+        let rows = self.agreeing_rows(target, change.is.condition);
         let agents: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
         let total = self.plan.rows_of(target).len();
-        let mut from = seen_from(&agents, total);
+        let mut from = describe_observers(&agents, total);
         if agents.len() < total {
             from += &format!(" ({} of {total})", agents.len());
         }
@@ -64,7 +65,7 @@ impl Board {
         let after = duration_suffix(change);
         match change.is.condition {
             Condition::Down => {
-                let cause = latest(&rows).map_or("", |last| &last.text);
+                let cause = latest_result(&rows).map_or("", |last| &last.text);
                 with_cause(&format!("{name} down {from}"), cause)
             }
             Condition::Flapping => {
@@ -72,8 +73,12 @@ impl Board {
             }
             Condition::Slow => {
                 let loss = rows.iter().map(|row| row.current().loss().share()).sum();
-                let latency = latest(&rows).map(|last| latency_text(last.us));
-                let limits = slowness(&self.plan.targets[target].rules.now, loss, duration_text);
+                let latency = latest_result(&rows).map(|last| format_latency(last.us));
+                let limits = describe_slow_criteria(
+                    &self.plan.targets[target].rules.now,
+                    loss,
+                    format_duration,
+                );
                 let details: Vec<String> = latency.into_iter().chain(limits).collect();
                 with_cause(&format!("{name} slow {from}"), &details.join(", ")) + &after
             }
@@ -89,13 +94,15 @@ impl Board {
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
                 match self.lost_targets_of(agent).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
-                    lost => format!("{NOT_DELIVERING}: cannot check {}", listed(lost, LOST_MAX)),
+                    lost => {
+                        format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
+                    }
                 }
             }
-            (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.text)),
+            (Condition::Away, _) => with_cause("away", link.map_or("", |link| &link.last_error)),
             (Condition::UplinkDown, _) => self.describe_uplink_down(agent),
             (Condition::Trouble, _) => {
-                link.and_then(|link| link.troubles().next()).unwrap_or_default()
+                link.and_then(|link| link.problems().next()).unwrap_or_default()
             }
             (_, Condition::UplinkDown) => {
                 let lost = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
@@ -119,10 +126,10 @@ impl Board {
         let unresponsive: Vec<&str> = self
             .rows
             .iter()
-            .filter(|row| row.agent == self.agents[agent].name && !row.answers())
+            .filter(|row| row.agent == self.agents[agent].name && !row.last_probe_succeeded())
             .map(|row| row.target.name.as_str())
             .collect();
-        format!("lost its network: no answer from {}", listed(&unresponsive, NAMED_MAX))
+        format!("lost its network: no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES))
     }
 }
 
@@ -132,7 +139,7 @@ fn describe_past_outage(change: &Change) -> String {
         [change.was.since, change.is.since].map(|at| timestamp(at)[..19].replace('T', " "));
     // Omit the end date if it equals the start date.
     let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
-    let mut duration = latency_text(micros(change.lasted().unwrap_or_default()));
+    let mut duration = format_latency(micros(change.lasted().unwrap_or_default()));
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }
@@ -141,9 +148,9 @@ fn describe_past_outage(change: &Change) -> String {
 
 /// Lists the criteria by which a target is slow, such as `over 300ms` or `packets lost in 12% of
 /// connections`.
-pub fn slowness(
+pub fn describe_slow_criteria(
     rules: &Rules,
-    loss: Share,
+    loss: Ratio,
     format_duration: impl Fn(Duration) -> String,
 ) -> Vec<String> {
     let mut criteria = Vec::new();
@@ -151,7 +158,7 @@ pub fn slowness(
         criteria.push(format!("over {}", format_duration(limit)));
     }
     if rules.loss.is_some() {
-        if let Some(share) = loss.brief() {
+        if let Some(share) = loss.short_percent() {
             criteria.push(format!("packets lost in {share} of connections"));
         }
     }
@@ -162,7 +169,7 @@ pub fn slowness(
 /// 30s slow` or, following a cause, `, after 30s down`.
 fn duration_suffix(change: &Change) -> String {
     let Change { was, is, .. } = change;
-    let lasted = latency_text(micros(change.counted()));
+    let lasted = format_latency(micros(change.counted()));
     match (was.condition, is.condition) {
         (Condition::Fine | Condition::Gone, _) => String::new(),
         _ if is.since < was.since => ", and has been all along".to_string(),
@@ -174,9 +181,9 @@ fn duration_suffix(change: &Change) -> String {
 
 /// Names the agents that made an observation, out of `all`: `from attic, cellar` or `from all 3
 /// agents`.
-pub fn seen_from(agents: &[impl Borrow<str>], all: usize) -> String {
+pub fn describe_observers(agents: &[impl Borrow<str>], all: usize) -> String {
     match agents.len() {
         count if count == all && all > 1 => format!("from all {all} agents"),
-        _ => format!("from {}", listed(agents, NAMED_MAX)),
+        _ => format!("from {}", format_list(agents, MAX_LISTED_NAMES)),
     }
 }

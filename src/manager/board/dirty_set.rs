@@ -1,6 +1,6 @@
 //! Incremental evaluation of the board.
 //!
-//! The [`Agenda`] holds the dirty rows, along with timers for everything that can change through
+//! The [`DirtySet`] holds the dirty rows, along with timers for everything that can change through
 //! the passage of time alone, such as a row going stale or a certificate nearing expiry. A round
 //! evaluates only those, so its cost depends on the number of changes, not of targets.
 //!
@@ -12,11 +12,11 @@
 
 use std::collections::BTreeSet;
 
-use super::announce::What;
+use super::announce::SubjectIndex;
 use super::live_row::LiveRow;
-use super::{Board, Fact};
-use crate::manager::evaluate::certificate::next_step;
-use crate::manager::evaluate::fleet_timelines::due;
+use super::{Board, TimedCondition};
+use crate::manager::evaluate::certificate::next_warning;
+use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
@@ -24,7 +24,7 @@ use crate::model::maintenance::Pattern;
 
 /// The work that is pending for future rounds, and indexes of the targets that have problems.
 #[derive(Debug, Default)]
-pub(super) struct Agenda {
+pub(super) struct DirtySet {
     /// The rows that may have changed, without duplicates.
     rows: Vec<RowNo>,
     /// The targets that the next round must evaluate even if their rows are unchanged.
@@ -42,12 +42,12 @@ pub(super) struct Agenda {
     pub lost: BTreeSet<TargetNo>,
 }
 
-impl Agenda {
+impl DirtySet {
     /// Marks a row dirty after new input, if its timeline may have changed.
-    pub fn note(&mut self, no: RowNo, row: &mut LiveRow) {
+    pub fn mark_dirty(&mut self, no: RowNo, row: &mut LiveRow) {
         let may_have_changed = row.current().changed || row.is_stale;
-        if may_have_changed && !row.is_noted {
-            row.is_noted = true;
+        if may_have_changed && !row.is_dirty {
+            row.is_dirty = true;
             self.rows.push(no);
         }
     }
@@ -59,7 +59,7 @@ impl Board {
     ///
     /// Call this after records have arrived, and at least once a second.
     pub fn settle(&mut self, now: Wall, muted: &Muted<'_>) -> bool {
-        if self.is_filling {
+        if self.is_loading_history {
             return false;
         }
         let before = self.last_event();
@@ -73,24 +73,24 @@ impl Board {
     }
 
     /// Marks all rows and targets dirty.
-    pub(super) fn look_at_all(&mut self) {
+    pub(super) fn mark_all_dirty(&mut self) {
         let targets = TargetNo::all(&self.targets).collect();
-        self.agenda = Agenda { targets, ..Agenda::default() };
+        self.dirty = DirtySet { targets, ..DirtySet::default() };
         for (no, row) in (0..).map(RowNo).zip(&mut self.rows) {
-            row.renew();
-            self.agenda.note(no, row);
+            row.invalidate();
+            self.dirty.mark_dirty(no, row);
         }
     }
 
     /// Returns whether any rows are dirty.
     pub fn has_changes(&self) -> bool {
-        !self.agenda.rows.is_empty()
+        !self.dirty.rows.is_empty()
     }
 
     /// Returns the earliest time at which a round can change anything without new input, or `None`
     /// if the next round already may.
-    pub fn rests_until(&mut self) -> Option<Wall> {
-        if !self.agenda.targets.is_empty() || self.has_changes() {
+    pub fn idle_until(&mut self) -> Option<Wall> {
+        if !self.dirty.targets.is_empty() || self.has_changes() {
             return None;
         }
         for agent in AgentNo::all(&self.agents) {
@@ -102,21 +102,21 @@ impl Board {
         }
 
         // Most rows have had results since their stale timers were set. Postpone those timers.
-        while let Some((at, row_no)) = self.agenda.stale.first().copied() {
+        while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
-            row.look_at = Wall(0);
-            let Some(later) = row.look_again(at) else { break };
-            self.agenda.stale.pop_first();
-            self.agenda.stale.insert((later, row_no));
+            row.stale_timer_at = Wall(0);
+            let Some(later) = row.arm_stale_timer(at) else { break };
+            self.dirty.stale.pop_first();
+            self.dirty.stale.insert((later, row_no));
         }
 
-        let next_stale = self.agenda.stale.first().map_or(Wall::LAST, |(at, _)| *at);
-        let next_step = self.agenda.steps.first().map_or(Wall::LAST, |(at, _)| *at);
+        let next_stale = self.dirty.stale.first().map_or(Wall::LAST, |(at, _)| *at);
+        let next_step = self.dirty.steps.first().map_or(Wall::LAST, |(at, _)| *at);
         Some(next_stale.min(next_step))
     }
 
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
-        let targets = self.changed_targets(now);
+        let targets = self.update_timelines(now);
         for agent in AgentNo::all(&self.agents) {
             self.update_uplink(agent);
             self.announce_agent(agent, now);
@@ -129,88 +129,92 @@ impl Board {
 
     /// Announces the changes of a target and schedules its next evaluation.
     fn evaluate_target(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
-        self.update_sight(target, now);
+        self.update_visibility(target, now);
         self.update_gaps(target, now, muted);
-        let waits_for_backlog = self.note_ended(target, now, muted);
+        let waits_for_backlog = self.record_finished_outages(target, now, muted);
         // Another outage may have begun since the announced one ended.
-        self.end_earlier(target, now);
+        self.announce_previous_recovery(target, now);
 
-        let condition = self.condition(target, now);
+        let condition = self.target_condition(target, now);
         let is_held = condition.is_some_and(|fact| self.is_held(target, fact, now));
         let held_since = &mut self.targets[target].held_since;
         if is_held {
             *held_since = Some(held_since.unwrap_or(now).min(now));
         } else {
             *held_since = None;
-            self.announce(What::Target(target), condition, now);
+            self.announce(SubjectIndex::Target(target), condition, now);
         }
-        self.announce(What::Certificate(target), self.certificate_condition(target, now), now);
-        let (partly, partly_at) = self.partly(target, now);
-        self.announce(What::Places(target), partly, now);
+        self.announce(
+            SubjectIndex::Certificate(target),
+            self.certificate_condition(target, now),
+            now,
+        );
+        let (partly, partly_at) = self.evaluate_partial_outage(target, now);
+        self.announce(SubjectIndex::PartialOutage(target), partly, now);
         self.update_failing(target);
 
         if waits_for_backlog || is_held || self.verdicts.target(target).flapping(now).is_some() {
-            self.agenda.targets.insert(target);
+            self.dirty.targets.insert(target);
         }
         let days = self.plan.targets[target].rules.now.cert_days;
-        let expiry_step = self.certificate(target).and_then(|cert| next_step(cert, days, now));
+        let expiry_step = self.certificate(target).and_then(|cert| next_warning(cert, days, now));
         self.set_timer(target, expiry_step.into_iter().chain(partly_at).min());
     }
 
-    /// Updates whether a target is listed in [`Agenda::failing`].
+    /// Updates whether a target is listed in [`DirtySet::failing`].
     fn update_failing(&mut self, target: TargetNo) {
         let known = &self.targets[target];
-        let facts = [known.announced, known.certificate, known.partly];
-        if facts.into_iter().flatten().all(Fact::is_fine) {
-            self.agenda.failing.remove(&target);
+        let facts = [known.announced, known.certificate, known.partial_outage];
+        if facts.into_iter().flatten().all(TimedCondition::is_fine) {
+            self.dirty.failing.remove(&target);
         } else {
-            self.agenda.failing.insert(target);
+            self.dirty.failing.insert(target);
         }
     }
 
     /// Replaces a target's timer, or cancels it if `next` is `None`.
     fn set_timer(&mut self, target: TargetNo, next: Option<Wall>) {
-        if let Some(previous) = std::mem::replace(&mut self.targets[target].next_step, next) {
-            self.agenda.steps.remove(&(previous, target));
+        if let Some(previous) = std::mem::replace(&mut self.targets[target].timer_at, next) {
+            self.dirty.steps.remove(&(previous, target));
         }
         if let Some(next) = next {
-            self.agenda.steps.insert((next, target));
+            self.dirty.steps.insert((next, target));
         }
     }
 
     /// Recomputes the timelines of dirty and newly stale rows, and returns the targets to evaluate.
-    pub(super) fn changed_targets(&mut self, now: Wall) -> BTreeSet<TargetNo> {
-        let mut targets = std::mem::take(&mut self.agenda.targets);
-        let dirty = std::mem::take(&mut self.agenda.rows);
+    pub(super) fn update_timelines(&mut self, now: Wall) -> BTreeSet<TargetNo> {
+        let mut targets = std::mem::take(&mut self.dirty.targets);
+        let dirty = std::mem::take(&mut self.dirty.rows);
         targets.extend(dirty.iter().map(|row| self.plan.target_of(*row)));
 
-        let expired: Vec<RowNo> = due(&mut self.agenda.stale, now).collect();
+        let expired: Vec<RowNo> = take_due(&mut self.dirty.stale, now).collect();
         for &row_no in &expired {
-            self.rows[row_no].look_at = Wall(0);
+            self.rows[row_no].stale_timer_at = Wall(0);
         }
         for row_no in dirty.into_iter().chain(expired) {
             let row = &mut self.rows[row_no];
-            row.is_noted = false;
-            if let Some(timeline) = row.changed_timeline(now) {
+            row.is_dirty = false;
+            if let Some(timeline) = row.take_changed_timeline(now) {
                 self.verdicts.set_row(&self.plan, row_no, timeline);
             }
-            if let Some(at) = row.look_again(now) {
-                self.agenda.stale.insert((at, row_no));
+            if let Some(at) = row.arm_stale_timer(now) {
+                self.dirty.stale.insert((at, row_no));
             }
         }
 
         targets.extend(self.verdicts.update(&self.plan, now));
-        targets.extend(due(&mut self.agenda.steps, now));
+        targets.extend(take_due(&mut self.dirty.steps, now));
         targets
     }
 
     /// Updates which targets and agents are muted, if the set of active mutes has changed.
     fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
-        let open = muted.open.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
-        if self.agenda.muted.as_ref() != Some(&open) {
-            self.agenda.muted = Some(open);
+        let open = muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
+        if self.dirty.muted.as_ref() != Some(&open) {
+            self.dirty.muted = Some(open);
             for target in TargetNo::all(&self.targets) {
-                let cause = muted.cause(self.called(target), now);
+                let cause = muted.cause(self.name_and_group(target), now);
                 let known = &mut self.targets[target];
                 if known.muted.is_some() && cause.is_none() {
                     known.unmuted_at = now;
@@ -232,13 +236,17 @@ impl Board {
             let all = TargetNo::all(&board.targets);
             let changes = all.map(|target| board.verdicts.target(target).changes.clone());
             (
-                (board.last_noted(), board.agenda.failing.clone(), board.agenda.lost.clone()),
+                (
+                    board.last_sequence_numbers(),
+                    board.dirty.failing.clone(),
+                    board.dirty.lost.clone(),
+                ),
                 agents.collect::<Vec<_>>(),
                 targets.zip(changes).collect::<Vec<_>>(),
             )
         };
         let before = known(self);
-        self.look_at_all();
+        self.mark_all_dirty();
         self.run_round(now, muted);
         assert_eq!(known(self), before, "the incremental update differs from a full evaluation");
     }

@@ -24,7 +24,8 @@ impl Board {
         if known.is_empty() && timeline.changes.iter().all(|(_, state)| !is_problem(*state)) {
             return;
         }
-        let first_result = timeline.changes.iter().find(|(_, state)| state.answers().is_some());
+        let first_result =
+            timeline.changes.iter().find(|(_, state)| state.is_responding().is_some());
         let Some((first_result, _)) = first_result else { return };
 
         // The timeline is complete from `horizon` on. Recompute the gaps after that point, because
@@ -39,7 +40,7 @@ impl Board {
         gaps.extend(unmeasured_spans(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
         for outage in timeline.outages() {
             let so_far = Span { until: outage.until.min(now), ..outage };
-            gaps.extend(muted.excluded(self.called(target), so_far));
+            gaps.extend(muted.excluded(self.name_and_group(target), so_far));
         }
 
         let mut gaps = Vec::from(Spans::new(gaps));
@@ -52,7 +53,7 @@ impl Board {
 
     /// Returns how many milliseconds of `span` don't count as downtime of `target`.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
-        let Some(target) = self.plan.target_no(target) else { return 0 };
+        let Some(target) = self.plan.target_index(target) else { return 0 };
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
@@ -77,8 +78,8 @@ fn is_problem(state: State) -> bool {
 fn unmeasured_spans(timeline: &Timeline) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut has_problem = false;
-    for (span, state) in timeline.stretches() {
-        if state.answers().is_some() {
+    for (span, state) in timeline.periods() {
+        if state.is_responding().is_some() {
             has_problem = is_problem(state);
         } else if has_problem {
             gaps.push(span);

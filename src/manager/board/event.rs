@@ -11,10 +11,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::announce::{AnnouncedTarget, Ended, What};
-use super::{Board, Condition, Fact, State};
+use super::announce::{AnnouncedTarget, FinishedOutage, SubjectIndex};
+use super::{Board, Condition, State, TimedCondition};
 use crate::base::json::object_fields;
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::silences::Muted;
 use crate::model::alert::Change;
@@ -47,13 +47,13 @@ pub struct Event {
 
 /// The announcement state that survives a restart, stored in `events.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Announced {
+pub struct SavedAnnouncements {
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
     /// The announced conditions other than fine. Earlier versions also wrote fine ones.
     pub targets: Vec<TargetState>,
     /// The most recent finished outages of each target.
-    pub outages: Vec<(Name, Ended)>,
+    pub outages: Vec<(Name, FinishedOutage)>,
     /// The sequence number of the last finished outage.
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
@@ -73,38 +73,40 @@ pub struct TargetState {
 }
 
 object_fields!(Event: no, at, text, change);
-object_fields!(Announced: events, targets, outages, ended, uplink_down, named_at, gaps);
+object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps);
 object_fields!(TargetState: target, condition, since);
 
 impl Board {
     /// Creates a board without a fleet from the state saved before a restart.
-    pub fn after(mut before: Announced) -> Board {
+    pub fn from_saved(mut before: SavedAnnouncements) -> Board {
         let events = std::mem::take(&mut before.events).into();
-        Board { events, ended: before.ended, before: Some(before), ..Board::default() }
+        Board { events, ended: before.ended, saved_state: Some(before), ..Board::default() }
     }
 
-    /// Returns the announcement state to save for [`Board::after`].
-    pub fn announced(&self) -> Announced {
+    /// Returns the announcement state to save for [`Board::from_saved`].
+    pub fn saved_announcements(&self) -> SavedAnnouncements {
         // Until a fleet is set, the state from before the restart still applies.
-        let mut saved = self.before.clone().unwrap_or_default();
+        let mut saved = self.saved_state.clone().unwrap_or_default();
         saved.events = self.events_after(0);
         saved.ended = self.ended;
         if !self.targets.is_empty() {
             saved.named_at = Some(self.edits.latest);
         }
-        saved.outages.extend(self.left.iter().cloned());
+        saved.outages.extend(self.removed_outages.iter().cloned());
 
         for (target_no, target) in TargetNo::all(&self.targets).zip(&self.targets) {
-            let name = &self.configured(target_no).name;
-            let facts = [target.announced, target.certificate, target.partly];
+            let name = &self.target_config(target_no).name;
+            let facts = [target.announced, target.certificate, target.partial_outage];
             let failing = facts.into_iter().flatten().filter(|fact| !fact.is_fine());
-            for Fact { condition, since } in failing {
+            for TimedCondition { condition, since } in failing {
                 saved.targets.push(TargetState { target: name.clone(), condition, since });
             }
             for gap in &target.gaps {
                 saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
             }
-            saved.outages.extend(target.ended.iter().map(|ended| (name.clone(), *ended)));
+            saved
+                .outages
+                .extend(target.finished_outages.iter().map(|ended| (name.clone(), *ended)));
         }
         for agent in &self.agents {
             if let Some(since) = agent.uplink_down {
@@ -117,7 +119,7 @@ impl Board {
     /// Applies the state saved before a restart to the current fleet, and returns finished outages
     /// to targets that were added back.
     pub(super) fn restore_announced(&mut self) {
-        let before = self.before.take();
+        let before = self.saved_state.take();
         let edits = Arc::clone(&self.edits);
         if before.is_some() {
             for target in &mut self.targets {
@@ -128,34 +130,34 @@ impl Board {
         let named_at = before.named_at.unwrap_or_default();
 
         for known in before.targets {
-            if let Some(target) = self.plan.target_no(edits.names.now(&known.target, named_at)) {
+            if let Some(target) = self.plan.target_index(edits.names.now(&known.target, named_at)) {
                 let target = &mut self.targets[target];
                 let announced = match known.condition {
                     Condition::Certificate => &mut target.certificate,
-                    Condition::Partly => &mut target.partly,
+                    Condition::Partly => &mut target.partial_outage,
                     _ => &mut target.announced,
                 };
                 *announced = Some(known.condition.since(known.since));
             }
         }
         for (name, (from, until)) in before.gaps.unwrap_or_default() {
-            if let Some(target) = self.plan.target_no(edits.names.now(&name, named_at)) {
+            if let Some(target) = self.plan.target_index(edits.names.now(&name, named_at)) {
                 self.targets[target].gaps.push(Span { from, until });
             }
         }
 
-        let left = std::mem::take(&mut self.left).into_iter();
+        let left = std::mem::take(&mut self.removed_outages).into_iter();
         let saved = before
             .outages
             .into_iter()
             .map(|(name, ended)| (edits.names.now(&name, named_at).clone(), ended));
         for (name, ended) in left.chain(saved) {
-            match self.plan.target_no(&name) {
-                Some(target) => self.targets[target].ended.push(ended),
-                None => self.left.push((name, ended)),
+            match self.plan.target_index(&name) {
+                Some(target) => self.targets[target].finished_outages.push(ended),
+                None => self.removed_outages.push((name, ended)),
             }
         }
-        self.left.drain(..self.left.len().saturating_sub(LEFT_MAX));
+        self.removed_outages.drain(..self.removed_outages.len().saturating_sub(LEFT_MAX));
 
         for (agent, since) in before.uplink_down {
             if let Some(agent) = self.agent_mut(&agent) {
@@ -168,7 +170,7 @@ impl Board {
     /// Returns the sequence numbers of the last event and the last finished outage.
     ///
     /// Both are needed to detect changes, because an outage can be recorded without an event.
-    pub fn last_noted(&self) -> (u64, u64) {
+    pub fn last_sequence_numbers(&self) -> (u64, u64) {
         (self.last_event(), self.ended)
     }
 
@@ -184,15 +186,15 @@ impl Board {
     }
 
     /// Adds an informational event, which announces no change of condition.
-    pub fn note(&mut self, text: String, now: Wall) {
+    pub fn log_event(&mut self, text: String, now: Wall) {
         self.push_event(text, None, now);
     }
 
     /// Adds an event for a change. If the target is muted, the reason is appended to the text.
     pub(super) fn push_change(&mut self, change: Change, now: Wall) {
         let change = self.without_gaps(change);
-        let mut text = self.text(&change, now);
-        let target = self.find(&change.subject).and_then(What::target);
+        let mut text = self.describe_change(&change, now);
+        let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
         if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
             text += &format!(" ({cause})");
         }
@@ -201,7 +203,7 @@ impl Board {
 
     fn push_event(&mut self, text: String, change: Option<Change>, at: Wall) {
         let no = self.last_event() + 1;
-        let text = cut(&text, EVENT_LEN_MAX).to_string();
+        let text = truncate(&text, EVENT_LEN_MAX).to_string();
         if self.events.len() == EVENTS_MAX {
             self.events.pop_front();
         }
@@ -210,7 +212,12 @@ impl Board {
 
     /// Records a target's newly finished outages, and returns whether any others must still wait
     /// for a backlog.
-    pub(super) fn note_ended(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) -> bool {
+    pub(super) fn record_finished_outages(
+        &mut self,
+        target: TargetNo,
+        now: Wall,
+        muted: &Muted<'_>,
+    ) -> bool {
         let known = &self.targets[target];
         let mut new = self.verdicts.target(target).outages();
         new.retain(|outage| outage.until < Wall(u64::MAX) && !known.has_recorded(outage));
@@ -245,24 +252,24 @@ impl Board {
         let Span { from, until } = outage;
         // The notification is due when the outage ends, so the mute state at that moment decides.
         let last_moment = until.before(Duration::from_millis(1));
-        let is_muted = muted.cause(self.called(target), last_moment).is_some();
+        let is_muted = muted.cause(self.name_and_group(target), last_moment).is_some();
 
-        let mut ended = Ended { no: 0, from, until };
+        let mut ended = FinishedOutage { no: 0, from, until };
         if !is_muted && !self.is_suppressed(target, &outage) {
             self.ended += 1;
             ended.no = self.ended;
             if self.targets[target].announced_down().is_none_or(|since| since >= until) {
-                self.push_change(self.ended_change(target, &ended), now);
+                self.push_change(self.outage_change(target, &ended), now);
             }
         }
 
-        let outages = &mut self.targets[target].ended;
+        let outages = &mut self.targets[target].finished_outages;
         outages.drain(..(outages.len() + 1).saturating_sub(ENDED_MAX));
         outages.push(ended);
     }
 
     /// Announces the end of the previously announced outage if the target is already in a new one.
-    pub(super) fn end_earlier(&mut self, target: TargetNo, now: Wall) {
+    pub(super) fn announce_previous_recovery(&mut self, target: TargetNo, now: Wall) {
         let timeline = self.verdicts.target(target);
         if timeline.state() != State::Down || timeline.flapping(now).is_some() {
             return;
@@ -272,12 +279,12 @@ impl Board {
         let Some(announced_start) = known.announced_down() else { return };
 
         let earlier = known
-            .ended
+            .finished_outages
             .iter()
             .rfind(|ended| announced_start < ended.until && ended.until <= current_start);
         if let Some(ended) = earlier.copied() {
             known.announced = Some(Condition::Fine.since(ended.until));
-            self.push_change(self.ended_change(target, &ended), now);
+            self.push_change(self.outage_change(target, &ended), now);
         }
     }
 
@@ -287,15 +294,15 @@ impl Board {
         let mut agents = self.plan.rows_of(target).map(|row| &self.agents[self.plan.agents[row]]);
         agents.any(|agent| match &agent.link {
             Some(link) if link.connected => {
-                agent.behind.is_some() || now.since(link.since) < OTHERS_WITHIN
+                agent.awaited_record.is_some() || now.since(link.since) < OTHERS_WITHIN
             }
             _ => false,
         })
     }
 
     /// Returns the change that describes a finished outage.
-    pub(super) fn ended_change(&self, target: TargetNo, ended: &Ended) -> Change {
-        Change::outage(self.configured(target).name.clone(), ended.from, ended.until)
+    pub(super) fn outage_change(&self, target: TargetNo, ended: &FinishedOutage) -> Change {
+        Change::outage(self.target_config(target).name.clone(), ended.from, ended.until)
     }
 }
 
@@ -307,9 +314,12 @@ impl AnnouncedTarget {
 
     /// Returns whether an outage overlaps a recorded one, or is older than all retained ones.
     fn has_recorded(&self, outage: &Span) -> bool {
-        let is_full = self.ended.len() == ENDED_MAX;
-        (is_full && outage.until <= self.ended[0].until)
-            || self.ended.iter().any(|e| e.from <= outage.until && outage.from <= e.until)
+        let is_full = self.finished_outages.len() == ENDED_MAX;
+        (is_full && outage.until <= self.finished_outages[0].until)
+            || self
+                .finished_outages
+                .iter()
+                .any(|e| e.from <= outage.until && outage.from <= e.until)
     }
 }
 
@@ -323,24 +333,24 @@ mod tests {
     fn announced_conditions_and_events_survive_a_restart() {
         let (web, attic): (Name, Name) = ("web".parse().unwrap(), "attic".parse().unwrap());
         let mut board = Board::default();
-        (0..EVENTS_MAX).for_each(|no| board.note(format!("\"{no}\"\u{1b}"), Wall(1)));
+        (0..EVENTS_MAX).for_each(|no| board.log_event(format!("\"{no}\"\u{1b}"), Wall(1)));
         let (was, is) = (Condition::Fine.since(Wall(1)), Condition::Away.since(Wall(2)));
         board.push_change(Change::new(Subject::Agent(attic.clone()), was, is), Wall(2));
         let state = TargetState { target: web, condition: Condition::Flapping, since: Wall(6) };
-        let announced = Announced {
+        let announced = SavedAnnouncements {
             targets: vec![state],
             uplink_down: vec![(attic, Wall(7))],
-            ..board.announced()
+            ..board.saved_announcements()
         };
         let text = announced.json();
         assert_eq!(
-            Announced::read(&json::parse(text.as_bytes()).unwrap()).as_ref(),
+            SavedAnnouncements::read(&json::parse(text.as_bytes()).unwrap()).as_ref(),
             Ok(&announced)
         );
         // The new board has no fleet yet.
-        let mut board = Board::after(announced.clone());
-        assert_eq!(board.announced(), announced);
-        board.note("another".to_string(), Wall(1));
+        let mut board = Board::from_saved(announced.clone());
+        assert_eq!(board.saved_announcements(), announced);
+        board.log_event("another".to_string(), Wall(1));
         let events = board.events_after(0);
         let last = EVENTS_MAX as u64 + 2;
         assert_eq!((events.len(), events[0].no, board.last_event()), (EVENTS_MAX, 3, last));

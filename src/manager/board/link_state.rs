@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Condition, Fact, LiveAgent, NAMED_MAX};
-use crate::base::text::{listed, with_cause};
-use crate::base::units::counted;
+use super::{Condition, LiveAgent, MAX_LISTED_NAMES, TimedCondition};
+use crate::base::text::{format_list, with_cause};
+use crate::base::units::pluralize;
 use crate::model::config::Limitations;
 use crate::model::{Id, Name, Wall};
 
 /// The clock skew, in milliseconds, above which it is displayed and the agent's timestamps are
 /// corrected.
-pub const CLOCK_OFF_MS: i64 = 2_000;
+pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 /// How long an agent may take to connect for the first time before it is announced as away.
 const AWAY_AFTER: Duration = Duration::from_secs(60);
 
@@ -22,7 +22,7 @@ pub struct LinkState {
     /// When the agent connected or disconnected.
     pub since: Wall,
     /// The last connection error while disconnected, or empty if there has been none.
-    pub text: String,
+    pub last_error: String,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
     /// The agent's clock minus the manager's, as measured in this session.
@@ -40,7 +40,7 @@ pub struct LinkState {
     /// The targets that the agent can't check as configured. `None` while it is disconnected.
     pub limitations: Option<Arc<Limitations>>,
     /// The error that the agent reports for its spool, or empty if there is none.
-    pub spool: String,
+    pub spool_error: String,
     /// When the agent lost its network, as in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
     /// A description of since when and why the manager can't store the agent's results.
@@ -55,16 +55,16 @@ pub struct LinkState {
 }
 
 impl LinkState {
-    /// Returns the agent's clock offset if it exceeds [`CLOCK_OFF_MS`] in either direction.
-    pub fn clock_off_ms(&self) -> Option<i64> {
-        self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > CLOCK_OFF_MS.unsigned_abs())
+    /// Returns the agent's clock offset if it exceeds [`MAX_CLOCK_SKEW_MS`] in either direction.
+    pub fn clock_skew_ms(&self) -> Option<i64> {
+        self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_SKEW_MS.unsigned_abs())
     }
 
     /// Describes each problem that keeps the agent from working properly, most severe first.
-    pub fn troubles(&self) -> impl Iterator<Item = String> {
+    pub fn problems(&self) -> impl Iterator<Item = String> {
         let mut troubles = Vec::new();
-        if !self.spool.is_empty() {
-            troubles.push(with_cause("cannot store results", &self.spool));
+        if !self.spool_error.is_empty() {
+            troubles.push(with_cause("cannot store results", &self.spool_error));
         }
         if let Some(cause) = &self.unstored {
             troubles.push(format!("keeps its results {cause}"));
@@ -81,11 +81,11 @@ impl LinkState {
         if self.unresolved == 0 {
             return None;
         }
-        let targets = counted(usize::try_from(self.unresolved).unwrap_or(usize::MAX), "target");
+        let targets = pluralize(usize::try_from(self.unresolved).unwrap_or(usize::MAX), "target");
         let mut text = format!("cannot resolve the names of {targets}: no name server responds");
         if !self.stale.is_empty() {
             let names: Vec<&str> = self.stale.iter().map(Name::as_str).collect();
-            let names = listed(&names, NAMED_MAX);
+            let names = format_list(&names, MAX_LISTED_NAMES);
             text.push_str(&format!("; still probing the last known addresses of {names}"));
         }
         Some(text)
@@ -103,16 +103,16 @@ impl LinkState {
 
 impl LiveAgent {
     /// Returns the agent's condition, or `None` until the first connection attempt has finished.
-    pub(super) fn condition(&self, now: Wall) -> Option<Fact> {
+    pub(super) fn condition(&self, now: Wall) -> Option<TimedCondition> {
         let link = self.link.as_ref()?;
         if !link.connected {
-            let is_known = !link.text.is_empty() || now.since(link.since) >= AWAY_AFTER;
+            let is_known = !link.last_error.is_empty() || now.since(link.since) >= AWAY_AFTER;
             return is_known.then_some(Condition::Away.since(link.since));
         }
         let previous = self.announced.map(|fact| fact.condition);
         Some(match self.uplink_down {
             Some(since) => Condition::UplinkDown.since(since),
-            None if link.troubles().next().is_some() => Condition::Trouble.since(now),
+            None if link.problems().next().is_some() => Condition::Trouble.since(now),
             None if matches!(previous, Some(Condition::UplinkDown | Condition::Trouble)) => {
                 Condition::Fine.since(now)
             }

@@ -15,8 +15,8 @@ use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::maintenance::Span;
-use crate::model::stats::Brief;
-use crate::model::{Certificate, FailureKind, Name, Sample, Target, Wall, Watched, millis};
+use crate::model::stats::CompactLatency;
+use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis};
 
 /// Maximum number of state changes kept per row, enough for the outages in an overnight backlog.
 const CHANGES_MAX: usize = 60;
@@ -36,7 +36,7 @@ object_fields!(RowState: target, verdict, since, interval_ms);
 
 /// The parts of a probe result that a row displays.
 #[derive(Debug, Clone)]
-pub(super) struct Finding {
+pub(super) struct RowResult {
     /// When the probe started, on the agent's clock.
     pub at: Wall,
     /// The duration of the probe in microseconds.
@@ -47,10 +47,10 @@ pub(super) struct Finding {
     pub text: Box<str>,
 }
 
-impl Finding {
-    pub fn new(at: Wall, us: u64, failure: Option<(FailureKind, &str)>) -> Finding {
+impl RowResult {
+    pub fn new(at: Wall, us: u64, failure: Option<(FailureKind, &str)>) -> RowResult {
         let (why, text) = failure.unzip();
-        Finding { at, us, why, text: text.unwrap_or_default().into() }
+        RowResult { at, us, why, text: text.unwrap_or_default().into() }
     }
 }
 
@@ -66,15 +66,15 @@ pub(super) struct LiveRow {
     /// behind.
     present: Option<Box<RowTimeline>>,
     /// The most recent result.
-    pub last: Option<Finding>,
+    pub last: Option<RowResult>,
     /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
     /// When a result last confirmed the row's state.
-    pub seen: Option<Wall>,
+    pub last_seen: Option<Wall>,
     /// When a probe last succeeded.
-    pub answered: Option<Wall>,
+    pub last_success_at: Option<Wall>,
     /// When the row was created.
-    pub born: Wall,
+    pub created_at: Wall,
     /// Whether the agent has reported on the row since it was created.
     pub reported: bool,
     pub is_stale: bool,
@@ -85,23 +85,23 @@ pub(super) struct LiveRow {
     /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
     /// Whether the row is queued for the next round.
-    pub is_noted: bool,
+    pub is_dirty: bool,
     /// When the row's stale timer fires, or zero if none is set.
-    pub look_at: Wall,
+    pub stale_timer_at: Wall,
     /// The most recent results, oldest first.
-    pub recent: VecDeque<Brief>,
+    pub recent: VecDeque<CompactLatency>,
 }
 
 impl LiveRow {
-    pub fn new(agent: Name, watched: Watched, now: Wall) -> LiveRow {
+    pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
         let window = Span { from: now, ..Span::ALL };
         let timeline = RowTimeline::new(window, watched.rules, Some(now));
         let target = watched.target;
-        LiveRow { agent, target, timeline, born: now, started_at: now, ..LiveRow::default() }
+        LiveRow { agent, target, timeline, created_at: now, started_at: now, ..LiveRow::default() }
     }
 
     /// Applies new settings from the fleet file, keeping the row's history.
-    pub fn renewed(mut self, watched: Watched) -> LiveRow {
+    pub fn reconfigured(mut self, watched: MonitoredTarget) -> LiveRow {
         for timeline in self.timelines() {
             timeline.rules = watched.rules.clone();
             // A shorter interval takes effect only once the agent reports that it uses it.
@@ -126,8 +126,8 @@ impl LiveRow {
     }
 
     /// Applies one of the agent's records. `at` is on the manager's clock.
-    pub fn take_record(&mut self, at: Wall, record: RowRecord) {
-        self.timeline.take_record(at, record);
+    pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
+        self.timeline.apply_record(at, record);
         self.timeline.keep_latest(CHANGES_MAX);
         if self.present.is_none() && matches!(record, RowRecord::Result { .. } | RowRecord::Unknown)
         {
@@ -154,21 +154,21 @@ impl LiveRow {
     }
 
     fn mark_seen(&mut self, at: Wall, ok: bool) {
-        self.seen = self.seen.max(Some(at));
+        self.last_seen = self.last_seen.max(Some(at));
         if ok {
-            self.answered = self.answered.max(Some(at));
+            self.last_success_at = self.last_success_at.max(Some(at));
         }
     }
 
     /// Stores a result's certificate and, unless a newer result is known, its latency and error.
-    pub fn take_sample(&mut self, sample: &Sample) {
+    pub fn apply_sample(&mut self, sample: &Sample) {
         if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
             self.certificate.clone_from(&tls.certificate);
             self.mark_changed();
         }
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
-            self.last = Some(Finding::new(sample.at, sample.us, failure));
+            self.last = Some(RowResult::new(sample.at, sample.us, failure));
         }
     }
 
@@ -177,9 +177,9 @@ impl LiveRow {
     /// The outcome has been the same since `began`, so a failure counts once for each interval
     /// since then that the row has not seen yet. `manager_time` converts the agent's timestamps. If
     /// `is_behind` is set, the result is provisional until the agent's records have caught up.
-    pub fn take_latest(
+    pub fn apply_latest_result(
         &mut self,
-        finding: Finding,
+        finding: RowResult,
         began: Wall,
         manager_time: impl Fn(Wall) -> Wall,
         is_behind: bool,
@@ -194,7 +194,7 @@ impl LiveRow {
             .as_ref()
             .is_some_and(|last| last.at == finding.at && last.why.is_none() == ok);
         if is_duplicate {
-            self.seen = self.seen.max(Some(seen));
+            self.last_seen = self.last_seen.max(Some(seen));
             return;
         }
 
@@ -210,7 +210,7 @@ impl LiveRow {
             answered_us: ok.then_some(finding.us),
             connect_us: None,
             // Successes count only once, because only the last one's latency is known.
-            times: if ok { 1 } else { new_results.max(1) },
+            count: if ok { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };
 
@@ -219,8 +219,8 @@ impl LiveRow {
         }
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         match finding.why {
-            Some(why) if why.is_agents() => timeline.unknown(seen),
-            _ => timeline.take(streak, seen),
+            Some(why) if why.is_agent_side() => timeline.record_unknown(seen),
+            _ => timeline.apply_streak(streak, seen),
         }
         timeline.keep_latest(CHANGES_MAX);
         self.mark_seen(seen, ok);
@@ -239,18 +239,18 @@ impl LiveRow {
     }
 
     /// Returns whether the latest probe succeeded.
-    pub fn answers(&self) -> bool {
+    pub fn last_probe_succeeded(&self) -> bool {
         self.last.as_ref().is_some_and(|last| last.why.is_none())
     }
 
     /// Returns whether the latest probe failed because of the target rather than the agent.
-    pub fn fails(&self) -> bool {
+    pub fn last_probe_failed(&self) -> bool {
         let why = self.last.as_ref().and_then(|last| last.why);
-        why.is_some_and(|why| !why.is_agents())
+        why.is_some_and(|why| !why.is_agent_side())
     }
 
     /// Returns the state to save across a restart, or `None` if the row has none yet.
-    pub fn known(&self) -> Option<RowState> {
+    pub fn saved_state(&self) -> Option<RowState> {
         let (verdict, since) = self.current().decided()?;
         let interval = self.timeline.interval;
         let interval_ms =
@@ -259,48 +259,48 @@ impl LiveRow {
     }
 
     /// Shifts all times from `since` onwards by `by_ms`, after the manager's clock was stepped.
-    pub fn move_times(&mut self, since: Wall, by_ms: i64) {
+    pub fn shift_times(&mut self, since: Wall, by_ms: i64) {
         for timeline in self.timelines() {
             timeline.move_times(since, by_ms);
         }
-        let times = [&mut self.born, &mut self.started_at, &mut self.usable_at];
-        for time in times.into_iter().chain(&mut self.seen).chain(&mut self.answered) {
+        let times = [&mut self.created_at, &mut self.started_at, &mut self.usable_at];
+        for time in times.into_iter().chain(&mut self.last_seen).chain(&mut self.last_success_at) {
             if *time >= since {
-                *time = time.moved(by_ms);
+                *time = time.offset_by(by_ms);
             }
         }
     }
 
     /// Marks the timelines as changed and resets the scheduling state, for a full evaluation.
-    pub fn renew(&mut self) {
+    pub fn invalidate(&mut self) {
         self.mark_changed();
-        self.is_noted = false;
-        self.look_at = Wall(0);
+        self.is_dirty = false;
+        self.stale_timer_at = Wall(0);
     }
 
     /// Returns the time at which the row goes stale unless another result arrives.
     pub fn stale_at(&self) -> Wall {
         let interval = self.current().interval.max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
-        self.seen.map_or(self.born, |seen| seen.after(after))
+        self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
 
     /// Sets the row's stale timer and returns its time, which the caller must schedule.
     ///
     /// Returns `None` if the row is already stale or a pending timer will fire in time.
-    pub fn look_again(&mut self, now: Wall) -> Option<Wall> {
+    pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
         let stale_at = self.stale_at();
-        let has_timer = self.look_at > now && self.look_at <= stale_at;
+        let has_timer = self.stale_timer_at > now && self.stale_timer_at <= stale_at;
         if stale_at <= now || has_timer {
             return None;
         }
-        self.look_at = stale_at;
+        self.stale_timer_at = stale_at;
         Some(stale_at)
     }
 
     /// Returns the row's timeline as of `now` if it may have changed since the last call, and
     /// clears the change flag.
-    pub fn changed_timeline(&mut self, now: Wall) -> Option<Timeline> {
+    pub fn take_changed_timeline(&mut self, now: Wall) -> Option<Timeline> {
         let stale_at = self.stale_at();
         let is_stale = stale_at <= now;
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
@@ -312,7 +312,7 @@ impl LiveRow {
         }
         let mut timeline = self.current().clone();
         if is_stale {
-            timeline.unmeasured_from(stale_at);
+            timeline.mark_stale(stale_at);
         }
         Some(timeline.finish())
     }
@@ -320,7 +320,7 @@ impl LiveRow {
     /// Returns when `state` began or, for a stale row, when its last result arrived.
     pub fn since(&self, state: State, timeline: &Timeline) -> Option<Wall> {
         match state {
-            State::Stale => self.seen,
+            State::Stale => self.last_seen,
             State::Unknown => None,
             State::Unreachable => timeline.changes.last().map(|(at, _)| *at),
             _ => timeline.latest().map(|(_, since)| since),
@@ -336,6 +336,6 @@ fn count_intervals(elapsed: Duration, interval: Duration) -> u32 {
 }
 
 /// Returns the most recent result among `rows`.
-pub(super) fn latest<'r>(rows: &[&'r LiveRow]) -> Option<&'r Finding> {
+pub(super) fn latest_result<'r>(rows: &[&'r LiveRow]) -> Option<&'r RowResult> {
     rows.iter().filter_map(|row| row.last.as_ref()).max_by_key(|last| last.at)
 }

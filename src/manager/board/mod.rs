@@ -2,13 +2,13 @@
 //!
 //! The board has one *row* for each pair of a target and an agent that probes it. Its inputs are
 //! the agents' records ([`Board::record`]), the latest results that an agent sends ahead of its
-//! backlog ([`Board::now_message`]) and changes in the agents' connections ([`Board::set_link`]).
+//! backlog ([`Board::apply_latest_results`]) and changes in the agents' connections ([`Board::set_link`]).
 //! Records and results only update their rows and mark them dirty.
 //!
 //! Decisions about targets are made in evaluation rounds. [`Board::settle`] recomputes the
 //! timelines of the dirty rows, combines them into a state per target according to its quorum rule,
 //! and emits an [`Event`] for each condition that differs from the one last announced. Displays
-//! read the outcome as a [`Snapshot`], and alert receivers read it through [`Facts`].
+//! read the outcome as a [`Snapshot`], and alert receivers read it through [`AlertSource`].
 //!
 //! The board performs no I/O and takes the time as an argument. Unless noted otherwise, times are
 //! on the manager's clock: an agent's timestamps are corrected for clock skew on the way in.
@@ -31,9 +31,9 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::manager::evaluate::fleet_timelines::Verdicts;
-use crate::manager::evaluate::layout::{AgentNo, Plan, RowNo};
-use crate::manager::evaluate::record_router::RowSorter;
+use crate::manager::evaluate::fleet_timelines::FleetTimelines;
+use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
+use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::silences::Cause;
 use crate::model::config::Edits;
 use crate::model::record::{Body, Record};
@@ -41,19 +41,25 @@ use crate::model::{Epoch, Id, Name, Sample, Wall};
 use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
-pub use crate::model::alert::{Condition, Fact};
+pub use crate::model::alert::{Condition, TimedCondition};
 use announce::AnnouncedTarget;
-pub use announce::Ended;
-pub use change_text::{NAMED_MAX, seen_from, slowness};
-pub use conditions::{Facts, Look};
-use dirty_set::Agenda;
-pub use event::{Announced, Event};
-pub use link_state::{CLOCK_OFF_MS, LinkState};
+pub use announce::FinishedOutage;
+pub use change_text::{MAX_LISTED_NAMES, describe_observers, describe_slow_criteria};
+pub use conditions::{AlertSource, BoardView};
+use dirty_set::DirtySet;
+pub use event::{Event, SavedAnnouncements};
+pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS};
 pub use live_row::RowState;
-use live_row::{Finding, LiveRow};
-pub use partial_outage::PARTLY_AFTER;
-pub(crate) use sight::{BlindSpot, Sight};
-pub use snapshot::{AWAY_MIN, AgentStatus, Overall, RowStatus, Snapshot, TargetStatus};
+use live_row::{LiveRow, RowResult};
+pub use partial_outage::PARTIAL_OUTAGE_DELAY;
+pub(crate) use sight::{BlindSpot, Visibility};
+pub use snapshot::{
+    AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
+};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_board::*;
 
 /// Maximum number of recent results that a row keeps for its statistics and sparkline.
 const RECENT_MAX: usize = 128;
@@ -68,14 +74,14 @@ struct LiveAgent {
     muted: Option<Cause>,
     link: Option<LinkState>,
     /// The condition that was last announced for the agent.
-    announced: Option<Fact>,
+    announced: Option<TimedCondition>,
     /// Routes the agent's records to its rows.
-    records: RowSorter,
+    records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
     /// The record as of which the agent sent its latest results, while the backlog up to that
     /// record is still outstanding.
-    behind: Option<(Epoch, u64)>,
+    awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down. Cleared as soon as an anchor is up again.
     uplink_down: Option<Wall>,
     /// Whether any probe outcome has arrived since the agent was last disconnected.
@@ -96,37 +102,37 @@ pub struct Board {
     rows: Vec<LiveRow>,
     /// The announcement state of each target, sorted by name as in `plan`.
     targets: Vec<AnnouncedTarget>,
-    plan: Plan,
-    verdicts: Verdicts,
-    agenda: Agenda,
+    plan: FleetLayout,
+    verdicts: FleetTimelines,
+    dirty: DirtySet,
     /// The most recent events, oldest first.
     events: VecDeque<Arc<Event>>,
     /// The number of finished outages recorded for notification so far.
     ended: u64,
     /// The state saved before a restart, held until the first fleet is set. `None` if no state was
     /// saved.
-    before: Option<Announced>,
+    saved_state: Option<SavedAnnouncements>,
     edits: Arc<Edits>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
     /// is added back.
-    left: Vec<(Name, Ended)>,
+    removed_outages: Vec<(Name, FinishedOutage)>,
     /// Whether histories are still being replayed. Rounds are skipped meanwhile, so that nothing is
     /// decided from partial data.
-    pub is_filling: bool,
+    pub is_loading_history: bool,
     /// The delivery condition of each alert receiver, if known, and the reason if it is failing.
-    pub receivers: BTreeMap<Name, (Option<Fact>, String)>,
+    pub receivers: BTreeMap<Name, (Option<TimedCondition>, String)>,
     /// The manager's name, or `None` while the manager is not storing incoming results.
-    pub storing: Option<Name>,
+    pub storing_manager: Option<Name>,
     /// When the first fleet was set.
-    began: Wall,
+    started_at: Wall,
     /// When the last usable result arrived, and the shortest probe interval among the results
     /// leading up to it.
-    fed: (Wall, Duration),
+    last_usable_result: (Wall, Duration),
     /// Whether records are replayed from histories instead of arriving live.
     pub(crate) is_rehearsal: bool,
     /// The time before which the timelines are missing results.
     replayed_from: Wall,
-    /// Whether any outage's gaps have changed since [`Board::announced`] was last saved.
+    /// Whether any outage's gaps have changed since [`Board::saved_announcements`] was last saved.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -136,7 +142,7 @@ impl Board {
     }
 
     /// Returns the name of the agent that last connected with `id`.
-    pub fn agent_with(&self, id: Id) -> Option<&Name> {
+    pub fn agent_name_by_id(&self, id: Id) -> Option<&Name> {
         self.agents
             .iter()
             .find(|agent| agent.link.as_ref().is_some_and(|link| link.id == Some(id)))
@@ -146,7 +152,7 @@ impl Board {
     /// Applies an agent's latest result for each target, as of its record `seq`.
     ///
     /// The message is ignored if newer records have already arrived.
-    pub fn now_message(
+    pub fn apply_latest_results(
         &mut self,
         name: &Name,
         epoch: Epoch,
@@ -159,14 +165,14 @@ impl Board {
             Some((known, newest)) if known == epoch && newest > seq => return,
             newest => newest != Some((epoch, seq)),
         };
-        agent.behind = is_behind.then_some((epoch, seq));
+        agent.awaited_record = is_behind.then_some((epoch, seq));
         let manager_time = agent.clock(now);
         for entry in entries {
             if let Some(row) = self.row_of(name, self.edits.names.now(&entry.target, now)) {
                 let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
-                let latest = Finding::new(entry.at, entry.us, failure);
-                self.rows[row].take_latest(latest, entry.since, &manager_time, is_behind);
-                self.agenda.note(row, &mut self.rows[row]);
+                let latest = RowResult::new(entry.at, entry.us, failure);
+                self.rows[row].apply_latest_result(latest, entry.since, &manager_time, is_behind);
+                self.dirty.mark_dirty(row, &mut self.rows[row]);
             }
         }
     }
@@ -191,7 +197,7 @@ impl Board {
         manager_time: impl Fn(Wall) -> Wall,
         now: Wall,
     ) {
-        let row = self.replay(name, epoch, record, |at| manager_time(at).min(now), now);
+        let row = self.replay_record(name, epoch, record, |at| manager_time(at).min(now), now);
         if let Some(row) = row {
             let link = self.agents[self.plan.agents[row]].link.as_ref();
             let connected = link.is_some_and(|link| link.connected);
@@ -200,14 +206,14 @@ impl Board {
             if connected {
                 // A live record shows that the target is being probed right now, even if the
                 // agent's clock is wrong.
-                row.seen = row.seen.max(Some(now));
+                row.last_seen = row.last_seen.max(Some(now));
             }
         }
         self.record_delivery(name, &record.body, now);
         if let Body::Result(sample) = &record.body {
             let has_uplink = self.agent_mut(name).is_some_and(|agent| agent.uplink_down.is_none());
             if sample.ok() || (has_uplink && !sample.is_unknown()) {
-                self.feed(row, now);
+                self.record_usable_result(row, now);
             }
         }
     }
@@ -216,7 +222,7 @@ impl Board {
     ///
     /// If the record is a probe result, returns its row, unless the record is part of a backlog and
     /// newer results are already known.
-    pub fn replay(
+    pub fn replay_record(
         &mut self,
         name: &Name,
         epoch: Epoch,
@@ -231,31 +237,34 @@ impl Board {
         agent.newest = Some((epoch, record.seq));
 
         let mut result_row = None;
-        let has_restarted = agent.records.take(
+        let has_restarted = agent.records.route(
             record,
             manager_time,
             |target: &Name, at| plan.row(agent_no, self.edits.names.now(target, at)),
             |row| plan.targets[plan.target_of(row)].host,
             &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
                 let row = &mut self.rows[row_no];
-                row.take_record(at.min(now), row_record);
+                row.apply_record(at.min(now), row_record);
                 if let Some(sample) = sample {
-                    row.take_sample(sample);
+                    row.apply_sample(sample);
                     result_row = Some(row_no);
                 }
-                self.agenda.note(row_no, row);
+                self.dirty.mark_dirty(row_no, row);
             },
         );
 
-        let was_behind = agent.behind.is_some();
-        let has_caught_up =
-            agent.behind.is_some_and(|(awaited, seq)| awaited == epoch && record.seq >= seq);
+        let was_behind = agent.awaited_record.is_some();
+        let has_caught_up = agent
+            .awaited_record
+            .is_some_and(|(awaited, seq)| awaited == epoch && record.seq >= seq);
         if has_caught_up {
-            agent.behind = None;
+            agent.awaited_record = None;
         }
 
         if has_restarted {
-            self.update_rows_of(name, |row| row.timeline.silent_until(recorded_at.min(now)));
+            self.update_rows_of(name, |row| {
+                row.timeline.mark_stale_if_overdue(recorded_at.min(now))
+            });
         }
         if has_caught_up {
             self.update_rows_of(name, LiveRow::caught_up);
@@ -274,9 +283,9 @@ impl Board {
     }
 
     /// Declares that the records that follow for `agent` start no earlier than `since`.
-    pub fn covers_from(&mut self, agent: &Name, since: Wall) {
+    pub fn set_replay_start(&mut self, agent: &Name, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);
-        self.update_rows_of(agent, |row| row.timeline.covers_from(since));
+        self.update_rows_of(agent, |row| row.timeline.set_start(since));
     }
 
     /// Applies `change` to each of an agent's rows and marks them dirty.
@@ -284,23 +293,27 @@ impl Board {
         let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
         for (no, row) in rows {
             change(row);
-            self.agenda.note(no, row);
+            self.dirty.mark_dirty(no, row);
         }
     }
 
     /// Restores the state of a row that was saved at `saved_at`, before a restart.
-    pub fn restore(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
+    pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
         if let Some(row) = self.row_of(agent, self.edits.names.now(&state.target, saved_at)) {
             let timeline = &mut self.rows[row].timeline;
             timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
             timeline.restore(state.verdict, state.since);
-            self.agenda.note(row, &mut self.rows[row]);
+            self.dirty.mark_dirty(row, &mut self.rows[row]);
         }
     }
 
-    /// Returns the states of an agent's rows, to be saved for [`Board::restore`].
-    pub fn known(&self, agent: &Name) -> Vec<RowState> {
-        self.rows.iter().filter(|row| row.agent == *agent).filter_map(LiveRow::known).collect()
+    /// Returns the states of an agent's rows, to be saved for [`Board::restore_row`].
+    pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
+        self.rows
+            .iter()
+            .filter(|row| row.agent == *agent)
+            .filter_map(LiveRow::saved_state)
+            .collect()
     }
 
     /// Shifts the stored times after the manager's clock was stepped by `by_ms`, so that ages stay
@@ -308,13 +321,13 @@ impl Board {
     ///
     /// A forward step leaves times from before the manager's start unchanged. A host without a
     /// real-time clock boots with a time in the past, but the times it saved earlier are correct.
-    pub fn move_times(&mut self, by_ms: i64) {
-        let since = if by_ms > 0 { self.began } else { Wall(0) };
+    pub fn shift_times(&mut self, by_ms: i64) {
+        let since = if by_ms > 0 { self.started_at } else { Wall(0) };
         for row in &mut self.rows {
-            row.move_times(since, by_ms);
+            row.shift_times(since, by_ms);
         }
 
-        let mut times = vec![&mut self.began];
+        let mut times = vec![&mut self.started_at];
         for agent in &mut self.agents {
             times.extend(agent.announced.as_mut().map(|fact| &mut fact.since));
             times.extend(&mut agent.uplink_down);
@@ -327,7 +340,7 @@ impl Board {
             times.extend(&mut target.lost_at);
             times.extend([&mut target.visible_at, &mut target.unmuted_at]);
             // Finished outages must move with the timelines, or they would be announced again.
-            for outage in &mut target.ended {
+            for outage in &mut target.finished_outages {
                 times.extend([&mut outage.from, &mut outage.until]);
             }
             for gap in &mut target.gaps {
@@ -337,10 +350,10 @@ impl Board {
         for time in times {
             // Zero stands for "never".
             if *time >= since && *time > Wall(0) {
-                *time = time.moved(by_ms);
+                *time = time.offset_by(by_ms);
             }
         }
-        self.look_at_all();
+        self.mark_all_dirty();
     }
 }
 
@@ -350,8 +363,8 @@ impl LiveAgent {
     ///
     /// Small clock offsets are ignored, so that displayed times match those in the records.
     fn clock(&self, now: Wall) -> impl Fn(Wall) -> Wall + use<> {
-        let ahead_ms = self.link.as_ref().and_then(LinkState::clock_off_ms).unwrap_or(0);
-        move |at| at.moved(ahead_ms.saturating_neg()).min(now)
+        let ahead_ms = self.link.as_ref().and_then(LinkState::clock_skew_ms).unwrap_or(0);
+        move |at| at.offset_by(ahead_ms.saturating_neg()).min(now)
     }
 }
 

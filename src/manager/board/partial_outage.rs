@@ -6,24 +6,28 @@
 
 use std::time::Duration;
 
-use super::change_text::NAMED_MAX;
-use super::live_row::{LiveRow, latest};
-use super::{Board, Condition, Fact, State};
-use crate::base::text::{listed, with_cause};
+use super::change_text::MAX_LISTED_NAMES;
+use super::live_row::{LiveRow, latest_result};
+use super::{Board, Condition, State, TimedCondition};
+use crate::base::text::{format_list, with_cause};
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
 
 /// How long agents must disagree before a partial outage is announced.
-pub const PARTLY_AFTER: Duration = Duration::from_secs(600);
+pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
 
 impl Board {
     /// Evaluates whether a target has a partial outage, and tracks certificate mismatches.
     ///
     /// Returns the condition, or `None` if it is not known, and the future time at which a current
-    /// disagreement reaches [`PARTLY_AFTER`].
-    pub(super) fn partly(&mut self, target: TargetNo, now: Wall) -> (Option<Fact>, Option<Wall>) {
-        if self.verdicts.target(target).state().answers() != Some(true) {
+    /// disagreement reaches [`PARTIAL_OUTAGE_DELAY`].
+    pub(super) fn evaluate_partial_outage(
+        &mut self,
+        target: TargetNo,
+        now: Wall,
+    ) -> (Option<TimedCondition>, Option<Wall>) {
+        if self.verdicts.target(target).state().is_responding() != Some(true) {
             return (None, None);
         }
         if self.rows_with_other_certificate(target).is_empty() {
@@ -33,7 +37,7 @@ impl Board {
         }
 
         let known = &self.targets[target];
-        let was_partial = known.partly.is_some_and(|fact| !fact.is_fine());
+        let was_partial = known.partial_outage.is_some_and(|fact| !fact.is_fine());
         let rows = self.plan.rows_of(target).map(|row| self.verdicts.row(row));
         let disagree_since = rows
             .clone()
@@ -49,30 +53,30 @@ impl Board {
             return (Some(Condition::Fine.since(now)), None);
         };
 
-        let due = since.after(PARTLY_AFTER);
+        let due = since.after(PARTIAL_OUTAGE_DELAY);
         let condition = if due <= now || was_partial { Condition::Partly } else { Condition::Fine };
         (Some(condition.since(since)), (due > now).then_some(due))
     }
 
     /// Returns the last announced partial outage condition, or `None` if it can't be confirmed, for
     /// example because the agent that could not reach the target is disconnected.
-    pub(super) fn known_partly(&self, target: TargetNo) -> Option<Fact> {
-        let fact = self.targets[target].partly?;
-        if self.verdicts.target(target).state().answers() != Some(true) {
+    pub(super) fn confirmed_partial_outage(&self, target: TargetNo) -> Option<TimedCondition> {
+        let fact = self.targets[target].partial_outage?;
+        if self.verdicts.target(target).state().is_responding() != Some(true) {
             return None;
         }
         let is_confirmed = fact.is_fine()
-            || !self.agreeing(target, Condition::Down).is_empty()
+            || !self.agreeing_rows(target, Condition::Down).is_empty()
             || !self.rows_with_other_certificate(target).is_empty();
         is_confirmed.then_some(fact)
     }
 
     /// Describes how the agents disagree, such as `not from attic: connect to 10.0.0.7:443: timed
     /// out after 3s`.
-    pub(super) fn apart(&self, target: TargetNo) -> String {
-        let failing = self.agreeing(target, Condition::Down);
+    pub(super) fn describe_partial_outage(&self, target: TargetNo) -> String {
+        let failing = self.agreeing_rows(target, Condition::Down);
         if !failing.is_empty() {
-            let cause = latest(&failing).map_or("", |last| &last.text);
+            let cause = latest_result(&failing).map_or("", |last| &last.text);
             return with_cause(&format!("not from {}", agent_names(&failing)), cause);
         }
         format!(
@@ -83,7 +87,7 @@ impl Board {
 
     /// Returns the responding rows whose certificate differs from that of the first such row.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
-        let rows = self.agreeing(target, Condition::Fine).into_iter();
+        let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
         let first = rows.next().and_then(certificate_identity);
         rows.filter(|row| certificate_identity(row) != first).collect()
@@ -108,5 +112,5 @@ fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
 
 fn agent_names(rows: &[&LiveRow]) -> String {
     let names: Vec<&str> = rows.iter().map(|row| row.agent.as_str()).collect();
-    listed(&names, NAMED_MAX)
+    format_list(&names, MAX_LISTED_NAMES)
 }

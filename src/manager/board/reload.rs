@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::live_row::LiveRow;
 use super::{AnnouncedTarget, Board, Event, LiveAgent};
-use crate::manager::evaluate::fleet_timelines::Verdicts;
-use crate::manager::evaluate::layout::{AgentNo, Plan, RowNo, TargetNo};
+use crate::manager::evaluate::fleet_timelines::FleetTimelines;
+use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo, TargetNo};
 use crate::model::config::{Fleet, FleetAgent, NameHistory};
-use crate::model::maintenance::Called;
+use crate::model::maintenance::TargetAndGroup;
 use crate::model::{self, Name, Wall};
 
 impl Board {
@@ -17,8 +17,8 @@ impl Board {
     /// An agent keeps its state as long as its name is unchanged. A target also keeps its state
     /// when it is renamed.
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
-        if self.began == Wall(0) {
-            self.began = now;
+        if self.started_at == Wall(0) {
+            self.started_at = now;
         }
         let previous_edit = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
         let renames = &fleet.edits.names;
@@ -26,7 +26,7 @@ impl Board {
 
         // Key the existing state by each target's new name.
         let new_names: Vec<Name> = TargetNo::all(&self.targets)
-            .map(|target| renames.now(&self.configured(target).name, previous_edit).clone())
+            .map(|target| renames.now(&self.target_config(target).name, previous_edit).clone())
             .collect();
         let old_targets = new_names.into_iter().zip(self.targets.drain(..)).collect();
         let mut old_rows = HashMap::with_capacity(self.rows.len());
@@ -48,7 +48,7 @@ impl Board {
                 *event = Arc::new(Event { text, change: None, ..**event });
             }
         }
-        self.left.retain(|(name, outage)| !names.has_forgotten(name, outage.from));
+        self.removed_outages.retain(|(name, outage)| !names.has_forgotten(name, outage.from));
     }
 
     /// Builds the fleet's agents and rows, reusing the `known` rows, which are keyed by agent and
@@ -65,11 +65,11 @@ impl Board {
             let before = agents.remove(name).unwrap_or_default();
             let mut agent =
                 LiveAgent { name: name.clone(), groups: fleet.groups_of(name), ..before };
-            agent.records.follow(fleet, name);
+            agent.records.set_anchors(fleet, name);
             for watched in fleet.watched_by(name) {
                 let old = known.remove(&(name.clone(), watched.target.name.clone()));
                 self.rows.push(match old {
-                    Some(row) => row.renewed(watched),
+                    Some(row) => row.reconfigured(watched),
                     None => LiveRow::new(name.clone(), watched, now),
                 });
             }
@@ -84,19 +84,20 @@ impl Board {
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
         let agent_names = self.agents.iter().map(|agent| agent.name.clone());
         self.agent_nos = agent_names.zip((0..).map(AgentNo)).collect();
-        self.plan = Plan::new(fleet, self.rows.iter().map(LiveRow::names));
+        self.plan = FleetLayout::new(fleet, self.rows.iter().map(LiveRow::names));
 
         for target in TargetNo::all(&self.plan.targets) {
-            let previous = known.remove(&self.configured(target).name).unwrap_or_default();
+            let previous = known.remove(&self.target_config(target).name).unwrap_or_default();
             self.targets.push(AnnouncedTarget { is_new: true, ..previous });
         }
         for (name, removed) in known {
-            self.left.extend(removed.ended.into_iter().map(|ended| (name.clone(), ended)));
+            self.removed_outages
+                .extend(removed.finished_outages.into_iter().map(|ended| (name.clone(), ended)));
         }
 
-        self.verdicts = Verdicts::new(&self.plan);
+        self.verdicts = FleetTimelines::new(&self.plan);
         self.restore_announced();
-        self.look_at_all();
+        self.mark_all_dirty();
     }
 
     pub fn target_count(&self) -> usize {
@@ -108,12 +109,12 @@ impl Board {
     }
 
     /// Returns a target's name and group, which silences and maintenance windows match against.
-    pub(super) fn called(&self, target: TargetNo) -> Called<'_> {
-        (&self.configured(target).name, self.plan.targets[target].group.as_ref())
+    pub(super) fn name_and_group(&self, target: TargetNo) -> TargetAndGroup<'_> {
+        (&self.target_config(target).name, self.plan.targets[target].group.as_ref())
     }
 
     /// Returns a target as configured in the fleet file.
-    pub(super) fn configured(&self, target: TargetNo) -> &model::Target {
+    pub(super) fn target_config(&self, target: TargetNo) -> &model::Target {
         let mut rows = self.plan.rows_of(target);
         &self.rows[rows.next().expect("every target has at least one row")].target
     }

@@ -1,20 +1,24 @@
 //! Schedules evaluation rounds.
 //!
 //! In each round the board evaluates whatever has changed. The alert receivers then inspect the
-//! board if there are new events or one of their timers is due, and at least once per [`EVERY`].
+//! board if there are new events or one of their timers is due, and at least once per [`MAX_ROUND_INTERVAL`].
 //!
 //! This module performs no I/O, so a running manager, a rehearsal and a simulated fleet share it.
 
 use std::time::Duration;
 
-use super::{Board, Look};
+use super::{Board, BoardView};
 use crate::manager::silences::Muted;
 use crate::model::Wall;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_board_rounds::*;
+
 /// Minimum time between two rounds.
-pub const GAP: Duration = Duration::from_millis(100);
+pub const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time between two rounds.
-pub const EVERY: Duration = Duration::from_secs(1);
+pub const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum time between two rounds that indicates that the manager's host was asleep or paused.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 
@@ -31,12 +35,12 @@ impl Rounds {
     /// Runs one round and returns whether it produced new events.
     ///
     /// `observe` lets all receivers inspect the board and returns the earliest of their deadlines.
-    pub fn turn(
+    pub fn run_round(
         &mut self,
         board: &mut Board,
         muted: &Muted<'_>,
         now: Wall,
-        observe: impl FnOnce(&Look<'_>) -> Option<Wall>,
+        observe: impl FnOnce(&BoardView<'_>) -> Option<Wall>,
     ) -> bool {
         let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
         // A rehearsal skips the rounds in which nothing can happen.
@@ -44,16 +48,16 @@ impl Rounds {
             board.wake(now);
         }
         let has_events = board.settle(now, muted);
-        let deadline = now.after(EVERY);
+        let deadline = now.after(MAX_ROUND_INTERVAL);
         let clock_went_back = deadline < self.observe_at;
         if has_events || now >= self.observe_at || clock_went_back {
-            self.observe_at = observe(&Look { board, now }).unwrap_or(deadline).min(deadline);
+            self.observe_at = observe(&BoardView { board, now }).unwrap_or(deadline).min(deadline);
         }
         has_events
     }
 
     /// Returns how long to wait before the next round if no input arrives.
-    pub fn rest(&self, now: Wall) -> Duration {
-        EVERY.min(self.observe_at.since(now))
+    pub fn time_until_next(&self, now: Wall) -> Duration {
+        MAX_ROUND_INTERVAL.min(self.observe_at.since(now))
     }
 }

@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use super::announce::What;
+use super::announce::SubjectIndex;
 use super::live_row::LiveRow;
 use super::{Board, Condition, LiveAgent, State};
-use crate::base::units::counted;
+use crate::base::units::pluralize;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, LatestProbe, diagnose};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::model::record::{Body, SkipReason};
 use crate::model::{FailureKind, Name, Wall};
-use crate::probe::schedule::FIRST_WITHIN;
+use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
 /// The prefix of an agent's error message for a failed DNS lookup.
 const UNRESOLVED_PREFIX: &str = "resolve";
@@ -42,7 +42,7 @@ pub struct BlindSpot<'a> {
 
 /// Whether a target has a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sight {
+pub enum Visibility {
     /// The target has had a state since this time.
     Visible(Wall),
     /// The target is stale or unknown, or no agent has confirmed its state yet.
@@ -57,7 +57,7 @@ impl Board {
     /// period.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
-        for &target in &self.agenda.lost {
+        for &target in &self.dirty.lost {
             let known = &self.targets[target];
             let Some(since) = known.lost_at else { continue };
             if known.muted.is_some() {
@@ -118,45 +118,45 @@ impl Board {
             is_uplink_down: agent.uplink_down.is_some(),
             lost_at,
             started_at: row.started_at,
-            result_at: row.seen.unwrap_or_default(),
+            result_at: row.last_seen.unwrap_or_default(),
             stale_at: row.stale_at(),
             resumed_at: agent.resumed_at,
-            backlog_at: agent.behind.and(agent.result_at),
+            backlog_at: agent.awaited_record.and(agent.result_at),
             interval,
             timeout: row.target.timeout,
-            first_within: interval.min(FIRST_WITHIN) + row.target.timeout,
+            first_within: interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
             down_after: self.plan.targets[self.plan.target_of(index)].rules.now.down_after,
         }
     }
 
     /// Records when a target loses or regains its state.
-    pub(super) fn update_sight(&mut self, target: TargetNo, now: Wall) {
+    pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let is_lost = matches!(self.verdicts.target(target).state(), State::Stale | State::Unknown);
         let known = &mut self.targets[target];
         if is_lost {
             known.lost_at.get_or_insert(now);
-            self.agenda.lost.insert(target);
+            self.dirty.lost.insert(target);
         } else {
             if known.lost_at.take().is_some() || known.visible_at == Wall(0) {
                 known.visible_at = now;
             }
-            self.agenda.lost.remove(&target);
+            self.dirty.lost.remove(&target);
         }
     }
 
-    pub(super) fn sight(&self, name: &Name) -> Sight {
-        let Some(target) = self.plan.target_no(name) else {
-            return Sight::Removed;
+    pub(super) fn visibility(&self, name: &Name) -> Visibility {
+        let Some(target) = self.plan.target_index(name) else {
+            return Visibility::Removed;
         };
         let known = &self.targets[target];
         // After a restart, the state comes from the history until an agent confirms it.
         let is_confirmed = self.plan.rows_of(target).any(|row| self.rows[row].reported);
         if known.muted.is_some() {
-            Sight::Muted
+            Visibility::Muted
         } else if is_confirmed && known.lost_at.is_none() && known.visible_at > Wall(0) {
-            Sight::Visible(known.visible_at)
+            Visibility::Visible(known.visible_at)
         } else {
-            Sight::Lost
+            Visibility::Lost
         }
     }
 
@@ -187,7 +187,7 @@ impl Board {
             return;
         }
         let before = self.agents[index].announced.map(|was| was.condition);
-        self.announce(What::Agent(index), self.agents[index].condition(now), now);
+        self.announce(SubjectIndex::Agent(index), self.agents[index].condition(now), now);
         let agent = &mut self.agents[index];
         if let Some(before @ (Condition::Away | Condition::UplinkDown)) = before {
             if !agent.has_condition(before) {
@@ -236,7 +236,7 @@ impl Board {
         for ((agent, reason), count) in counts {
             let notes = notes.entry(agent).or_default();
             if notes.len() < NOTES_MAX {
-                notes.push(format!("cannot check {}: {reason}", counted(count, "target")));
+                notes.push(format!("cannot check {}: {reason}", pluralize(count, "target")));
             }
         }
         notes
@@ -273,7 +273,7 @@ impl LiveAgent {
             Condition::Away => true,
             Condition::UplinkDown => cause == Blindness::NoNetwork,
             // A notification names only the most severe problem, and storage problems come first.
-            Condition::Trouble if !link.spool.is_empty() || link.unstored.is_some() => false,
+            Condition::Trouble if !link.spool_error.is_empty() || link.unstored.is_some() => false,
             Condition::Trouble if link.rejected.is_some() => cause == Blindness::NoResults,
             Condition::Trouble if link.unresolved > 0 => cause == Blindness::NoNameServer,
             // An older agent is not given the targets that it can't probe.
@@ -299,7 +299,7 @@ impl LiveRow {
             Some(FailureKind::Local) if last.text.starts_with(UNRESOLVED_PREFIX) => {
                 LatestProbe::Unresolved
             }
-            Some(why) if why.is_agents() => LatestProbe::OwnError,
+            Some(why) if why.is_agent_side() => LatestProbe::OwnError,
             _ => LatestProbe::Usable,
         }
     }

@@ -7,19 +7,19 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Board, Ended, Event, LinkState, State};
+use super::{Board, Event, FinishedOutage, LinkState, State};
 use crate::base::text::with_cause;
-use crate::base::units::{HostPort, age_text, count_text, latency_text};
+use crate::base::units::{HostPort, format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::silences::Cause;
-use crate::model::stats::{Brief, Latest, Share};
+use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::{Certificate, FailureKind, Name, Wall};
-use crate::probe::schedule::FIRST_WITHIN;
+use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
 /// How long an agent must be disconnected to count as lost. A shorter absence may be just a
 /// restart.
-pub const AWAY_MIN: Duration = Duration::from_secs(10);
+pub const MIN_DISCONNECTED_TIME: Duration = Duration::from_secs(10);
 
 /// The status of a target as seen by one agent.
 #[derive(Debug, Clone, PartialEq)]
@@ -47,17 +47,17 @@ pub struct RowStatus {
     /// The error message of the latest probe. It is untrusted and must be escaped for display.
     pub text: Box<str>,
     /// The share of recent connections that needed a retransmission.
-    pub loss: Share,
+    pub loss: Ratio,
     /// The most recent results, oldest first.
-    pub recent: Vec<Brief>,
+    pub recent: Vec<CompactLatency>,
     /// The TLS certificate that the target last presented.
     pub certificate: Option<Certificate>,
-    pub overall: Overall,
+    pub overall: OverallStatus,
 }
 
 /// The state of a target, combined across all its agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Overall {
+pub struct OverallStatus {
     pub state: State,
     /// When the state began. If the target's timeline doesn't show this, it is the latest time at
     /// which one of its rows entered the state.
@@ -67,9 +67,9 @@ pub struct Overall {
     /// Whether the target's certificate expires soon or is invalid.
     pub cert_due: bool,
     /// Whether the target is responding overall but down for at least one agent.
-    pub is_apart: bool,
+    pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
-    pub partly: Option<Wall>,
+    pub partial_outage_since: Option<Wall>,
 }
 
 /// The status of an agent.
@@ -80,7 +80,7 @@ pub struct AgentStatus {
     pub link: Option<LinkState>,
     pub uplink_down: Option<Wall>,
     pub has_reported: bool,
-    /// Whether the agent's uplink is down or it has been disconnected for at least [`AWAY_MIN`].
+    /// Whether the agent's uplink is down or it has been disconnected for at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
     /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
@@ -111,7 +111,7 @@ pub struct Snapshot {
 pub struct TargetStatus<'a> {
     pub name: &'a Name,
     pub address: &'a HostPort,
-    pub overall: Overall,
+    pub overall: OverallStatus,
     /// The duration of the latest probe among the rows that share the target's state.
     pub last_us: Option<u64>,
     /// The kind of failure of that probe, or `None` if the target is responding.
@@ -120,30 +120,30 @@ pub struct TargetStatus<'a> {
     /// The target's certificate, or the worst one if its agents see several.
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
-    pub latest: Latest,
-    pub loss: Share,
+    pub latest: RecentStats,
+    pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }
 
 impl Deref for TargetStatus<'_> {
-    type Target = Overall;
+    type Target = OverallStatus;
 
-    fn deref(&self) -> &Overall {
+    fn deref(&self) -> &OverallStatus {
         &self.overall
     }
 }
 
-impl Overall {
+impl OverallStatus {
     /// Returns whether the target needs attention: it is unmuted and not steadily up for all
     /// agents.
-    pub fn is_wrong(&self) -> bool {
-        self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_apart)
+    pub fn needs_attention(&self) -> bool {
+        self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_partly_down)
     }
 }
 
 impl<'a> TargetStatus<'a> {
     /// Combines the rows of one target, or returns `None` if there are none.
-    pub fn of(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
+    pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
         let last = rows.iter().filter(|row| row.state == overall.state).max_by_key(|row| row.at);
@@ -157,7 +157,7 @@ impl<'a> TargetStatus<'a> {
             why: cause.and_then(|row| row.why),
             text: cause.map(|row| &*row.text).unwrap_or_default(),
             certificate: worst(rows.iter().filter_map(|row| row.certificate.as_ref())),
-            latest: Latest::of(rows.iter().flat_map(|row| &row.recent)),
+            latest: RecentStats::from_results(rows.iter().flat_map(|row| &row.recent)),
             loss: rows.iter().map(|row| row.loss).sum(),
             rows,
         })
@@ -173,14 +173,14 @@ impl Board {
     /// Returns a snapshot with the rows of at most `count` targets, starting at index `first` in
     /// display order. The totals still cover all targets.
     pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        let mut targets: Vec<(TargetNo, Overall)> = TargetNo::all(&self.targets)
+        let mut targets: Vec<(TargetNo, OverallStatus)> = TargetNo::all(&self.targets)
             .map(|target| (target, self.overall(target, now)))
             .collect();
         // The sort is stable, so targets of equal severity stay in name order.
         targets.sort_by_key(|(_, overall)| {
             let severity =
                 if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
-            (severity, !overall.is_apart)
+            (severity, !overall.is_partly_down)
         });
 
         let mut rows = Vec::new();
@@ -188,7 +188,7 @@ impl Board {
             rows.extend(self.plan.rows_of(target).map(|row| self.row_status(row, overall, now)));
         }
 
-        let (agents, events) = self.around(now);
+        let (agents, events) = self.agents_and_events(now);
         let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
         Snapshot {
             now,
@@ -204,18 +204,19 @@ impl Board {
     }
 
     /// Returns the agents in fleet file order, and the most recent events, oldest first.
-    pub fn around(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
+    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
         let mut blindness = self.blindness_notes(now);
         let mut agents = Vec::with_capacity(self.agents.len());
         for agent in &self.agents {
             let link = agent.link.as_ref();
-            let is_away =
-                link.is_some_and(|link| !link.connected && now.since(link.since) >= AWAY_MIN);
+            let is_away = link.is_some_and(|link| {
+                !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME
+            });
             agents.push(AgentStatus {
                 name: agent.name.clone(),
                 link: agent.link.clone(),
                 uplink_down: agent.uplink_down,
-                has_reported: agent.newest.is_some() || agent.behind.is_some(),
+                has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
                 is_lost: agent.uplink_down.is_some() || is_away,
                 blindness: blindness.remove(&agent.name).unwrap_or_default(),
             });
@@ -228,24 +229,24 @@ impl Board {
         &self,
         targets: impl Iterator<Item = &'n Name>,
         now: Wall,
-    ) -> Vec<Option<Overall>> {
-        targets.map(|name| Some(self.overall(self.plan.target_no(name)?, now))).collect()
+    ) -> Vec<Option<OverallStatus>> {
+        targets.map(|name| Some(self.overall(self.plan.target_index(name)?, now))).collect()
     }
 
     /// Returns a target's most recent finished outages, in order of discovery.
-    pub fn ended(&self, target: &Name) -> Vec<Ended> {
-        let target = self.plan.target_no(target);
-        target.map_or(Vec::new(), |target| self.targets[target].ended.clone())
+    pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
+        let target = self.plan.target_index(target);
+        target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
     }
 
     /// Returns the rows of a target, each with `overall` attached. The result is empty for an
     /// unknown name.
-    pub fn rows_of(&self, target: &Name, overall: Overall, now: Wall) -> Vec<RowStatus> {
-        let rows = self.plan.target_no(target).map(|target| self.plan.rows_of(target));
+    pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
+        let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         rows.into_iter().flatten().map(|row| self.row_status(row, overall, now)).collect()
     }
 
-    fn row_status(&self, no: RowNo, overall: Overall, now: Wall) -> RowStatus {
+    fn row_status(&self, no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
         let row = &self.rows[no];
         let timeline = self.verdicts.row(no);
         let state = timeline.state();
@@ -255,7 +256,7 @@ impl Board {
             address: row.target.address.clone(),
             agent: row.agent.clone(),
             interval: row.target.interval,
-            first_within: row.target.interval.min(FIRST_WITHIN) + row.target.timeout,
+            first_within: row.target.interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
             state,
             since: row.since(state, timeline),
             flapping: timeline.flapping(now).is_some(),
@@ -270,7 +271,7 @@ impl Board {
         }
     }
 
-    fn overall(&self, target: TargetNo, now: Wall) -> Overall {
+    fn overall(&self, target: TargetNo, now: Wall) -> OverallStatus {
         let timeline = self.verdicts.target(target);
         let state = timeline.state();
         let since = match timeline.latest() {
@@ -284,14 +285,17 @@ impl Board {
         };
         let has_down_row =
             self.plan.rows_of(target).any(|row| self.verdicts.row(row).state() == State::Down);
-        Overall {
+        OverallStatus {
             state,
             since,
             flapping: timeline.flapping(now).is_some(),
             muted: self.targets[target].muted,
-            is_apart: state.answers() == Some(true) && has_down_row,
+            is_partly_down: state.is_responding() == Some(true) && has_down_row,
             cert_due: self.targets[target].certificate.is_some_and(|fact| !fact.is_fine()),
-            partly: self.known_partly(target).filter(|fact| !fact.is_fine()).map(|fact| fact.since),
+            partial_outage_since: self
+                .confirmed_partial_outage(target)
+                .filter(|fact| !fact.is_fine())
+                .map(|fact| fact.since),
         }
     }
 }
@@ -303,11 +307,12 @@ impl AgentStatus {
 
     /// Returns whether the agent needs attention. Being disconnected or having a backlog doesn't
     /// count.
-    pub fn is_troubled(&self) -> bool {
+    pub fn needs_attention(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()
             || !self.blindness.is_empty()
-            || link.is_some_and(|link| link.troubles().count() > 0 || link.clock_off_ms().is_some())
+            || link
+                .is_some_and(|link| link.problems().count() > 0 || link.clock_skew_ms().is_some())
     }
 
     /// Describes everything unusual about the agent, most severe first.
@@ -320,25 +325,25 @@ impl AgentStatus {
         };
         let mut notes = Vec::new();
         if !link.connected {
-            let away = format!("away {}", age_text(now.since(link.since)));
-            notes.push(with_cause(&away, &link.text));
+            let away = format!("away {}", format_age(now.since(link.since)));
+            notes.push(with_cause(&away, &link.last_error));
         }
         if self.uplink_down.is_some() {
             notes.push("uplink down".to_string());
         }
-        notes.extend(link.troubles());
+        notes.extend(link.problems());
         notes.extend(self.blindness.iter().cloned());
         if link.pending && link.rejected.is_none() {
             notes.push("configuration pending".to_string());
         }
-        if let Some(ms) = link.clock_off_ms() {
+        if let Some(ms) = link.clock_skew_ms() {
             let direction = if ms > 0 { "ahead" } else { "behind" };
-            let offset = latency_text(ms.unsigned_abs().saturating_mul(1000));
+            let offset = format_latency(ms.unsigned_abs().saturating_mul(1000));
             notes.push(format!("clock {offset} {direction}"));
         }
         notes.extend(link.version.as_ref().map(|version| format!("version {version}")));
         if link.to_fetch > 0 {
-            notes.push(format!("{} to fetch", count_text(link.to_fetch)));
+            notes.push(format!("{} to fetch", format_count(link.to_fetch)));
         }
         notes
     }
@@ -346,14 +351,14 @@ impl AgentStatus {
 
 impl Snapshot {
     /// Returns the targets whose rows are in this snapshot, in display order.
-    pub fn listed(&self) -> Vec<TargetStatus<'_>> {
+    pub fn targets_by_severity(&self) -> Vec<TargetStatus<'_>> {
         let targets = self.rows.chunk_by(|a, b| a.target == b.target);
-        targets.filter_map(|rows| TargetStatus::of(rows.iter())).collect()
+        targets.filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect()
     }
 
     /// Returns the targets whose rows are in this snapshot, sorted by name.
     pub fn targets(&self) -> Vec<TargetStatus<'_>> {
-        let mut targets = self.listed();
+        let mut targets = self.targets_by_severity();
         targets.sort_by_key(|target| target.name);
         targets
     }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
-use crate::base::units::{count_text, size_text};
+use crate::base::units::{format_count, format_size};
 use crate::manager::shared::{HistorySlot, Shared};
 use crate::manager::store::history::{History, SEGMENT_BYTES_MAX};
 use crate::manager::store::tail::exported;
@@ -23,7 +23,7 @@ use crate::manager::store::{replay, run_log};
 use crate::model::{Id, Name};
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::journal::{UnderWay, thin};
+use crate::sys::journal::{InFlight, compact};
 use crate::sys::log;
 use crate::sys::threads::lock;
 
@@ -56,7 +56,7 @@ impl Shared {
         let slot = self.history(id);
         let mut open = lock(&slot);
         *open = None;
-        files::check_own(self.data(), self.identity.id)?;
+        files::check_dir_identity(self.data(), self.identity.id)?;
         let mut history = History::open(self.data(), id, name)?;
         history.segment_bytes = self.segment_bytes();
         *open = Some(history);
@@ -65,36 +65,36 @@ impl Shared {
 
     /// Returns the size in bytes at which a new segment is started.
     fn segment_bytes(&self) -> u64 {
-        let share = self.room / self.fleet().agents.len().max(1) as u64;
+        let share = self.history_limit / self.fleet().agents.len().max(1) as u64;
         (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
     /// Saves the last sequence number of each run. This is slow, so agents are saved one at a time.
     pub fn save_runs(&self) {
         if let Err(error) = self.each_history(History::save_runs) {
-            self.failed(format!("history: {error}"));
+            self.report_failure(format!("history: {error}"));
         }
     }
 
     /// Compacts or deletes records until the histories are within the limit. Call this whenever a
     /// new segment was started.
-    pub fn retain(&self) {
+    pub fn enforce_retention(&self) {
         // Leave space for the segments that are still being written.
-        let limit = self.room - self.room / SEGMENTS_PER_SHARE;
+        let limit = self.history_limit - self.history_limit / SEGMENTS_PER_SHARE;
         loop {
             match self.shrink_largest(limit) {
                 Ok(true) => {}
                 Ok(false) => return,
-                Err(error) => return self.failed(format!("history: {error}")),
+                Err(error) => return self.report_failure(format!("history: {error}")),
             }
         }
     }
 
     /// Reports that the records of `agent` could not be stored, and frees a segment if the disk has
     /// been full for a long time. The agent keeps its records in the meantime.
-    pub fn make_way(&self, agent: &Name, error: &Error) {
-        let is_disk_full = error.is_of_full_disk();
-        self.failed(if is_disk_full {
+    pub fn handle_storage_error(&self, agent: &Name, error: &Error) {
+        let is_disk_full = error.is_disk_full();
+        self.report_failure(if is_disk_full {
             // Omit the file and the agent, so that a full disk is logged only once.
             format!(
                 "no space left in {}: agents keep their records until space is freed",
@@ -105,7 +105,7 @@ impl Shared {
                 "history of {agent}: {error}; the agent keeps its records until they can be stored"
             )
         });
-        self.not_stored();
+        self.record_storage_error();
 
         let mut unstored = lock(&self.unstored);
         let Some((since, _)) = unstored.as_mut() else { return };
@@ -115,7 +115,7 @@ impl Shared {
         *since = since.after(DISK_FULL_EVICTION_INTERVAL);
         drop(unstored);
         if let Err(error) = self.shrink_largest(0) {
-            self.failed(format!("history: {error}"));
+            self.report_failure(format!("history: {error}"));
         }
     }
 
@@ -145,8 +145,8 @@ impl Shared {
         let slot = self.history(*id);
         let mut history = lock(&slot);
         let deleted = history.as_mut().map(History::delete_oldest).transpose()?;
-        let records = count_text(deleted.unwrap_or(0));
-        let total = size_text(total);
+        let records = format_count(deleted.unwrap_or(0));
+        let total = format_size(total);
         log::line(format_args!(
             "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
         ));
@@ -157,7 +157,7 @@ impl Shared {
     /// make up half of the history.
     fn compact_oldest(&self, id: Id) -> Result<bool> {
         let slot = self.history(id);
-        let found = lock(&slot).as_ref().and_then(History::to_thin);
+        let found = lock(&slot).as_ref().and_then(History::next_to_compact);
         let Some((segment, mut boundaries)) = found else { return Ok(false) };
         let epoch = segment.base.epoch;
         let sequence_range = segment.base.last + 1..segment.last;
@@ -165,14 +165,14 @@ impl Shared {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {
                 // This export will resume inside the segment, so no summary may span its cursor.
-                boundaries.push(UnderWay { acknowledged: cursor, sent: segment.last });
+                boundaries.push(InFlight { acknowledged: cursor, sent: segment.last });
             }
         }
 
         // Compaction is slow, so it runs without the lock.
-        let compacted = thin(&segment, &boundaries, SINGLES_MAX);
+        let compacted = compact(&segment, &boundaries, SINGLES_MAX);
         if let Some(history) = lock(&slot).as_mut() {
-            history.thin(&segment, compacted.as_deref())?;
+            history.compact(&segment, compacted.as_deref())?;
         }
         Ok(true)
     }
@@ -202,7 +202,8 @@ impl Shared {
             let mut open = lock(&slot);
             if open.is_none() {
                 let opened = History::reopen(self.data(), id);
-                *open = opened.map_err(|error| self.failed(format!("history: {error}"))).ok();
+                *open =
+                    opened.map_err(|error| self.report_failure(format!("history: {error}"))).ok();
             }
             if let Some(history) = open.as_mut() {
                 outcome = outcome.and(visit(history));

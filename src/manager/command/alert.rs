@@ -7,21 +7,25 @@
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
-use crate::base::units::latency_text;
-use crate::manager::command::args::{CONFIG_IN_USE, DATA, data, fleet_path};
+use crate::base::units::format_latency;
+use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
 use crate::manager::command::{control_client, owner};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, Form, Notification, Subject, Way,
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, PayloadFormat, Subject,
 };
-use crate::model::config::{Fleet, unknown};
+use crate::model::config::{Fleet, unknown_name_message};
 use crate::model::{Name, micros};
 use crate::net::delivery::deliver;
 use crate::net::resolve::Resolver;
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command_alert::*;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager alert",
@@ -32,32 +36,34 @@ pub const PROGRAM: Program = Program {
     free_max: 2,
 };
 
-pub fn command(args: &Args) -> Result<String, Fail> {
-    let name = match args.free() {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
+    let name = match args.positionals() {
         [verb, name] if verb == "test" => name,
-        _ => return Err(Fail::Usage("expected test NAME".into())),
+        _ => return Err(EarlyExit::Usage("expected test NAME".into())),
     };
     // On other platforms the control channel can't wait for a slow response.
     if cfg!(unix) && !args.flag("--config") {
-        if let Some(response) = control_client::ask(&data(args)?, &["alert", "test", name])? {
+        if let Some(response) =
+            control_client::send_request(&data_dir(args)?, &["alert", "test", name])?
+        {
             return Ok(response);
         }
     }
-    owner::owned(args, |args| {
+    owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
-        let name = &args.free()[1];
+        let name = &args.positionals()[1];
         Ok(send_test(&fleet, name, files::host_name("manager"), &Resolver::default())?)
     })
 }
 
 /// Handles `alert test` in the running manager, after reloading the fleet file if it has changed.
-pub fn answer(core: &Arc<Core>, name: &str) -> Result<String> {
-    core.load_changes()?;
+pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
+    core.reload_now()?;
     let fleet = core.fleet();
     let runs_program = fleet
         .alerts
         .iter()
-        .any(|rule| rule.name.as_str() == name && matches!(rule.way, Way::Run(_)));
+        .any(|rule| rule.name.as_str() == name && matches!(rule.way, DeliveryMethod::Run(_)));
     match send_test(&fleet, name, core.options.name.clone(), &core.resolver) {
         Err(error) if runs_program => {
             Err(Error::new(format!("{error}; see the manager's log for the program's output")))
@@ -69,15 +75,15 @@ pub fn answer(core: &Arc<Core>, name: &str) -> Result<String> {
 fn send_test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result<String> {
     let Some(rule) = fleet.alerts.iter().find(|rule| rule.name.as_str() == name) else {
         let names = fleet.alerts.iter().map(|rule| rule.name.as_str());
-        return Err(Error::new(unknown("alert", name, names)));
+        return Err(Error::new(unknown_name_message("alert", name, names)));
     };
 
     let start = clock::mono();
     deliver(resolver, rule, &test_notification(rule, manager), &fleet.base)
         .map_err(|failed| failed.error)?;
-    let elapsed = latency_text(micros(clock::mono().since(start)));
+    let elapsed = format_latency(micros(clock::mono().since(start)));
 
-    let is_pagerduty = rule.form() == Some(&Form::PagerDuty);
+    let is_pagerduty = rule.form() == Some(&PayloadFormat::PagerDuty);
     let hint = if is_pagerduty { ". Resolve the incident that it has opened" } else { "" };
     Ok(format!("alert {name}: delivered in {elapsed}{hint}\n"))
 }

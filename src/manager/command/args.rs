@@ -3,17 +3,21 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result};
-use crate::base::units::{parse_moment, timestamp};
+use crate::base::units::{parse_human_time, timestamp};
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
 use crate::manager::fleet_file::{self, READ};
 use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
 use crate::manager::store::invitations;
 use crate::model::Wall;
-use crate::model::config::{Fleet, KeyRule, Part};
+use crate::model::config::{Fleet, KeyRule, Selection};
 use crate::net::http::access;
-use crate::sys::cli::{Args, Fail};
+use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files::{self, Owner};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command_args::*;
 
 /// `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
@@ -56,16 +60,16 @@ pub fn key_rule(args: &Args) -> KeyRule {
 ///
 /// The fleet is empty if it can't be loaded. Without patterns, everything is selected and the fleet
 /// file is not read.
-pub fn part(args: &Args) -> Result<(Fleet, Part), Fail> {
-    if args.free().is_empty() {
+pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit> {
+    if args.positionals().is_empty() {
         return Ok(Default::default());
     }
-    let data = used_data(args)?;
+    let data = existing_data_dir(args)?;
     let fleet = match fleet_path(args) {
-        Ok(path) => invitations::fleet_in_force(&data, &path).unwrap_or_default(),
+        Ok(path) => invitations::load_active_fleet(&data, &path).unwrap_or_default(),
         Err(_) => Fleet::default(),
     };
-    let part = silences::part(args.free(), &fleet)?;
+    let part = silences::select_part(args.positionals(), &fleet)?;
     Ok((fleet, part))
 }
 
@@ -75,18 +79,20 @@ pub fn part(args: &Args) -> Result<(Fleet, Part), Fail> {
 ///
 /// Fails with a hint to use `sudo` if the user has no data directory and the manager is installed
 /// as a service whose directory the user can't access.
-pub fn data(args: &Args) -> Result<PathBuf> {
+pub fn data_dir(args: &Args) -> Result<PathBuf> {
     let data = files::data_dir("manager", args.get("--data"))?;
     let is_explicit = args.flag("--data") || matches!(args.program.command(), "" | "serve");
-    if !is_explicit && !files::exists(&data) && files::is_service_closed("manager") {
-        return Err(format!("the manager here is a service: {}", files::typed("sudo")).into());
+    if !is_explicit && !files::exists(&data) && files::is_service_dir_inaccessible("manager") {
+        return Err(
+            format!("the manager here is a service: {}", files::command_line_with("sudo")).into()
+        );
     }
     Ok(data)
 }
 
-/// Like [`data`], but fails if the directory doesn't exist because no manager has ever run there.
-pub fn used_data(args: &Args) -> Result<PathBuf, Fail> {
-    let data = data(args)?;
+/// Like [`data_dir`], but fails if the directory doesn't exist because no manager has ever run there.
+pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
+    let data = data_dir(args)?;
     if data.is_dir() { Ok(data) } else { Err(control_client::not_running(&data).into()) }
 }
 
@@ -95,10 +101,10 @@ pub fn used_data(args: &Args) -> Result<PathBuf, Fail> {
 /// The path is stored in the data directory, so that directory's owner controls it. When root reads
 /// another user's directory, the path is therefore checked with [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
-    let data = data(args).ok()?;
-    let stored = READ.on(&fleet_file::path_place(&data), b"").ok()??;
+    let data = data_dir(args).ok()?;
+    let stored = READ.run(&fleet_file::last_path_file(&data), b"").ok()??;
     let path = PathBuf::from(String::from_utf8(stored).ok()?);
-    match Owner::of(&data) {
+    match Owner::controlling(&data) {
         Some(owner) if !is_safe_for_root(&path, &owner) => None,
         _ => Some(path),
     }
@@ -107,33 +113,33 @@ fn last_fleet_path(args: &Args) -> Option<PathBuf> {
 /// Returns whether root may open a path that `supplier` provided. The file must either belong to
 /// that user, or belong to root and look like a fleet file.
 fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
-    if let Some(owner) = Owner::of(path) {
+    if let Some(owner) = Owner::controlling(path) {
         return owner.uid == supplier.uid;
     }
     // Kernel pseudo-files report a size of zero, and reading some of them has side effects.
     if !path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0) {
         return false;
     }
-    let text = READ.on(path, b"").ok().flatten().unwrap_or_default();
+    let text = READ.run(path, b"").ok().flatten().unwrap_or_default();
     String::from_utf8_lossy(&text).contains("\"targets\"")
 }
 
 /// Returns the fleet file for a command that doesn't start a manager.
 ///
 /// `--config` takes precedence, followed by the running manager's file and then by the defaults of
-/// [`own_fleet_path`].
-pub fn fleet_path(args: &Args) -> Result<PathBuf, Fail> {
-    match in_use(args) {
+/// [`startup_fleet_path`].
+pub fn fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
+    match running_fleet_path(args) {
         Some(path) if !args.flag("--config") => Ok(path),
-        _ => own_fleet_path(args),
+        _ => startup_fleet_path(args),
     }
 }
 
 /// Returns the running manager's fleet file, or `None` if no manager is running.
-pub fn in_use(args: &Args) -> Option<PathBuf> {
+pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
     let path = last_fleet_path(args).filter(|path| path.is_file())?;
-    let data = data(args).ok()?;
-    match control_client::ask(&data, &[SUMMARY]) {
+    let data = data_dir(args).ok()?;
+    match control_client::send_request(&data, &[SUMMARY]) {
         Ok(None) => None,
         // A manager that fails to answer is still running.
         Ok(Some(_)) | Err(_) => Some(path),
@@ -144,7 +150,7 @@ pub fn in_use(args: &Args) -> Option<PathBuf> {
 ///
 /// Without `--config`, this is the first that exists of: `fleet.json` in the current directory, the
 /// file used last, and, for root, the service's file (the service may never have started).
-pub fn own_fleet_path(args: &Args) -> Result<PathBuf, Fail> {
+pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     if let Some(path) = args.get("--config") {
         return Ok(PathBuf::from(path));
     }
@@ -152,12 +158,12 @@ pub fn own_fleet_path(args: &Args) -> Result<PathBuf, Fail> {
     if files::exists(FLEET_FILE.as_ref()) && !files::is_trusted(FLEET_FILE.as_ref()) {
         let message =
             "fleet.json here belongs to another user: if you trust it, name it with --config";
-        return Err(Fail::Failed(Error::new(message)));
+        return Err(EarlyExit::Failed(Error::new(message)));
     }
 
     let mut candidates = vec![PathBuf::from(FLEET_FILE)];
     candidates.extend(last_fleet_path(args));
-    if files::may_change(SERVICE_FLEET_FILE.as_ref()) && !args.flag("--data") {
+    if files::is_writable(SERVICE_FLEET_FILE.as_ref()) && !args.flag("--data") {
         candidates.push(SERVICE_FLEET_FILE.into());
     }
     if let Some(path) = candidates.into_iter().find(|path| path.is_file()) {
@@ -165,23 +171,23 @@ pub fn own_fleet_path(args: &Args) -> Result<PathBuf, Fail> {
     }
 
     // If the user probably meant the service, the hint to use `sudo` is the better error.
-    data(args).map_err(Fail::Failed)?;
-    Err(Fail::Usage(format!(
+    data_dir(args).map_err(EarlyExit::Failed)?;
+    Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \
          --config{}",
-        control_client::or_service("")
+        control_client::service_hint("")
     )))
 }
 
 /// Returns the start and end of the period given by `--since` and `--until`. The end is clamped to
 /// `now`.
-pub fn period(args: &Args, now: Wall) -> Result<(Wall, Wall), Fail> {
-    let until = args.parsed("--until", |text| parse_moment(text, now))?;
+pub fn period(args: &Args, now: Wall) -> Result<(Wall, Wall), EarlyExit> {
+    let until = args.parsed("--until", |text| parse_human_time(text, now))?;
     let until = until.unwrap_or(now).min(now);
-    let since = args.parsed("--since", |text| parse_moment(text, now))?;
+    let since = args.parsed("--since", |text| parse_human_time(text, now))?;
     let since = since.unwrap_or_else(|| until.before(SINCE_DEFAULT));
     if since >= until {
-        return Err(Fail::Usage(format!(
+        return Err(EarlyExit::Usage(format!(
             "--since {} is not before --until {}",
             timestamp(since),
             timestamp(until)

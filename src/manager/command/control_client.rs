@@ -38,42 +38,46 @@ pub const REVOKE: &str = "revoke";
 ///
 /// The socket may belong to another user, so the response is sanitised for the terminal. Only a
 /// frame of the live view may contain escape sequences, and only those that draw.
-pub fn ask(data: &Path, words: &[&str]) -> Result<Option<String>> {
+pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     let request = words.iter().map(|word| word.to_string()).collect::<Vec<String>>().json();
     // Testing a slow receiver or loading a large fleet can exceed the normal timeout.
     let is_slow = matches!(words.first(), Some(&("alert" | LOAD)));
-    let operation = if is_slow { control_socket::AWAIT } else { control_socket::ASK };
-    let Some(response) = operation.on(data, request.as_bytes())? else {
+    let operation = if is_slow {
+        control_socket::SLOW_CONTROL_REQUEST
+    } else {
+        control_socket::CONTROL_REQUEST
+    };
+    let Some(response) = operation.run(data, request.as_bytes())? else {
         return Ok(None);
     };
 
     let response = String::from_utf8_lossy(&response);
     if words.first() == Some(&FRAME) {
-        Ok(Some(text::tame(&response)))
+        Ok(Some(text::sanitize_frame(&response)))
     } else {
         Ok(Some(text::escape_lines(&response)))
     }
 }
 
-/// Like [`ask`], but fails if no manager is running.
-pub fn must_ask(data: &Path, words: &[&str]) -> Result<String> {
-    ask(data, words)?.ok_or_else(|| not_running(data))
+/// Like [`send_request`], but fails if no manager is running.
+pub fn send_request_or_fail(data: &Path, words: &[&str]) -> Result<String> {
+    send_request(data, words)?.ok_or_else(|| not_running(data))
 }
 
 /// Returns the error that no manager is running, with a hint on how to start or reach one.
 pub fn not_running(data: &Path) -> Error {
-    let controls_service = files::may_change(SERVICE_FLEET_FILE.as_ref());
+    let controls_service = files::is_writable(SERVICE_FLEET_FILE.as_ref());
     let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };
-    let service_hint = if controls_service { String::new() } else { or_service("") };
-    let data = files::shown(data);
-    let command = start(path.as_ref());
+    let service_hint = if controls_service { String::new() } else { service_hint("") };
+    let data = files::display_path(data);
+    let command = start_command(path.as_ref());
     Error::new(format!("no manager is running on {data}: start one with {command}{service_hint}"))
 }
 
 /// Returns the shell command that starts a manager with the given fleet file.
-pub fn start(path: &Path) -> String {
+pub fn start_command(path: &Path) -> String {
     match path.to_str() {
-        Some(SERVICE_FLEET_FILE) => files::start_service("manager"),
+        Some(SERVICE_FLEET_FILE) => files::service_start_command("manager"),
         Some(FLEET_FILE) => "tcpmon-manager serve".into(),
         _ => format!("tcpmon-manager serve --config {}", path.display()),
     }
@@ -81,9 +85,9 @@ pub fn start(path: &Path) -> String {
 
 /// Returns a hint that shows how to run the current command, with `extra_args` appended, against
 /// the manager service. The hint is empty if no service is installed.
-pub fn or_service(extra_args: &str) -> String {
-    if files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_closed("manager") {
-        format!("; for the service: {}{extra_args}", files::typed("sudo"))
+pub fn service_hint(extra_args: &str) -> String {
+    if files::exists(SERVICE_FLEET_FILE.as_ref()) || files::is_service_dir_inaccessible("manager") {
+        format!("; for the service: {}{extra_args}", files::command_line_with("sudo"))
     } else {
         String::new()
     }

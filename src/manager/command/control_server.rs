@@ -11,14 +11,14 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
 use crate::manager::collect::link::Link;
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, INVITE, LOAD, REVOKE, SUMMARY, must_ask,
+    FORGET, FRAME, FREE_AGENT, INVITE, LOAD, REVOKE, SUMMARY, send_request_or_fail,
 };
 use crate::manager::command::{alert, invite, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::net::control_socket;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 
 /// Maximum number of requests handled concurrently. An alert test blocks until its receiver
 /// responds, and must not hold up other requests.
@@ -45,12 +45,14 @@ fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
 
 fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
-        [LOAD] => core.load_changes().map(|()| String::new()),
+        [LOAD] => core.reload_now().map(|()| String::new()),
         [SUMMARY] => Ok(status::summary(core)),
-        [FRAME, parameters @ ..] => view::requested(&core.board(), core.now(), parameters)
+        [FRAME, parameters @ ..] => view::render_frame(&core.board(), core.now(), parameters)
             .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR")),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
-        [INVITE, agent, address @ ..] => invite::invited(core, agent, address.first().copied()),
+        [INVITE, agent, address @ ..] => {
+            invite::handle_invite(core, agent, address.first().copied())
+        }
         [REVOKE, agent] => {
             let agent = agent.parse()?;
             invitations::revoke(core.data(), &agent)?;
@@ -63,8 +65,10 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
             core.forget(names)?;
             Ok(String::new())
         }
-        ["alert", "test", name] => alert::answer(core, name),
-        ["status", words @ ..] => status::answer(core, &parse_args(&status::PROGRAM, words)?),
+        ["alert", "test", name] => alert::handle_test(core, name),
+        ["status", words @ ..] => {
+            status::handle_status(core, &parse_args(&status::PROGRAM, words)?)
+        }
         ["silence", words @ ..] => silence::silence(core, &parse_args(&silence::SILENCE, words)?),
         ["unsilence", words @ ..] => {
             silence::unsilence(core, &parse_args(&silence::UNSILENCE, words)?)
@@ -76,19 +80,19 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
 /// Parses the command line that a client forwarded.
 fn parse_args(program: &'static Program, words: &[&str]) -> Result<Args> {
     cli::parse(program, words.iter().map(OsString::from).collect()).map_err(|fail| match fail {
-        Fail::Usage(message) => Error::new(message),
+        EarlyExit::Usage(message) => Error::new(message),
         _ => Error::new("--help and --version are not available over the control socket"),
     })
 }
 
 /// Returns a function that sends requests to a manager: directly to `core` if there is one, and
 /// otherwise to the control socket in `data`.
-pub fn asker<'a>(
+pub fn request_sender<'a>(
     core: Option<&'a Arc<Core>>,
     data: &'a Path,
 ) -> impl Fn(&[&str]) -> Result<String> + 'a {
     move |words| match core {
         Some(core) => handle_request(core, words),
-        None => must_ask(data, words),
+        None => send_request_or_fail(data, words),
     }
 }

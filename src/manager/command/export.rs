@@ -7,16 +7,18 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use crate::base::error::Result;
-use crate::manager::command::args::{DATA, SINCE, UNTIL, part, period, used_data};
+use crate::manager::command::args::{
+    DATA, SINCE, UNTIL, existing_data_dir, period, selected_fleet_part,
+};
 use crate::manager::command::watch::push_line;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
-use crate::model::config::{Fleet, PATTERNS_MAX, Part};
+use crate::model::config::{Fleet, PATTERNS_MAX, Selection};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
-use crate::model::{Name, NamesSeen};
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::model::{Name, NameInterner};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 
 pub const PROGRAM: Program = Program {
@@ -31,13 +33,13 @@ pub const PROGRAM: Program = Program {
     free_max: PATTERNS_MAX,
 };
 
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (since, until) = period(args, clock::wall())?;
-    let data = used_data(args)?;
-    let (fleet, part) = part(args)?;
+    let data = existing_data_dir(args)?;
+    let (fleet, part) = selected_fleet_part(args)?;
     let mut out = BufWriter::new(io::stdout().lock());
     write_records(&data, &fleet, &part, Span { from: since, until }, &mut out)?;
-    cli::written(out.flush());
+    cli::exit_on_write_error(out.flush());
     Ok(String::new())
 }
 
@@ -45,7 +47,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
 fn write_records(
     data: &Path,
     fleet: &Fleet,
-    part: &Part,
+    part: &Selection,
     window: Span,
     out: &mut impl Write,
 ) -> Result<()> {
@@ -54,14 +56,14 @@ fn write_records(
             continue;
         }
         let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
-        let mut seen = NamesSeen::default();
+        let mut seen = NameInterner::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
             let Ok(mut record) = Record::parse_checked(line, &mut seen) else {
                 return;
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
             let is_selected = |name: &Name| part.has_target(fleet.edits.names.now(name, at));
-            if !window.contains(at) || !record.cut(is_selected) {
+            if !window.contains(at) || !record.retain_targets(is_selected) {
                 return;
             }
 
@@ -78,7 +80,7 @@ fn write_records(
                 text.truncate(text.len() - "}\n".len());
                 let _ = writeln!(text, r#","estimated":{}}}"#, at.0);
             }
-            cli::written(out.write_all(text.as_bytes()));
+            cli::exit_on_write_error(out.write_all(text.as_bytes()));
         })?;
     }
     Ok(())
@@ -88,6 +90,6 @@ fn write_records(
 #[cfg(test)]
 pub fn exported_bytes(data: &Path, window: Span) -> usize {
     let mut out = Vec::new();
-    write_records(data, &Fleet::default(), &Part::default(), window, &mut out).unwrap();
+    write_records(data, &Fleet::default(), &Selection::default(), window, &mut out).unwrap();
     out.len()
 }

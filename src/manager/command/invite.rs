@@ -20,8 +20,8 @@ use crate::model::Name;
 use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::invitation::Invitation;
 use crate::net::listen;
-use crate::sys::cli::{self, Args, Fail, Program};
-use crate::sys::files::Deed;
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files::FileOperation;
 
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
@@ -50,22 +50,22 @@ pub const REVOKE: Program = Program {
     free_max: 1,
 };
 
-pub fn invite(args: &Args) -> Result<String, Fail> {
+pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let name = agent_name(args)?;
     let address = args.parsed("--public-address", str::parse::<HostPort>)?;
     let address = address.map(|address| address.to_string());
     let group = args.parsed("--group", str::parse::<Name>)?;
-    let data = args::data(args)?;
+    let data = args::data_dir(args)?;
 
-    let ask = |words: &[&str]| control_client::must_ask(&data, words);
+    let ask = |words: &[&str]| control_client::send_request_or_fail(&data, words);
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let invitation = ask(&request)?;
-    Ok(join(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?)
+    Ok(add_invited_agent(&ask, &fleet_path(args)?, &name, group.as_ref(), &invitation)?)
 }
 
 /// Adds an invited agent to the fleet file, and returns the command to run on the agent's host.
-pub fn join(
+pub fn add_invited_agent(
     ask: &AskManager,
     path: &Path,
     name: &Name,
@@ -74,7 +74,7 @@ pub fn join(
 ) -> Result<String> {
     fleet_file::change(path, KeyRule::Waived, |fleet| {
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
-            Some(agent) => agent.joins(),
+            Some(agent) => agent.use_join_key(),
             None => fleet.agents.push(FleetAgent::new(name.clone(), Contact::DialsIn)),
         }
         if let Some(group) = group {
@@ -92,15 +92,15 @@ pub fn join(
 }
 
 /// Deletes an agent's keys as the owner of the data directory. Used when no manager is running.
-pub const DELETE_KEYS: Deed = Deed("@delete-keys", |data, name| {
+pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, name| {
     let name = String::from_utf8_lossy(name).parse::<Name>()?;
     invitations::revoke(data, &name).map(|()| None)
 });
 
 /// Runs `revoke`. The key is deleted even if no manager is running or the fleet file is invalid.
-pub fn revoke(args: &Args) -> Result<String, Fail> {
+pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let name = agent_name(args)?;
-    let data = args::data(args)?;
+    let data = args::data_dir(args)?;
     let path = fleet_path(args)?;
     let fleet = fleet_file::read(&path);
     // The built-in agent has no key to revoke, so fail early if it can't be removed.
@@ -110,11 +110,11 @@ pub fn revoke(args: &Args) -> Result<String, Fail> {
         }
     }
 
-    if control_client::ask(&data, &[control_client::REVOKE, name.as_str()])?.is_none() {
-        DELETE_KEYS.on(&data, name.as_str().as_bytes())?;
+    if control_client::send_request(&data, &[control_client::REVOKE, name.as_str()])?.is_none() {
+        DELETE_KEYS.run(&data, name.as_str().as_bytes())?;
     }
     if let Err(error) = fleet {
-        return Err(Fail::Failed(Error::new(format!(
+        return Err(EarlyExit::Failed(Error::new(format!(
             "the key of {name} no longer works, but it is still in the fleet file, which has \
              errors:\n{error}"
         ))));
@@ -122,7 +122,7 @@ pub fn revoke(args: &Args) -> Result<String, Fail> {
 
     let message =
         fleet_file::change(&path, KeyRule::Waived, |fleet| remove_revoked(fleet, &name, &path))?;
-    control_client::ask(&data, &[control_client::LOAD])?;
+    control_client::send_request(&data, &[control_client::LOAD])?;
     Ok(message)
 }
 
@@ -138,7 +138,7 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
         Err(error) => error,
     };
     if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
-        agent.joins();
+        agent.use_join_key();
     }
     // Drop the error's remedy, which doesn't apply here.
     let reason = error.split(": ").next().unwrap_or_default();
@@ -148,16 +148,19 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
     ))
 }
 
-fn agent_name(args: &Args) -> Result<Name, Fail> {
-    let name = args.free().first().ok_or_else(|| Fail::Usage("NAME is missing".into()))?;
-    name.parse().map_err(|expected: String| Fail::Usage(cli::wrong("NAME", &expected, name)))
+fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
+    let name =
+        args.positionals().first().ok_or_else(|| EarlyExit::Usage("NAME is missing".into()))?;
+    name.parse().map_err(|expected: String| {
+        EarlyExit::Usage(cli::invalid_value_error("NAME", &expected, name))
+    })
 }
 
 /// Handles `invite` in the running manager, and returns the invitation as a line of text.
 ///
 /// The invitation supersedes any unused one. If the agent has joined before, the machine that uses
 /// the invitation replaces the old one.
-pub fn invited(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Result<String> {
+pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Result<String> {
     let agent: Name = agent.parse()?;
     if core.options.key_rule == KeyRule::Waived {
         return Err(Error::new("this manager runs with --insecure: agents have no keys"));
@@ -168,7 +171,7 @@ pub fn invited(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Result<S
     }
 
     let listens_on = core.listens_on.get().copied();
-    let manager = public_address(listens_on, address, listen::own_address)?;
+    let manager = public_address(listens_on, address, listen::outgoing_address)?;
     let key = core.change_keys(|| invitations::invite(core.data(), &agent, link.is_some()))?;
     Ok(Invitation { manager, agent, key }.line())
 }
@@ -216,7 +219,7 @@ mod tests {
         files::replace(&path, text.as_bytes()).unwrap();
         core.load(&path).unwrap();
         core.listens_on.get_or_init(|| "127.0.0.1:1".parse().unwrap());
-        let invited = |name| invited(&core, name, Some("h:1")).is_ok();
+        let invited = |name| handle_invite(&core, name, Some("h:1")).is_ok();
         assert_eq!(["attic", "attic", "roof", "cellar"].map(invited), [true; 4]);
         assert_eq!((core.fleet().invited.len(), core.fleet().agents.len()), (0, 2));
     }

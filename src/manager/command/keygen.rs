@@ -8,8 +8,8 @@ use crate::base::error::{Error, Result};
 use crate::base::text;
 use crate::model::Name;
 use crate::model::key::{self, Key, Rights};
-use crate::sys::cli::{Args, Fail, Program};
-use crate::sys::files::{self, Deed};
+use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::files::{self, FileOperation};
 
 /// Default name of the master key file.
 const MASTER_FILE: &str = "master.key";
@@ -36,24 +36,24 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Writes a key file as the owner of its directory.
-pub const WRITE_KEYS: Deed = Deed("@write-keys", |path, text| {
+pub const WRITE_KEYS: FileOperation = FileOperation("@write-keys", |path, text| {
     files::write_keys(path, &key::parse_file(text)?).map(|()| None)
 });
 
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let rights = args.parsed("--rights", str::parse::<Rights>)?;
     let agent = args.parsed("--agent", str::parse::<Name>)?;
     if agent.is_none() && args.flag("--master") {
-        return Err(Fail::Usage("--master requires --agent NAME".into()));
+        return Err(EarlyExit::Usage("--master requires --agent NAME".into()));
     }
     if agent.is_some() && rights.is_some() {
         let message = "--rights only applies to a master key: an agent's key inherits its rights";
-        return Err(Fail::Usage(message.into()));
+        return Err(EarlyExit::Usage(message.into()));
     }
 
     let rights = rights.unwrap_or(Rights::Own);
     let (default_file, keys) = match &agent {
-        None => (MASTER_FILE.to_string(), vec![Key::master(files::secret()?, rights)]),
+        None => (MASTER_FILE.to_string(), vec![Key::master(files::random_secret()?, rights)]),
         Some(agent) => (format!("{agent}.key"), derive_agent_keys(agent, args.get("--master"))?),
     };
     let out = args.get("--out").unwrap_or(&default_file);
@@ -61,7 +61,7 @@ pub fn command(args: &Args) -> Result<String, Fail> {
     if out == "-" {
         return Ok(contents);
     }
-    WRITE_KEYS.on(Path::new(out), contents.as_bytes())?;
+    WRITE_KEYS.run(Path::new(out), contents.as_bytes())?;
 
     let ids: Vec<String> = keys.iter().map(|key| key.id().to_string()).collect();
     let ids = ids.join(" and ");
@@ -94,5 +94,5 @@ fn derive_agent_keys(agent: &Name, master: Option<&str>) -> Result<Vec<Key>> {
         let message = format!("key file {file}: the key of one agent, not a master key");
         return Err(Error::new(message));
     }
-    Ok(masters.iter().map(|key| key.of_agent(agent)).collect())
+    Ok(masters.iter().map(|key| key.derive_for_agent(agent)).collect())
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::base::text;
-use crate::base::units::clock_text;
+use crate::base::units::format_time_of_day;
 use crate::manager::command::control_client::FRAME;
 use crate::sys::clock;
 use crate::sys::terminal::{Lines, Screen, size};
@@ -64,7 +64,7 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
             terminal = size();
         }
         if terminal != previous_size || count % FRAMES_PER_REDRAW == 0 {
-            screen.forget();
+            screen.invalidate();
         }
 
         let columns = terminal.columns.to_string();
@@ -81,7 +81,7 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
             }
             Err(_) => {
                 // The manager may just be restarting, so keep the last frame and replace its header.
-                let since = clock_text(*unreachable_since.get_or_insert_with(clock::wall));
+                let since = format_time_of_day(*unreachable_since.get_or_insert_with(clock::wall));
                 let header = format!("No manager since {since} UTC, trying again. Enter: leave");
                 let body = last_frame.split_once('\n').map_or("", |(_, body)| body);
                 screen.draw(&format!("\x1b[H{}\n{body}", text::fit(&header, terminal.columns)))?;
@@ -94,7 +94,7 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
             Err(RecvTimeoutError::Disconnected) => String::new(),
         };
         // The terminal has echoed the input over the frame, so force a full redraw.
-        screen.forget();
+        screen.invalidate();
         match &*line.trim().to_lowercase() {
             "" | "q" | "quit" | "exit" => return screen.leave(),
             "n" => page += 1,

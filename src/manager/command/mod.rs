@@ -26,7 +26,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use crate::base::text;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files;
 
 #[cfg(not(test))]
@@ -34,7 +34,7 @@ use crate::sys::files;
 pub use crate::compat::in_manager_command::*;
 
 /// Runs a command and returns the text to print on stdout.
-pub type Command = fn(&Args) -> Result<String, Fail>;
+pub type Command = fn(&Args) -> Result<String, EarlyExit>;
 
 /// Every command with its command-line definition.
 ///
@@ -42,16 +42,16 @@ pub type Command = fn(&Args) -> Result<String, Fail>;
 /// directory directly are wrapped so that they run as the directory's owner.
 pub const COMMANDS: &[(&Program, Command)] = &[
     (&serve::MENU, serve::menu),
-    (&serve::SERVE, |args| owner::owned(args, serve::serve)),
+    (&serve::SERVE, |args| owner::run_as_owner(args, serve::serve)),
     (&watch::PROGRAM, watch::command),
     (&status::PROGRAM, status::command),
-    (&report::PROGRAM, |args| owner::owned(args, report::command)),
+    (&report::PROGRAM, |args| owner::run_as_owner(args, report::command)),
     (&rehearse::PROGRAM, rehearse::command),
-    (&audit::PROGRAM, |args| owner::owned(args, audit::command)),
+    (&audit::PROGRAM, |args| owner::run_as_owner(args, audit::command)),
     (&silence::SILENCE, forward_to_manager),
     (&silence::UNSILENCE, forward_to_manager),
     (&alert::PROGRAM, alert::command),
-    (&export::PROGRAM, |args| owner::owned(args, export::command)),
+    (&export::PROGRAM, |args| owner::run_as_owner(args, export::command)),
     (&add::ADD, add::add),
     (&add::REMOVE, add::remove),
     (&invite::INVITE, invite::invite),
@@ -62,7 +62,7 @@ pub const COMMANDS: &[(&Program, Command)] = &[
 
 /// Runs `tcpmon-manager`. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
-    files::begin(&mut args, owner::DEEDS);
+    files::handle_delegation(&mut args, owner::DEEDS);
     if args.first().is_some_and(|word| word == "help") {
         args.remove(0);
         args.push("--help".into());
@@ -87,18 +87,18 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
 }
 
 /// Forwards the command line to the running manager and returns its response.
-fn forward_to_manager(args: &Args) -> Result<String, Fail> {
+fn forward_to_manager(args: &Args) -> Result<String, EarlyExit> {
     let mut request = vec![args.program.command()];
     request.extend(args.words.iter().map(String::as_str));
-    Ok(control_client::must_ask(&args::data(args)?, &request)?)
+    Ok(control_client::send_request_or_fail(&args::data_dir(args)?, &request)?)
 }
 
 /// Builds the error for an unknown command, suggesting a similar name if there is one.
-fn unknown_command(name: &str) -> Fail {
+fn unknown_command(name: &str) -> EarlyExit {
     let names: Vec<&str> = COMMANDS[1..].iter().map(|(program, _)| program.command()).collect();
-    let hint = match text::nearest(name, names.iter().copied()) {
+    let hint = match text::closest_match(name, names.iter().copied()) {
         Some(similar) => format!(": did you mean {similar}?"),
         None => format!("; the commands are {}", names.join(", ")),
     };
-    Fail::Usage(format!("unknown command {name}{hint}"))
+    EarlyExit::Usage(format!("unknown command {name}{hint}"))
 }

@@ -7,13 +7,13 @@
 use crate::manager::command::{args, invite, keygen, rehearse};
 use crate::manager::fleet_file;
 use crate::net::control_socket;
-use crate::sys::cli::{Args, Fail};
-use crate::sys::files::{Deed, Owner};
+use crate::sys::cli::{Args, EarlyExit};
+use crate::sys::files::{FileOperation, Owner};
 
 /// The operations that a child process can perform for root as another user.
-pub const DEEDS: &[Deed] = &[
-    control_socket::ASK,
-    control_socket::AWAIT,
+pub const DEEDS: &[FileOperation] = &[
+    control_socket::CONTROL_REQUEST,
+    control_socket::SLOW_CONTROL_REQUEST,
     invite::DELETE_KEYS,
     keygen::WRITE_KEYS,
     rehearse::REHEARSE,
@@ -22,17 +22,20 @@ pub const DEEDS: &[Deed] = &[
 ];
 
 /// Runs `command` as the owner of the data directory, re-executing the program if necessary.
-pub fn owned(args: &Args, command: fn(&Args) -> Result<String, Fail>) -> Result<String, Fail> {
-    let Some(owner) = Owner::of(&args::data(args)?) else {
+pub fn run_as_owner(
+    args: &Args,
+    command: fn(&Args) -> Result<String, EarlyExit>,
+) -> Result<String, EarlyExit> {
+    let Some(owner) = Owner::controlling(&args::data_dir(args)?) else {
         return command(args);
     };
-    let mut words = args.from_elsewhere(&owner.rest, |path| owner.sees(path));
+    let mut words = args.relocate(&owner.rest, |path| owner.translate_path(path));
     // The new process has another user and working directory, so resolve the default file here.
     if !args.flag("--config") && args.program.options().any(|opt| opt.name == "--config") {
         let starts_manager = args.program.command() == "serve";
         let path =
-            if starts_manager { args::own_fleet_path(args)? } else { args::fleet_path(args)? };
-        words.insert(1, format!("--config={}", owner.sees(&path).display()));
+            if starts_manager { args::startup_fleet_path(args)? } else { args::fleet_path(args)? };
+        words.insert(1, format!("--config={}", owner.translate_path(&path).display()));
     }
-    Err(owner.take_over(&words).into())
+    Err(owner.continue_as_owner(&words).into())
 }

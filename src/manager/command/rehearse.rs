@@ -11,15 +11,19 @@ use crate::base::json::{self, Field, object_fields};
 use crate::base::text;
 use crate::manager::alerts::rehearse::run;
 use crate::manager::command::args::{
-    CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data, fleet_path, period,
+    CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data_dir, fleet_path, period,
 };
-use crate::manager::fleet_file::{self, whole};
+use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::Wall;
 use crate::model::config::{Fleet, KeyRule};
 use crate::model::maintenance::Span;
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
-use crate::sys::files::Deed;
+use crate::sys::files::FileOperation;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command_rehearse::*;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager rehearse",
@@ -35,7 +39,7 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Runs a rehearsal as the owner of the data directory. The input is a serialized request.
-pub const REHEARSE: Deed = Deed("@rehearse", |data, input| {
+pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
     let value = json::parse(input).map_err(|error| Error::new(error.to_string()))?;
     let request = RehearsalRequest::read(&value).map_err(Error::new)?;
     Ok(Some(request.execute(data)?.into_bytes()))
@@ -62,26 +66,26 @@ struct RehearsalRequest {
 
 object_fields!(RehearsalRequest: since, until, json, path, before, file);
 
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (since, until) = period(args, clock::wall())?;
-    let path = whole(&fleet_path(args)?).display().to_string();
-    let file = match args.free().first() {
+    let path = absolute_path(&fleet_path(args)?).display().to_string();
+    let file = match args.positionals().first() {
         Some(name) => Some((name.clone(), fleet_file::read(Path::new(name))?.to_json())),
         None => None,
     };
     let request =
         RehearsalRequest { since, until, json: args.flag("--json"), path, before: None, file };
-    Ok(request.execute_as_owner(&data(args)?)?)
+    Ok(request.execute_as_owner(&data_dir(args)?)?)
 }
 
 /// Rehearses the past week with the fleet file at `path`, comparing it with `before` if given.
-pub fn changed(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
+pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
     let until = clock::wall();
     let request = RehearsalRequest {
         since: until.before(MENU_PERIOD),
         until,
         json: false,
-        path: whole(path).display().to_string(),
+        path: absolute_path(path).display().to_string(),
         before: before.map(Fleet::to_json),
         file: None,
     };
@@ -90,12 +94,12 @@ pub fn changed(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<Strin
 
 impl RehearsalRequest {
     fn execute_as_owner(&self, data: &Path) -> Result<String> {
-        let output = REHEARSE.on(data, self.json().as_bytes())?.unwrap_or_default();
+        let output = REHEARSE.run(data, self.json().as_bytes())?.unwrap_or_default();
         Ok(text::escape_lines(&String::from_utf8_lossy(&output)))
     }
 
     fn execute(&self, data: &Path) -> Result<String> {
-        let current = fleet_file::in_force(data, Path::new(&self.path), clock::wall())?;
+        let current = fleet_file::read_with_edits(data, Path::new(&self.path), clock::wall())?;
         let mut baseline = self.parse_or(self.before.as_deref(), &current)?;
         let mut candidate = self.parse_or(self.file.as_ref().map(|(_, text)| &**text), &current)?;
         if baseline.alerts.is_empty() && candidate.alerts.is_empty() {
@@ -122,7 +126,7 @@ impl RehearsalRequest {
     fn parse_or(&self, text: Option<&str>, default: &Fleet) -> Result<Fleet> {
         match text {
             Some(text) => {
-                fleet_file::checked(text.as_bytes(), Path::new(&self.path), KeyRule::Waived)
+                fleet_file::parse_and_check(text.as_bytes(), Path::new(&self.path), KeyRule::Waived)
             }
             None => Ok(default.clone()),
         }

@@ -2,10 +2,10 @@
 
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
 use crate::manager::history::report::run;
-use crate::manager::silences::part;
+use crate::manager::silences::select_part;
 use crate::manager::store::invitations;
 use crate::model::config::PATTERNS_MAX;
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 
 pub const PROGRAM: Program = Program {
@@ -28,12 +28,12 @@ FAILED PROBES lists targets that had failures but no outage.
     free_max: PATTERNS_MAX,
 };
 
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (since, until) = args::period(args, clock::wall())?;
     let path = args::fleet_path(args)?;
-    let data = args::data(args)?;
-    let fleet = invitations::fleet_in_force(&data, &path)?;
-    let part = part(args.free(), &fleet)?;
-    let report = run(&data, &fleet.into(), since, until)?.cut(&part);
+    let data = args::data_dir(args)?;
+    let fleet = invitations::load_active_fleet(&data, &path)?;
+    let part = select_part(args.positionals(), &fleet)?;
+    let report = run(&data, &fleet.into(), since, until)?.restrict_to(&part);
     Ok(if args.flag("--json") { report.json() } else { report.text() })
 }

@@ -5,10 +5,10 @@ use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::agent::options::flush_within;
+use crate::agent::options::parse_flush_delay;
 use crate::base::error::Result;
-use crate::base::units::size_from;
-use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, own_fleet_path};
+use crate::base::units::parse_size_at_least;
+use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, status};
@@ -20,7 +20,7 @@ use crate::model::Name;
 use crate::model::config::KeyRule;
 use crate::net::http::access::Access;
 use crate::net::listen;
-use crate::sys::cli::{self, Args, Fail, Program};
+use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
@@ -74,28 +74,28 @@ pub const SERVE: Program = Program {
 
 /// Runs the menu. It attaches to the manager that is using the data directory, or starts one in this
 /// process if there is none.
-pub fn menu(args: &Args) -> Result<String, Fail> {
+pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
     let options = parse_options(args)?;
     let data = options.data.clone();
-    let core = if Owner::of(&data).is_some() {
+    let core = if Owner::controlling(&data).is_some() {
         // Root must not start a manager in another user's directory, as root would own the files.
-        control_client::must_ask(&data, &[control_client::SUMMARY])?;
+        control_client::send_request_or_fail(&data, &[control_client::SUMMARY])?;
         None
     } else if files::is_locked(&data)? {
         None
     } else {
         Some(Core::start(options)?)
     };
-    let path = if core.is_some() { own_fleet_path(args) } else { fleet_path(args) };
+    let path = if core.is_some() { startup_fleet_path(args) } else { fleet_path(args) };
     let path = match path {
-        Err(Fail::Usage(_)) => FLEET_FILE.into(),
+        Err(EarlyExit::Usage(_)) => FLEET_FILE.into(),
         path => path?,
     };
 
     if let Some(core) = &core {
         if files::exists(&path) {
-            if let Err(error) = core.start_with(&path) {
+            if let Err(error) = core.load_at_startup(&path) {
                 for line in error.to_string().lines() {
                     core.notice(line.to_string());
                 }
@@ -104,7 +104,7 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
         start_listeners(core, access)?;
     } else if access.is_some() || args.flag("--listen") {
         let message = "--http, --listen: another manager is already running on this data directory";
-        return Err(Fail::Usage(message.to_string()));
+        return Err(EarlyExit::Usage(message.to_string()));
     } else {
         cli::print(&format!(
             "A manager is already running on {}.\n\
@@ -118,8 +118,8 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
         data: data.clone(),
         key_rule: key_rule(args),
         core: core.as_ref(),
-        ask: &control_server::asker(core.as_ref(), &data),
-        asks: io::stdin().is_terminal(),
+        ask: &control_server::request_sender(core.as_ref(), &data),
+        confirms: io::stdin().is_terminal(),
     };
     // A closed stdout ends the menu normally, just like the end of input.
     let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
@@ -127,22 +127,22 @@ pub fn menu(args: &Args) -> Result<String, Fail> {
 }
 
 /// Runs the manager without the menu. Returns only if it fails to start.
-pub fn serve(args: &Args) -> Result<String, Fail> {
+pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
     let core = Core::start(parse_options(args)?)?;
     let last_event = core.board().last_event();
-    core.stay(control_server::listen)?;
-    let path = own_fleet_path(args)?;
-    core.start_with(&path)?;
+    core.watch_data_dir(control_server::listen)?;
+    let path = startup_fleet_path(args)?;
+    core.load_at_startup(&path)?;
     start_listeners(&core, access)?;
     log_events(&core, last_event)
 }
 
 /// Logs every event whose number is greater than `last_logged`, forever.
 fn log_events(core: &Core, mut last_logged: u64) -> ! {
-    log::line(status::at_work(core));
+    log::line(status::describe_monitoring(core));
     loop {
-        let generation = core.bell.heard();
+        let generation = core.notifier.generation();
         let events = core.board().events_after(last_logged);
         for event in events {
             // The board keeps a limited number of events, so a burst can overflow it.
@@ -154,20 +154,21 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
             log::line(&event.text);
         }
         clock::sleep(EVENT_POLL_MIN);
-        core.bell.wait(generation, clock::mono().after(EVENT_POLL_MAX));
+        core.notifier.wait(generation, clock::mono().after(EVENT_POLL_MAX));
     }
 }
 
-fn parse_options(args: &Args) -> Result<ManagerOptions, Fail> {
+fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     let name = args.parsed("--name", str::parse::<Name>)?;
     Ok(ManagerOptions {
-        data: args::data(args)?,
+        data: args::data_dir(args)?,
         name: name.unwrap_or_else(|| files::host_name("manager")),
         take_over: args.flag("--take-over"),
-        flush: args.value("--flush", |text| flush_within(FLUSH_MAX, text))?,
-        history_limit: args.value("--history-limit", |text| size_from(HISTORY_LIMIT_MIN, text))?,
+        flush: args.value("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?,
+        history_limit: args
+            .value("--history-limit", |text| parse_size_at_least(HISTORY_LIMIT_MIN, text))?,
         key_rule: key_rule(args),
-        listen: args.parsed("--listen", listen::address)?,
+        listen: args.parsed("--listen", listen::parse_address)?,
     })
 }
 

@@ -5,10 +5,12 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::table;
-use crate::base::units::{parse_moment, parse_utc, utc_text};
+use crate::base::units::{format_utc, parse_human_time, parse_utc};
 use crate::manager::command::args::{DATA, JSON};
 use crate::manager::runtime::Core;
-use crate::manager::silences::{Ask, LASTING_MAX, Muting, lasting, names, patterns};
+use crate::manager::silences::{
+    DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, resolve_patterns,
+};
 use crate::model::Wall;
 use crate::model::config::PATTERNS_MAX;
 use crate::sys::cli::{Args, Program};
@@ -52,7 +54,7 @@ pub const UNSILENCE: Program = Program {
 
 /// Handles `silence` in the running manager.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
-    if args.free().is_empty() {
+    if args.positionals().is_empty() {
         let entries = core.silences().entries(&core.fleet(), core.now());
         return Ok(if args.flag("--json") {
             json::document(|object| _ = object.field("muted", &entries))
@@ -61,32 +63,35 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
         });
     }
 
-    let targets = patterns(args.free(), &core.fleet())?;
+    let targets = resolve_patterns(args.positionals(), &core.fleet())?;
     let until_up = args.flag("--until-up");
-    let duration =
-        if until_up && !args.flag("--for") { LASTING_MAX } else { args.value("--for", lasting)? };
+    let duration = if until_up && !args.flag("--for") {
+        DURATION_MAX
+    } else {
+        args.value("--for", parse_duration)?
+    };
     let note = args.parsed("--note", parse_note)?.unwrap_or_default();
     let now = core.now();
     let from = args.parsed("--from", |text| parse_start(text, now))?;
     let until = from.unwrap_or(now).after(duration);
 
-    let request = Ask::Silence { targets, from, until, until_up, note };
+    let request = SilenceRequest::Silence { targets, from, until, until_up, note };
     Ok(core.mute(&request, "")? + "\n")
 }
 
 /// Handles `unsilence` in the running manager.
 pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
-    let selection = match (args.free(), args.flag("--all")) {
+    let selection = match (args.positionals(), args.flag("--all")) {
         ([], true) => None,
-        (texts @ [_, ..], false) => Some(patterns(texts, &core.fleet())?),
+        (texts @ [_, ..], false) => Some(resolve_patterns(texts, &core.fleet())?),
         _ => return Err(Error::new("expected PATTERN or --all")),
     };
-    Ok(core.mute(&Ask::Unsilence(selection), "")? + "\n")
+    Ok(core.mute(&SilenceRequest::Unsilence(selection), "")? + "\n")
 }
 
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
 fn parse_start(text: &str, now: Wall) -> Result<Wall, String> {
-    match parse_moment(&format!("today {text}"), now) {
+    match parse_human_time(&format!("today {text}"), now) {
         Ok(today) if today > now => Ok(today),
         Ok(today) => Ok(today.after(DAY)),
         Err(_) => parse_utc(text),
@@ -100,16 +105,16 @@ fn parse_note(text: &str) -> Result<String, String> {
     Ok(text.to_string())
 }
 
-fn format_table(entries: &[Muting]) -> String {
+fn format_table(entries: &[MutePeriod]) -> String {
     if entries.is_empty() {
         return "Nothing is muted, and no maintenance is planned.\n".to_string();
     }
     let mut rows = Vec::new();
     for entry in entries {
         rows.push([
-            names(&entry.targets),
+            list_patterns(&entry.targets),
             entry.cause.as_str().to_string(),
-            utc_text(entry.from),
+            format_utc(entry.from),
             entry.until_text(),
             entry.note.clone(),
         ]);

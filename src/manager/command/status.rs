@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
-use crate::base::text::table::below;
-use crate::base::units::{age_text, counted, utc_text};
+use crate::base::text::table::following_table;
+use crate::base::units::{format_age, format_utc, pluralize};
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{Board, Ended, Snapshot, State, TargetStatus};
+use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control_client;
 use crate::manager::display::json;
@@ -18,8 +18,12 @@ use crate::model::alert::Subject;
 use crate::model::config::{Fleet, settings};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::terminal;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command_status::*;
 
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
@@ -50,7 +54,7 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Forwards the command to the running manager, adding the terminal's width unless one is given.
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let columns = if io::stdout().is_terminal() { terminal::size().columns } else { usize::MAX };
     let columns_option = format!("--columns={columns}");
     let mut request = vec!["status"];
@@ -58,19 +62,19 @@ pub fn command(args: &Args) -> Result<String, Fail> {
         request.push(&columns_option);
     }
     request.extend(args.words.iter().map(String::as_str));
-    Ok(control_client::must_ask(&args::data(args)?, &request)?)
+    Ok(control_client::send_request_or_fail(&args::data_dir(args)?, &request)?)
 }
 
 /// Describes in one line what the manager is monitoring.
-pub fn at_work(core: &Core) -> String {
+pub fn describe_monitoring(core: &Core) -> String {
     // This doubles as a health check: a manager that is stuck holding the lock won't answer.
     drop(core.board());
 
     let fleet = core.fleet();
-    let targets = counted(fleet.targets.len(), "target");
-    let agents = counted(fleet.agents.len(), "agent");
-    match core.path() {
-        Some(path) if core.trouble().is_none() => {
+    let targets = pluralize(fleet.targets.len(), "target");
+    let agents = pluralize(fleet.agents.len(), "agent");
+    match core.fleet_path() {
+        Some(path) if core.load_error().is_none() => {
             format!("monitoring {targets} from {agents}, as configured in {}", path.display())
         }
         _ => format!("monitoring {targets} from {agents}"),
@@ -79,17 +83,17 @@ pub fn at_work(core: &Core) -> String {
 
 /// Returns the menu's summary: the fleet file, agent and target counts, and unhealthy targets.
 pub fn summary(core: &Core) -> String {
-    let Some(path) = core.path() else {
-        return format!("No configuration is loaded{}.", control_client::or_service(""));
+    let Some(path) = core.fleet_path() else {
+        return format!("No configuration is loaded{}.", control_client::service_hint(""));
     };
     let snapshot = core.snapshot(core.now());
-    let mut unhealthy = snapshot.listed();
-    unhealthy.retain(|target| target.is_wrong());
+    let mut unhealthy = snapshot.targets_by_severity();
+    unhealthy.retain(|target| target.needs_attention());
     unhealthy.truncate(SUMMARY_TARGETS_MAX);
 
-    let agents = counted(snapshot.agents.len(), "agent");
+    let agents = pluralize(snapshot.agents.len(), "agent");
     let connected = snapshot.connected().count();
-    let targets = counted(snapshot.total, "target");
+    let targets = pluralize(snapshot.total, "target");
     format!(
         "Configuration: {}\n{agents} ({connected} connected), {targets} ({} up, {} slow, {} down)\n{}",
         path.display(),
@@ -101,10 +105,10 @@ pub fn summary(core: &Core) -> String {
 }
 
 /// Handles `status` in the running manager. With `--check`, fails if no agent probes the targets.
-pub fn answer(core: &Core, args: &Args) -> Result<String> {
+pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     if args.flag("--check") {
-        let description = at_work(core);
-        return match core.fleet().unprobed() {
+        let description = describe_monitoring(core);
+        return match core.fleet().no_agent_warning() {
             Some(problem) => Err(Error::new(problem)),
             None => Ok(description + "\n"),
         };
@@ -120,7 +124,7 @@ pub fn answer(core: &Core, args: &Args) -> Result<String> {
     let columns =
         args.parsed("--columns", |text| text.parse().map_err(|_| "expected a number".into()))?;
     let columns = columns.unwrap_or(usize::MAX);
-    if let [selector] = args.free() {
+    if let [selector] = args.positionals() {
         return selected_status(core, snapshot, selector, columns);
     }
 
@@ -133,9 +137,9 @@ pub fn answer(core: &Core, args: &Args) -> Result<String> {
 
 /// If the fleet file was rejected, explains why and how to restore the last valid version.
 fn load_failure_notice(core: &Core) -> Option<String> {
-    let error = core.trouble()?;
-    let copy = fleet_file::whole(&fleet_file::copy_place(core.data()));
-    let file = fleet_file::whole(&core.path().unwrap_or_default());
+    let error = core.load_error()?;
+    let copy = fleet_file::absolute_path(&fleet_file::copy_path(core.data()));
+    let file = fleet_file::absolute_path(&core.fleet_path().unwrap_or_default());
     Some(format!(
         "{error}\n\
          This file is not loaded; the previous configuration stays active. To restore it:\n  cp {} {}\n\n",
@@ -152,13 +156,13 @@ fn selected_status(
     selector: &str,
     columns: usize,
 ) -> Result<String> {
-    for target in snapshot.listed() {
+    for target in snapshot.targets_by_severity() {
         if target.name.as_str() == selector || target.address.to_string() == selector {
             return Ok(target_details(core, &snapshot, &target, columns));
         }
     }
 
-    let part = silences::part(&[selector.to_string()], &core.fleet())?;
+    let part = silences::select_part(&[selector.to_string()], &core.fleet())?;
     snapshot.rows.retain(|row| part.has_target(&row.target) && part.has_agent(&row.agent));
     snapshot.agents.retain(|agent| part.has_agent(&agent.name));
     snapshot.invited.retain(|(agent, _)| part.has_agent(agent));
@@ -175,7 +179,7 @@ fn target_details(
     let mut failures = Vec::new();
     for row in target.rows.iter().filter(|row| row.why.is_some()) {
         let duration = match row.since {
-            Some(since) if row.state == State::Down => age_text(snapshot.now.since(since)),
+            Some(since) if row.state == State::Down => format_age(snapshot.now.since(since)),
             _ => "-".to_string(),
         };
         failures.push([row.agent.to_string(), duration, row.text.to_string()]);
@@ -199,19 +203,19 @@ fn target_details(
     effective_settings.retain(|[_, value, _]| value != "-");
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
-        + &below(["FAILS FROM", "FOR", "WHY"], failures)
-        + &below(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
-        + &below(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
-        + &below(["SETTING", "VALUE", "MEANING"], effective_settings)
+        + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
+        + &following_table(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
+        + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
+        + &following_table(["SETTING", "VALUE", "MEANING"], effective_settings)
 }
 
 /// Returns the start, end and length of a target's latest outages, the newest first.
 fn outage_rows(board: &Board, target: &Name) -> Vec<[String; 3]> {
     let mut rows = Vec::new();
-    for &Ended { from, until, .. } in board.ended(target).iter().rev().take(OUTAGES_MAX) {
+    for &FinishedOutage { from, until, .. } in board.ended(target).iter().rev().take(OUTAGES_MAX) {
         let uncounted = Duration::from_millis(board.uncounted_ms(target, Span { from, until }));
         let lasted = until.since(from).saturating_sub(uncounted);
-        rows.push([utc_text(from), utc_text(until), age_text(lasted)]);
+        rows.push([format_utc(from), format_utc(until), format_age(lasted)]);
     }
     rows
 }
@@ -224,10 +228,10 @@ fn receiver_row(
     fleet: &Fleet,
     now: Wall,
 ) -> [String; 3] {
-    let last_notified = match receiver.latest_of(target.name) {
+    let last_notified = match receiver.last_reported(target.name) {
         Some(latest) => {
-            let state = latest.condition.word(&Subject::Target(target.name.clone()));
-            format!("{state} {} ago", age_text(now.since(latest.at)))
+            let state = latest.condition.display_name(&Subject::Target(target.name.clone()));
+            format!("{state} {} ago", format_age(now.since(latest.at)))
         }
         None => "-".to_string(),
     };
@@ -237,9 +241,9 @@ fn receiver_row(
         let parents = fleet.target(target.name).map_or(&[][..], |target| &target.depends_on);
         format!("behind {}", parents.join(", "))
     } else if let Some(deadline) = receiver.waits_until() {
-        format!("waits {} for others", age_text(deadline.since(now).max(SECOND)))
+        format!("waits {} for others", format_age(deadline.since(now).max(SECOND)))
     } else {
-        receiver.kept.failing.clone().map(|(_, error)| error).unwrap_or_default()
+        receiver.state.failing.clone().map(|(_, error)| error).unwrap_or_default()
     };
     [receiver.rule.name.to_string(), last_notified, held_back]
 }

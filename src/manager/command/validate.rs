@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::base::units::counted;
-use crate::manager::command::args::{INSECURE, key_rule, own_fleet_path};
+use crate::base::units::pluralize;
+use crate::manager::command::args::{INSECURE, key_rule, startup_fleet_path};
 use crate::manager::fleet_file::check;
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager validate",
@@ -17,16 +17,16 @@ pub const PROGRAM: Program = Program {
     free_max: 1,
 };
 
-pub fn command(args: &Args) -> Result<String, Fail> {
-    let path = match args.free().first() {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
+    let path = match args.positionals().first() {
         Some(path) => PathBuf::from(path),
-        None => own_fleet_path(args)?,
+        None => startup_fleet_path(args)?,
     };
     let fleet = check(&path, key_rule(args))?;
 
     let file = path.display();
-    let agents = counted(fleet.agents.len(), "agent");
-    let targets = counted(fleet.targets.len(), "target");
+    let agents = pluralize(fleet.agents.len(), "agent");
+    let targets = pluralize(fleet.targets.len(), "target");
     let mut out = format!("{file}: ok: {agents}, {targets}\n");
     if let Some(warning) = fleet.unprobed_warning() {
         out += &format!("warning: {warning}\n");

@@ -19,7 +19,7 @@ use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::store::tail::{Tail, positions};
 use crate::model::config::{Fleet, KeyRule, TARGETS_MAX};
 use crate::model::{Epoch, Name, Wall};
-use crate::sys::cli::{Args, Fail, Program};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner, TempDir};
 use crate::sys::terminal::lines;
@@ -40,43 +40,43 @@ pub const PROGRAM: Program = Program {
     free_max: TARGETS_MAX,
 };
 
-pub fn command(args: &Args) -> Result<String, Fail> {
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let temporary =
-        if args.free().is_empty() { None } else { Some(start_temporary_manager(args)?) };
+        if args.positionals().is_empty() { None } else { Some(start_temporary_manager(args)?) };
     let data = match &temporary {
         Some(dir) => dir.path.clone(),
-        None => args::data(args)?,
+        None => args::data_dir(args)?,
     };
-    control_client::must_ask(&data, &[control_client::SUMMARY])?;
+    control_client::send_request_or_fail(&data, &[control_client::SUMMARY])?;
 
     if !io::stdout().is_terminal() {
-        if Owner::of(&data).is_some() {
-            return owner::owned(args, command);
+        if Owner::controlling(&data).is_some() {
+            return owner::run_as_owner(args, command);
         }
         print_records(&data)?;
         return Ok(String::new());
     }
 
-    live::run(&control_server::asker(None, &data), &lines(io::stdin())?);
+    live::run(&control_server::request_sender(None, &data), &lines(io::stdin())?);
     if temporary.is_none() {
         return Ok(String::new());
     }
-    let targets = args.free().iter().map(|text| text.replace(char::is_whitespace, "="));
+    let targets = args.positionals().iter().map(|text| text.replace(char::is_whitespace, "="));
     let targets = targets.collect::<Vec<_>>().join(" ");
     Ok(format!("To keep watching: tcpmon-manager add {targets} && tcpmon-manager serve\n"))
 }
 
 /// Starts a manager for the targets on the command line, and returns its temporary data directory.
-fn start_temporary_manager(args: &Args) -> Result<TempDir, Fail> {
+fn start_temporary_manager(args: &Args) -> Result<TempDir, EarlyExit> {
     if args.flag("--data") {
-        return Err(Fail::Usage(
+        return Err(EarlyExit::Usage(
             "--data can't be used with targets, because nothing is saved".into(),
         ));
     }
     let mut fleet = Fleet::default();
     fleet.defaults.settings.interval = Some(AD_HOC_INTERVAL);
-    let rows = add::typed(args.free());
-    add::add_rows(&mut fleet, &rows).whole().map_err(|error| error.to_string())?;
+    let rows = add::parse_typed_targets(args.positionals());
+    add::add_rows(&mut fleet, &rows).require_none_skipped().map_err(|error| error.to_string())?;
 
     let dir = TempDir::new("tcpmon-watch-")?;
     let path = dir.path.join(FLEET_FILE);
@@ -121,6 +121,6 @@ fn print_records(data: &Path) -> Result<()> {
 pub fn push_line(out: &mut String, agent: &Name, epoch: Epoch, line: &[u8]) {
     let text = String::from_utf8_lossy(line);
     let Some(fields) = text.get(1..text.len().saturating_sub(CHECKSUM_LEN)) else { return };
-    let fields = fields.replace(text::disturbs, " ");
+    let fields = fields.replace(text::needs_escaping, " ");
     out.push_str(&format!("{{\"agent\":\"{agent}\",\"epoch\":\"{epoch}\",{fields}}}\n"));
 }

@@ -5,7 +5,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
-use crate::model::stats::Latest;
+use crate::model::stats::RecentStats;
 
 /// Returns the document that `status --json` prints.
 pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]) -> String {
@@ -30,7 +30,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
         .or_null("why", target.why)
         .field("flapping", &target.flapping)
         .or_null("muted", target.muted)
-        .field("partly_since", &target.partly)
+        .field("partly_since", &target.partial_outage_since)
         .field("cert_until", &target.certificate.map(|certificate| certificate.until))
         .field("cert", &target.certificate.and_then(|certificate| certificate.flaw))
         .field("issuer", &target.certificate.map(|certificate| certificate.issuer.clone()))
@@ -39,7 +39,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
 }
 
 fn write_row(o: &mut Object<'_>, row: &RowStatus) {
-    let latest = Latest::of(&row.recent);
+    let latest = RecentStats::from_results(&row.recent);
     o.field("name", &row.agent)
         .field("state", &row.state)
         .or_null("at", row.at)
@@ -54,10 +54,10 @@ fn write_row(o: &mut Object<'_>, row: &RowStatus) {
 /// Writes the fields of an agent.
 pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
     let link = agent.link.clone().unwrap_or_default();
-    let trouble = if link.spool.is_empty() {
+    let trouble = if link.spool_error.is_empty() {
         link.unstored.or_else(|| agent.blindness.first().cloned())
     } else {
-        Some(link.spool)
+        Some(link.spool_error)
     };
     o.field("name", &agent.name)
         .field("connected", &link.connected)
@@ -74,8 +74,8 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
 }
 
 fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {
-    o.field("name", &receiver.rule.name).field("delivered", &receiver.kept.delivered);
-    write_deliveries(o, receiver.kept.delivered_at, receiver.kept.failing.as_ref());
+    o.field("name", &receiver.rule.name).field("delivered", &receiver.state.delivered);
+    write_deliveries(o, receiver.state.delivered_at, receiver.state.failing.as_ref());
 }
 
 fn write_export(o: &mut Object<'_>, (rule, progress): &ExportRow) {

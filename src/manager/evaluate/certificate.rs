@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use crate::base::units::{counted, http_date};
-use crate::model::{CERT_DAYS_USUAL, Certificate, Flaw, Wall};
+use crate::base::units::{http_date, pluralize};
+use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// The days before expiry at which the first warning is followed by reminders.
@@ -26,8 +26,8 @@ fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iter
     let expiry = certificate.until;
     let first_lead = match (cert_days, certificate.from) {
         (Some(days), _) => DAY * days,
-        (None, Some(from)) => (expiry.since(from) / 4).min(DAY * CERT_DAYS_USUAL),
-        (None, None) => DAY * CERT_DAYS_USUAL,
+        (None, Some(from)) => (expiry.since(from) / 4).min(DAY * CERT_DAYS_DEFAULT),
+        (None, None) => DAY * CERT_DAYS_DEFAULT,
     };
     let reminders =
         REMINDER_DAYS.into_iter().map(|days| DAY * days).filter(move |lead| *lead < first_lead);
@@ -36,18 +36,22 @@ fn warning_times(certificate: &Certificate, cert_days: Option<u32>) -> impl Iter
 }
 
 /// Returns the time of the latest expiry warning that is due at `now`, if any.
-pub fn ending_since(certificate: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
+pub fn latest_warning(
+    certificate: &Certificate,
+    cert_days: Option<u32>,
+    now: Wall,
+) -> Option<Wall> {
     warning_times(certificate, cert_days).filter(|at| *at <= now).max()
 }
 
 /// Returns the time of the next expiry warning after `now`, if any.
-pub fn next_step(certificate: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
+pub fn next_warning(certificate: &Certificate, cert_days: Option<u32>, now: Wall) -> Option<Wall> {
     warning_times(certificate, cert_days).filter(|at| *at > now).min()
 }
 
 /// Describes a certificate's status as the predicate of a sentence, such as `has expired (3 Jan
 /// 2027)`.
-pub fn about(certificate: &Certificate, now: Wall) -> String {
+pub fn describe(certificate: &Certificate, now: Wall) -> String {
     let date = &http_date(certificate.until)[5..16];
     let date = date.trim_start_matches('0');
     match certificate.flaw {
@@ -57,18 +61,18 @@ pub fn about(certificate: &Certificate, now: Wall) -> String {
     }
 }
 
-/// Like [`about`], but without the date.
+/// Like [`describe`], but without the date.
 fn status_text(certificate: &Certificate, now: Wall) -> String {
     match (certificate.flaw, certificate.until.since(now).as_secs() / DAY.as_secs()) {
         _ if certificate.until <= now => "has expired".to_string(),
-        (Some(flaw), _) => flaw.about().to_string(),
+        (Some(flaw), _) => flaw.description().to_string(),
         (None, 0) => "ends within a day".to_string(),
-        (None, days) => format!("ends in {}", counted(days as usize, "day")),
+        (None, days) => format!("ends in {}", pluralize(days as usize, "day")),
     }
 }
 
 /// Describes a certificate's status in at most seven characters, such as `13d` or `expired`.
-pub fn short(certificate: &Certificate, now: Wall) -> String {
+pub fn short_status(certificate: &Certificate, now: Wall) -> String {
     match certificate.flaw {
         _ if certificate.until <= now => "expired".to_string(),
         Some(Flaw::OtherName) => "name".to_string(),
@@ -100,10 +104,10 @@ mod tests {
             let certificate =
                 Certificate { from: Some(until.before(hour * life_hours)), ..good(until) };
             let long_ago = until.before(DAY * 100);
-            let first = next_step(&certificate, cert_days, long_ago);
+            let first = next_warning(&certificate, cert_days, long_ago);
             let expected = Some(until.before(hour * hours)).filter(|_| hours > 0);
             assert_eq!(first, expected, "{life_hours} {cert_days:?}");
-            assert_eq!(ending_since(&certificate, cert_days, long_ago), None);
+            assert_eq!(latest_warning(&certificate, cert_days, long_ago), None);
         }
     }
 
@@ -122,7 +126,7 @@ mod tests {
             ("2026-12-28T12:00Z", 5, Some("2026-12-28T12:00Z")),
             ("2027-01-01T12:00Z", 0, None),
         ] {
-            let found = ending_since(&good(until), Some(days), parse_utc(now).unwrap());
+            let found = latest_warning(&good(until), Some(days), parse_utc(now).unwrap());
             assert_eq!(found, since.map(|at| parse_utc(at).unwrap()), "{now}, {days} days before");
         }
     }
@@ -140,7 +144,7 @@ mod tests {
             ("2027-02-20", Some(Flaw::Expired), "has expired (3 Jan 2027)"),
         ] {
             let certificate = Certificate { flaw, ..good(until) };
-            assert_eq!(about(&certificate, parse_utc(now).unwrap()), text);
+            assert_eq!(describe(&certificate, parse_utc(now).unwrap()), text);
         }
     }
 }

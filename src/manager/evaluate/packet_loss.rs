@@ -4,7 +4,7 @@
 //! about a second longer than normal. Loss later in a connection is not counted, because it can't
 //! be distinguished from a slow server.
 
-use crate::model::stats::Share;
+use crate::model::stats::Ratio;
 
 /// The number of recent connections that the estimate covers.
 const CONNECTIONS_MAX: u32 = u128::BITS;
@@ -25,7 +25,7 @@ pub struct Loss {
 
 impl Loss {
     /// Records a connection that took `us` microseconds to establish.
-    pub fn take(&mut self, us: u64) {
+    pub fn record_connect(&mut self, us: u64) {
         let baseline_us = if self.count == 0 { us } else { self.baseline_us };
         // Allow a margin, because the retransmitted handshake may be faster than the baseline.
         let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
@@ -37,20 +37,20 @@ impl Loss {
     }
 
     /// Returns whether the latest connection needed a retransmission.
-    pub fn is_new(&self) -> bool {
+    pub fn last_was_retransmitted(&self) -> bool {
         self.retransmitted & 1 == 1
     }
 
     /// Returns the share of recent connections that needed a retransmission.
-    pub fn share(&self) -> Share {
-        Share(self.retransmitted.count_ones().into(), self.count.into())
+    pub fn share(&self) -> Ratio {
+        Ratio(self.retransmitted.count_ones().into(), self.count.into())
     }
 
     /// Updates and returns whether loss is high, with hysteresis.
     ///
     /// Loss becomes high at `percent` of a full window, and stays high until it falls below half of
     /// that.
-    pub fn note_high(&mut self, percent: u32) -> bool {
+    pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
         self.is_high = self.retransmitted.count_ones() * scale >= percent * CONNECTIONS_MAX;
         self.is_high
@@ -64,7 +64,7 @@ mod tests {
     /// Records connections with these connect times, and returns the number of retransmissions.
     fn repeated(ms: impl IntoIterator<Item = u64>) -> u64 {
         let mut loss = Loss::default();
-        ms.into_iter().for_each(|ms| loss.take(ms * 1_000));
+        ms.into_iter().for_each(|ms| loss.record_connect(ms * 1_000));
         loss.share().0
     }
 
@@ -94,8 +94,8 @@ mod tests {
         let connections = (0..500).map(|no| no < 200 && no % 5 == 0);
         let high: Vec<bool> = connections
             .map(|is_lost| {
-                loss.take(if is_lost { 1_001_000 } else { 1_000 });
-                loss.note_high(10)
+                loss.record_connect(if is_lost { 1_001_000 } else { 1_000 });
+                loss.update_is_high(10)
             })
             .collect();
         let changes: Vec<usize> = (1..500).filter(|no| high[*no] != high[no - 1]).collect();

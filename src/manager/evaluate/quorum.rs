@@ -18,7 +18,7 @@ use super::health::State;
 use crate::model::DownWhen;
 
 /// Returns the state of a target whose rows are in `states`.
-pub fn state_of(rule: DownWhen, states: impl Iterator<Item = State>) -> State {
+pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> State {
     let mut counts = [0; State::ALL.len()];
     for state in states {
         counts[state as usize] += 1;
@@ -101,7 +101,7 @@ mod tests {
             let rules = [(All, all), (Majority, majority), (Any, any), (AtLeast(2), two)];
             for (rule, expected) in rules {
                 let expected = states(expected).next();
-                let found = state_of(rule, states(seen));
+                let found = target_state(rule, states(seen));
                 assert_eq!(Some(found), expected, "{seen:?} {rule:?}");
             }
         }

@@ -14,9 +14,9 @@ use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
 
 use super::row::RowRecord;
-use crate::base::units::Distance;
+use crate::base::units::AddressScope;
 use crate::model::config::{Fleet, FleetTarget};
-use crate::model::record::{Body, Record, Results};
+use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
 use crate::probe::network_state::{self, Network, Silence};
@@ -26,31 +26,31 @@ const BUFFERED_SUMMARIES_MAX: usize = 16;
 
 /// A callback that receives a row, the time on the manager's clock, the row's record, and the full
 /// result if it is available.
-pub type Each<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
+pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
 /// Returns an identifier for the target's host, or 0 if the target's results are no evidence about
 /// the agent's network.
-pub fn host_no(target: &FleetTarget) -> u64 {
+pub fn host_id(target: &FleetTarget) -> u64 {
     let is_irrelevant = target.want == Want::Closed || target.address.is_loopback();
     if is_irrelevant { 0 } else { network_state::host_no(&target.address.host) }
 }
 
 /// The buffers for routing one agent's records.
 #[derive(Debug, Default)]
-pub struct RowSorter {
+pub struct RecordRouter {
     /// The periods in which the agent had anchors. During these, the anchors decide whether its
     /// uplink was down, and the agent's own diagnosis is ignored.
     anchored: Spans,
     /// The results from summaries that have not been emitted yet, by target.
-    summaries: HashMap<Name, VecDeque<Peekable<Results>>>,
+    summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
     /// Unanswered probes from older agents, held back while the manager diagnoses the network in
     /// the same way as current agents do.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
 }
 
-impl RowSorter {
+impl RecordRouter {
     /// Updates the agent's anchor periods from `fleet`.
-    pub fn follow(&mut self, fleet: &Fleet, agent: &Name) {
+    pub fn set_anchors(&mut self, fleet: &Fleet, agent: &Name) {
         let eras = fleet.anchors_over_time(agent).into_iter().map(|(era, _)| era);
         self.anchored = Spans::new(eras.collect());
     }
@@ -58,15 +58,15 @@ impl RowSorter {
     /// Processes the next record, and calls `emit` for each row record that is ready.
     ///
     /// `manager_time` converts the agent's timestamps, `find` looks up a row by its target's name
-    /// at a given time, and `host_of` returns a row's [`host_no`]. Returns `true` if the record
+    /// at a given time, and `host_of` returns a row's [`host_id`]. Returns `true` if the record
     /// marks a restart of the agent, in which case nothing was measured since the previous record.
-    pub fn take<R: Copy>(
+    pub fn route<R: Copy>(
         &mut self,
         record: &Record,
         mut manager_time: impl FnMut(Wall) -> Wall,
         find: impl Fn(&Name, Wall) -> Option<R>,
         host_of: impl Fn(R) -> u64,
-        emit: &mut Each<'_, R>,
+        emit: &mut Emit<'_, R>,
     ) -> bool {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
@@ -87,7 +87,11 @@ impl RowSorter {
                     // Derive the start from the end. `manager_time` may clamp times to the present,
                     // and no result may be dated after that.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));
-                    self.buffer_summary(&sums.target, sums.results().starting(from), emit_by_name);
+                    self.buffer_summary(
+                        &sums.target,
+                        sums.results().starting_at(from),
+                        emit_by_name,
+                    );
                 }
             }
             Body::Began { target, interval, resumed, .. } => {
@@ -111,7 +115,7 @@ impl RowSorter {
     }
 
     /// Emits all buffered results. Call this after the last record.
-    pub fn finish<R>(&mut self, find: impl Fn(&Name, Wall) -> Option<R>, emit: &mut Each<'_, R>) {
+    pub fn finish<R>(&mut self, find: impl Fn(&Name, Wall) -> Option<R>, emit: &mut Emit<'_, R>) {
         self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, emit));
     }
 
@@ -139,15 +143,15 @@ impl RowSorter {
         emit: &mut EmitByName<'_>,
     ) -> bool {
         let target = &sample.target;
-        let distance = Distance::Private;
+        let distance = AddressScope::Private;
         let began = Mono(at.0.saturating_mul(1000));
-        if sample.is_heard() && host != 0 {
+        if sample.has_response() && host != 0 {
             self.unanswered.answered(distance, began, began);
             self.unanswered.answers(target);
             self.release_unanswered(|_| true, began, emit);
         }
 
-        let is_undiagnosed = sample.is_silent() && sample.network.is_none() && host != 0;
+        let is_undiagnosed = sample.is_unresponsive() && sample.network.is_none() && host != 0;
         // A result also waits behind earlier ones of its target, to keep them in order.
         let waits =
             (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
@@ -163,7 +167,7 @@ impl RowSorter {
     /// was down become [`RowRecord::Unknown`].
     fn release_unanswered(
         &mut self,
-        may_answer: fn(Distance) -> bool,
+        may_answer: fn(AddressScope) -> bool,
         now: Mono,
         emit: &mut EmitByName<'_>,
     ) {
@@ -175,7 +179,12 @@ impl RowSorter {
     }
 
     /// Buffers the results of a summary. If the row has too many summaries, the oldest is emitted.
-    fn buffer_summary(&mut self, target: &Name, results: Results, emit: &mut EmitByName<'_>) {
+    fn buffer_summary(
+        &mut self,
+        target: &Name,
+        results: ReconstructedResults,
+        emit: &mut EmitByName<'_>,
+    ) {
         let waiting = self.summaries.entry(target.clone()).or_default();
         waiting.push_back(results.peekable());
         if waiting.len() > BUFFERED_SUMMARIES_MAX {
@@ -212,14 +221,14 @@ impl RowSorter {
     }
 }
 
-/// Like [`Each`], but identifies the row by its target's name at the time of the record.
+/// Like [`Emit`], but identifies the row by its target's name at the time of the record.
 type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
 
 /// Adapts `emit` to take target names. Buffered results look up their row only when they are
 /// emitted, because the target may have left the fleet in the meantime.
 fn by_name<R>(
     find: &impl Fn(&Name, Wall) -> Option<R>,
-    emit: &mut Each<'_, R>,
+    emit: &mut Emit<'_, R>,
 ) -> impl FnMut(&Name, Wall, RowRecord, Option<&Sample>) {
     move |target, at, row_record, sample| {
         if let Some(row) = find(target, at) {

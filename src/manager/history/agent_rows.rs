@@ -3,13 +3,13 @@
 
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::record_router::RowSorter;
+use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::config::Fleet;
 use crate::model::record::Record;
-use crate::model::stats::Counts;
+use crate::model::stats::ResultAccumulator;
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Wall};
 
 /// A row keeps one outage cause for every this many state changes that it may keep.
@@ -17,9 +17,9 @@ const CHANGES_PER_CAUSE: usize = 20;
 
 /// The state accumulated from one history for one target. `C` collects the probe statistics.
 #[derive(Default)]
-pub struct PastRow<C> {
+pub struct HistoricalRow<C> {
     timeline: RowTimeline,
-    /// Whether the row was stale at the last call to [`PastRow::take_changed`].
+    /// Whether the row was stale at the last call to [`HistoricalRow::take_changed`].
     is_stale: bool,
     /// For each outage, its start and the failure that triggered it, followed by the first failure
     /// of each other kind during that outage.
@@ -30,22 +30,22 @@ pub struct PastRow<C> {
 }
 
 /// The replay state of one history: its rows, by target name.
-pub struct Walk<C> {
-    records: RowSorter,
-    pub rows: ByName<Box<PastRow<C>>>,
+pub struct AgentReplay<C> {
+    records: RecordRouter,
+    pub rows: ByName<Box<HistoricalRow<C>>>,
 }
 
-impl<C: Counts> Walk<C> {
-    pub fn new(fleet: &Fleet, agent: &Name) -> Walk<C> {
-        let mut records = RowSorter::default();
-        records.follow(fleet, agent);
-        Walk { records, rows: ByName::default() }
+impl<C: ResultAccumulator> AgentReplay<C> {
+    pub fn new(fleet: &Fleet, agent: &Name) -> AgentReplay<C> {
+        let mut records = RecordRouter::default();
+        records.set_anchors(fleet, agent);
+        AgentReplay { records, rows: ByName::default() }
     }
 
     /// Applies the next record of the history.
     ///
     /// Because of clock skew, a result can be dated after `now`. The statistics count it at `now`.
-    pub fn take(
+    pub fn apply(
         &mut self,
         scope: &Scope,
         clocks: &Clocks,
@@ -55,7 +55,7 @@ impl<C: Counts> Walk<C> {
     ) {
         let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
         let is_estimate = clocks.is_estimate(epoch, record.seq);
-        let has_restarted = self.records.take(
+        let has_restarted = self.records.route(
             record,
             manager_time,
             |target, at| scope.target(target, at),
@@ -65,21 +65,21 @@ impl<C: Counts> Walk<C> {
         if has_restarted {
             let restarted_at = manager_time(record.at);
             for row in self.rows.values_mut() {
-                row.timeline.silent_until(restarted_at);
+                row.timeline.mark_stale_if_overdue(restarted_at);
             }
         }
     }
 
     /// Applies the results that are still buffered at the end of the history.
-    pub fn catch_up(&mut self, scope: &Scope, now: Wall) {
+    pub fn flush(&mut self, scope: &Scope, now: Wall) {
         let mut update_row = row_updater(&mut self.rows, scope, false, now);
         self.records.finish(|target, at| scope.target(target, at), &mut update_row);
     }
 }
 
 /// Returns a callback that applies a [`RowRecord`] to its row, creating the row if necessary.
-fn row_updater<'w, C: Counts>(
-    rows: &'w mut ByName<Box<PastRow<C>>>,
+fn row_updater<'w, C: ResultAccumulator>(
+    rows: &'w mut ByName<Box<HistoricalRow<C>>>,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,
@@ -92,8 +92,8 @@ fn row_updater<'w, C: Counts>(
         // `name` comes from the fleet, so the clone shares its allocation.
         let row = rows
             .entry(name.clone())
-            .or_insert_with(|| Box::new(PastRow::new(scope, name, scheduled_from)));
-        row.timeline.take_record(at, record);
+            .or_insert_with(|| Box::new(HistoricalRow::new(scope, name, scheduled_from)));
+        row.timeline.apply_record(at, record);
         row.timeline.keep_latest(scope.changes_max);
 
         if let RowRecord::Result { answered_us, connect_us } = record {
@@ -101,7 +101,7 @@ fn row_updater<'w, C: Counts>(
             if scope.window.contains(at) && !target.excluded.contains(at) {
                 row.counts.add(at, now, answered_us, is_estimate);
                 if connect_us.is_some() {
-                    row.counts.connected(row.timeline.loss().is_new());
+                    row.counts.connected(row.timeline.loss().last_was_retransmitted());
                 }
             }
         }
@@ -116,12 +116,12 @@ fn row_updater<'w, C: Counts>(
     }
 }
 
-impl<C: Counts> PastRow<C> {
+impl<C: ResultAccumulator> HistoricalRow<C> {
     /// Creates a row without results that is scheduled to be probed starting at `from`.
-    pub fn new(scope: &Scope, target: &Name, from: Wall) -> PastRow<C> {
+    pub fn new(scope: &Scope, target: &Name, from: Wall) -> HistoricalRow<C> {
         let rules = scope.targets[target].rules.clone();
         let timeline = RowTimeline::new(scope.read, rules, Some(from));
-        PastRow { timeline, is_stale: true, ..PastRow::default() }
+        HistoricalRow { timeline, is_stale: true, ..HistoricalRow::default() }
     }
 
     /// Records the latest result's failure if the row is down and the current outage has not had
@@ -159,9 +159,9 @@ impl<C: Counts> PastRow<C> {
     pub fn timeline(&self, is_due: bool, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();
         if !is_due {
-            timeline.ended(timeline.valid_until());
+            timeline.stop_probing(timeline.valid_until());
         }
-        timeline.silent_until(now);
+        timeline.mark_stale_if_overdue(now);
         timeline.finish()
     }
 }

@@ -30,7 +30,7 @@ pub type Days = BTreeMap<u64, Probes>;
 
 /// The contents of `days.json`. The default value stands for a missing file.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Saved {
+pub struct DailyStats {
     /// Sorted by name after loading, for binary search.
     targets: Vec<SavedTarget>,
     /// The time up to which the saved state changes are complete.
@@ -46,19 +46,20 @@ struct SavedTarget {
     changes: Option<String>,
 }
 
-object_fields!(Saved: targets, until);
+object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, days, changes);
 
-impl Saved {
+impl DailyStats {
     /// Loads the file from the data directory and applies the renames in `names`. A missing or
     /// corrupt file is treated as empty.
-    pub fn load(data: &Path, names: &NameHistory) -> Saved {
-        let saved: Saved = files::load(&data.join(FILE)).ok().flatten().unwrap_or_default();
-        saved.called(names)
+    pub fn load(data: &Path, names: &NameHistory) -> DailyStats {
+        let saved: DailyStats =
+            files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default();
+        saved.with_current_names(names)
     }
 
     /// Drops the targets that have been forgotten and gives the others their current names.
-    pub fn called(mut self, names: &NameHistory) -> Saved {
+    pub fn with_current_names(mut self, names: &NameHistory) -> DailyStats {
         let until = self.until.unwrap_or_default();
         self.targets.retain(|target| !names.has_forgotten(&target.name, until));
         for target in &mut self.targets {
@@ -69,23 +70,23 @@ impl Saved {
     }
 
     /// Moves the file aside if it is corrupt, so that a new one can be written.
-    pub fn check(data: &Path) -> Result<()> {
-        files::load_own::<Saved>(&data.join(FILE), "daily statistics").map(drop)
+    pub fn move_aside_if_corrupt(data: &Path) -> Result<()> {
+        files::load_state::<DailyStats>(&data.join(FILE), "daily statistics").map(drop)
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::keep(&data.join(FILE), self)
+        files::save_json(&data.join(FILE), self)
     }
 
     /// Builds the next version of the file from the current `targets`, whose data is complete up to
     /// `until`.
     ///
     /// Targets that have left the fleet are carried over for a year, in case they are added again.
-    pub fn next<'n>(
+    pub fn updated<'n>(
         &self,
         until: Wall,
         targets: impl Iterator<Item = (&'n Name, Days, Vec<StateChange>)>,
-    ) -> Saved {
+    ) -> DailyStats {
         let mut saved = Vec::new();
         let mut current = HashSet::new();
         for (name, days, changes) in targets {
@@ -108,7 +109,7 @@ impl Saved {
                 saved.push(old.clone());
             }
         }
-        Saved { targets: saved, until: Some(until) }
+        DailyStats { targets: saved, until: Some(until) }
     }
 
     fn target(&self, name: &Name) -> Option<&SavedTarget> {
@@ -236,13 +237,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let web: Name = "web".parse().unwrap();
         let names = NameHistory::default();
-        assert_eq!(Saved::load(dir.path(), &names), Saved::default());
+        assert_eq!(DailyStats::load(dir.path(), &names), DailyStats::default());
         let [first, second, today] = [TODAY - 2, TODAY - 1, TODAY];
         let days = [(first, probes(24, 1)), (second, probes(24, 0)), (today, probes(10, 3))];
         let all = [(&web, Days::from(days), Vec::new())].into_iter();
         let now = Wall(TODAY * 86_400_000);
-        Saved::default().next(now, all).save(dir.path()).unwrap();
-        let saved = Saved::load(dir.path(), &names);
+        DailyStats::default().updated(now, all).save(dir.path()).unwrap();
+        let saved = DailyStats::load(dir.path(), &names);
         assert_eq!(saved.days(&web, Days::new()), Days::from(days));
         // Some records are gone, and there are new ones.
         let counted = Days::from([(second, probes(7, 5)), (today, probes(12, 3))]);
@@ -251,7 +252,7 @@ mod tests {
         // A target that has left may come back, within a year.
         for (later, is_kept) in [(365, true), (366, false)] {
             let now = Wall((TODAY + later) * 86_400_000);
-            let known = saved.next(now, std::iter::empty()).days(&web, Days::new());
+            let known = saved.updated(now, std::iter::empty()).days(&web, Days::new());
             assert_eq!(!known.is_empty(), is_kept, "{later}");
         }
     }
@@ -280,7 +281,7 @@ mod tests {
                 days: String::new(),
                 changes: Some(encode_changes(&changes(saved))),
             };
-            let file = Saved { targets: vec![target], until: Some(Wall(until * 1_000)) };
+            let file = DailyStats { targets: vec![target], until: Some(Wall(until * 1_000)) };
             let mut expected = changes(expected);
             expected.dedup_by_key(|(_, state)| *state);
             assert_eq!(
@@ -290,14 +291,14 @@ mod tests {
             );
         }
         let known = changes("u d");
-        assert_eq!(Saved::default().timeline(&web, &known, Wall(2_000)), known);
+        assert_eq!(DailyStats::default().timeline(&web, &known, Wall(2_000)), known);
         assert_eq!(decode_changes("u5 q7 d é x1"), [(Wall(5), State::Up), (Wall(6), State::Stale)]);
     }
 
     #[test]
     fn a_year_of_five_hundred_targets_takes_two_mib() {
         let counted = (TODAY..TODAY + 400).chain([90_000]).map(|day| (day, probes(25_920, 920)));
-        let year = Saved::default().days(&"web".parse().unwrap(), counted.collect());
+        let year = DailyStats::default().days(&"web".parse().unwrap(), counted.collect());
         let first = year.first_key_value().map(|(day, _)| *day);
         assert_eq!((year.len(), first), (366, Some(TODAY + 35)));
         let target = |no| SavedTarget {
@@ -305,7 +306,8 @@ mod tests {
             days: encode_days(&year),
             changes: None,
         };
-        let bytes = Saved { targets: (0..500).map(target).collect(), until: None }.json().len();
+        let bytes =
+            DailyStats { targets: (0..500).map(target).collect(), until: None }.json().len();
         assert!(bytes < 2 * 1024 * 1024, "{bytes}");
         assert_eq!(decode_days(&encode_days(&year)), year);
         // Even in a damaged file, no day has more lost probes than probes. Three counts are of an

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
-use crate::manager::evaluate::record_router::host_no;
+use crate::manager::evaluate::record_router::host_id;
 use crate::manager::silences::exclusions::{EXCLUDED_MAX, Exclusion, exclusions, spans_of};
 use crate::model::config::{Edits, Fleet, FleetTarget};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{ByName, Name, Rules, Timed, Wall};
+use crate::model::{ByName, Name, Rules, Versioned, Wall};
 
 /// The window and the per-target settings with which histories are replayed.
 #[derive(Default)]
@@ -28,10 +28,10 @@ pub struct Scope {
 pub struct ScopeTarget {
     /// The target's index in the fleet. Removed targets that once were anchors or dependencies are
     /// numbered after the current ones.
-    pub place: usize,
-    /// The host identifier from [`host_no`].
+    pub index: usize,
+    /// The host identifier from [`host_id`].
     pub host: u64,
-    pub rules: Timed<Rules>,
+    pub rules: Versioned<Rules>,
     /// The maintenance periods that don't count towards uptime.
     pub excluded: Spans,
 }
@@ -47,15 +47,15 @@ impl Scope {
         let mut targets = ByName::default();
         for (index, target) in fleet.targets.iter().chain(fleet.former_causes()).enumerate() {
             let scoped = ScopeTarget {
-                place: index,
-                host: host_no(target),
+                index: index,
+                host: host_id(target),
                 rules: fleet.rules_over_time(target),
                 excluded: excluded(&exclusions, &fleet.edits, target)?,
             };
             targets.insert(target.name.clone(), scoped);
         }
 
-        let read = Span { from: window.from.before(fleet.looks_back()), ..window };
+        let read = Span { from: window.from.before(fleet.lookback()), ..window };
         Ok(Scope { window, read, changes_max, targets, edits: Arc::clone(&fleet.edits) })
     }
 
@@ -68,7 +68,7 @@ impl Scope {
 
 /// Returns the periods that are excluded from a target's uptime.
 fn excluded(exclusions: &[Exclusion<'_>], edits: &Edits, target: &FleetTarget) -> Result<Spans> {
-    let spans = spans_of(exclusions, edits, target.called());
+    let spans = spans_of(exclusions, edits, target.name_and_group());
     if spans.len() > EXCLUDED_MAX {
         return Err(Error::new(format!(
             "{} has more than {EXCLUDED_MAX} maintenance windows to exclude; choose a shorter period with --since",

@@ -11,21 +11,21 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::daily_stats::{Days, Saved};
+use super::daily_stats::{DailyStats, Days};
 use super::scope::Scope;
 use super::uptime::Uptime;
-use super::window::Past;
+use super::window::HistoryWindow;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
-use crate::manager::store::clock_correction::AllClocks;
+use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, RunId, Tail, positions};
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::charts::{Charts, Probes, Series};
-use crate::model::{Mono, Name, NamesSeen, Wall};
+use crate::model::{Mono, Name, NameInterner, Wall};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES};
@@ -63,11 +63,11 @@ impl Bar {
 
 /// The statistics accumulated from all histories.
 #[derive(Default)]
-pub struct Summed {
-    pub past: Past<Charts>,
+pub struct TrendData {
+    pub past: HistoryWindow<Charts>,
     /// Whether the initial replay has finished.
     pub is_complete: bool,
-    /// Rate-limits calls to [`Past::settle`].
+    /// Rate-limits calls to [`HistoryWindow::update_timelines`].
     settling: Cached<()>,
     pub counters: Counters,
     /// The number of sequence numbers for which no record is stored.
@@ -117,27 +117,27 @@ impl<T> Cached<T> {
 /// The shared statistics and the reader that keeps them up to date.
 #[derive(Default)]
 pub struct Trends {
-    sums: Mutex<Summed>,
+    sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
 }
 
 impl Trends {
     /// Locks and returns the current statistics. Hold the guard only briefly.
-    pub fn sums(&self) -> MutexGuard<'_, Summed> {
+    pub fn lock_data(&self) -> MutexGuard<'_, TrendData> {
         self.sums.lock().expect("trends lock poisoned")
     }
 
     /// Reads newly stored records and brings all timelines up to `now`. The recomputation is
     /// rate-limited (see [`Cached`]), so the timelines may lag slightly.
-    pub fn settle(&self, core: &Core, now: Wall) {
+    pub fn refresh(&self, core: &Core, now: Wall) {
         // Don't block the caller while the background thread is reading.
         if let Ok(mut reader) = self.reader.try_lock() {
             if let Err(error) = reader.read_new(core, self, now) {
-                core.failed(error.to_string());
+                core.report_failure(error.to_string());
             }
         }
-        let Summed { past, settling, .. } = &mut *self.sums();
-        settling.get(|| past.settle(now));
+        let TrendData { past, settling, .. } = &mut *self.lock_data();
+        settling.get(|| past.update_timelines(now));
     }
 
     /// Spawns the background thread that keeps the statistics up to date.
@@ -151,8 +151,8 @@ impl Trends {
 
     /// Runs the background thread, which polls the histories and saves periodically.
     fn run(&self, core: &Core) {
-        if let Err(error) = Saved::check(core.data()) {
-            core.failed(error.to_string());
+        if let Err(error) = DailyStats::move_aside_if_corrupt(core.data()) {
+            core.report_failure(error.to_string());
         }
         let mut save_at = Mono(0);
         loop {
@@ -164,7 +164,7 @@ impl Trends {
                     self.save(core);
                 }
                 Ok(false) => {}
-                Err(error) => core.failed(error.to_string()),
+                Err(error) => core.report_failure(error.to_string()),
             }
             clock::sleep(POLL_INTERVAL);
         }
@@ -173,7 +173,7 @@ impl Trends {
     /// Saves the long-term statistics and the counters. Does nothing until the initial replay has
     /// finished.
     pub fn save(&self, core: &Core) {
-        let mut sums = self.sums();
+        let mut sums = self.lock_data();
         if !sums.is_complete {
             return;
         }
@@ -181,15 +181,15 @@ impl Trends {
         sums.counters
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
-        let saved = sums.past.long_term_stats(core.now()).called(&fleet.edits.names);
+        let saved = sums.past.long_term_stats(core.now()).with_current_names(&fleet.edits.names);
         let counters = sums.counters.clone();
         // Release the lock before writing to disk.
         drop(sums);
 
-        let counters_result = files::keep(&core.data().join(COUNTERS_FILE), &counters);
+        let counters_result = files::save_json(&core.data().join(COUNTERS_FILE), &counters);
         for result in [saved.save(core.data()), counters_result] {
             if let Err(error) = result {
-                core.failed(error.to_string());
+                core.report_failure(error.to_string());
             }
         }
     }
@@ -202,8 +202,8 @@ struct HistoryReader {
     tail: Option<Tail>,
     /// The value of the manager's timestamp correction counter at the last replay.
     retold: usize,
-    names: NamesSeen,
-    clocks: AllClocks,
+    names: NameInterner,
+    clocks: ClocksCache,
 }
 
 impl HistoryReader {
@@ -212,8 +212,8 @@ impl HistoryReader {
     fn read(&mut self, core: &Core, trends: &Trends) -> Result<bool> {
         let fleet = core.fleet();
         let now = core.now();
-        let retold = core.retold.load(Ordering::Relaxed);
-        if retold == self.retold && trends.sums().past.is_current(&fleet, now) {
+        let retold = core.retroactive_corrections.load(Ordering::Relaxed);
+        if retold == self.retold && trends.lock_data().past.is_current(&fleet, now) {
             return self.read_new(core, trends, now);
         }
         self.reload(core, trends, fleet, now)?;
@@ -224,11 +224,11 @@ impl HistoryReader {
     /// Replays the last 90 days from scratch and positions the tail at their end. The counters
     /// receive only records that they have not counted yet.
     fn reload(&mut self, core: &Core, trends: &Trends, fleet: Arc<Fleet>, now: Wall) -> Result<()> {
-        // Save first: some records may have been deleted since the last replay, and `Past::read`
+        // Save first: some records may have been deleted since the last replay, and `HistoryWindow::read`
         // fills in that period from the saved file.
         trends.save(core);
         if self.tail.is_none() {
-            trends.sums().counters = Counters::load(core.data())?;
+            trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
@@ -237,15 +237,16 @@ impl HistoryReader {
             last: positions(core.data(), scope.read.from)?,
             ..ReplayProgress::default()
         };
-        let counted = trends.sums().counters.counted.clone();
-        let mut past = Past::read(core.data(), &fleet, scope, now, |scope, agent, run, record| {
-            progress.advance(run, record.span());
-            if counted.get(&run).is_none_or(|last| record.seq > *last) {
-                trends.sums().counters.take(agent, run, record, scope);
-            }
-        })?;
-        past.settle(now);
-        let mut sums = trends.sums();
+        let counted = trends.lock_data().counters.counted.clone();
+        let mut past =
+            HistoryWindow::read(core.data(), &fleet, scope, now, |scope, agent, run, record| {
+                progress.advance(run, record.span());
+                if counted.get(&run).is_none_or(|last| record.seq > *last) {
+                    trends.lock_data().counters.take(agent, run, record, scope);
+                }
+            })?;
+        past.update_timelines(now);
+        let mut sums = trends.lock_data();
         sums.past = past;
         sums.missing = progress.missing;
         sums.is_complete = true;
@@ -259,15 +260,15 @@ impl HistoryReader {
         let Some(tail) = &mut self.tail else { return Ok(false) };
         let mut count = 0;
         tail.poll(RECORDS_PER_EPOCH, |entry| {
-            let mut sums = trends.sums();
+            let mut sums = trends.lock_data();
             let record = entry.line.map(|line| Record::parse_checked(line, &mut self.names));
             let Some(Ok(record)) = record else {
                 sums.missing += entry.span.count();
                 return ControlFlow::Continue(());
             };
-            let clocks = self.clocks.of(core.data(), entry.agent, entry.id);
-            sums.past.take((entry.agent, entry.id), clocks, entry.epoch, &record, now);
-            let Summed { past, counters, .. } = &mut *sums;
+            let clocks = self.clocks.get(core.data(), entry.agent, entry.id);
+            sums.past.apply((entry.agent, entry.id), clocks, entry.epoch, &record, now);
+            let TrendData { past, counters, .. } = &mut *sums;
             counters.take(entry.agent, (entry.id, entry.epoch), &record, &past.scope);
             count += 1;
             if count < RECORDS_PER_POLL {
@@ -298,7 +299,7 @@ impl ReplayProgress {
     }
 }
 
-impl Past<Charts> {
+impl HistoryWindow<Charts> {
     /// Returns whether this data was built for `fleet` and its window has not ended.
     fn is_current(&self, fleet: &Arc<Fleet>, now: Wall) -> bool {
         Arc::ptr_eq(&self.fleet, fleet) && now < self.scope.window.until
@@ -363,7 +364,7 @@ impl Past<Charts> {
     /// Returns the earliest time at which the target's state is known.
     pub fn since(&self, target: &Name) -> Option<Wall> {
         let changes = self.changes(target, None, self.scope.read.from);
-        changes.iter().find(|(_, state)| state.answers().is_some()).map(|(at, _)| *at)
+        changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
     }
 
     /// Returns up to a year of daily probe counts, including days whose records have been deleted.
@@ -374,12 +375,12 @@ impl Past<Charts> {
     }
 
     /// Builds the long-term statistics that remain after records are deleted.
-    fn long_term_stats(&mut self, now: Wall) -> Saved {
-        self.settle(now);
+    fn long_term_stats(&mut self, now: Wall) -> DailyStats {
+        self.update_timelines(now);
         let targets = self.fleet.targets.iter().map(|FleetTarget { name, .. }| {
             (name, self.days(name, now), self.changes(name, None, Wall(0)).into_owned())
         });
-        self.saved.next(now, targets)
+        self.saved.updated(now, targets)
     }
 }
 
@@ -387,7 +388,7 @@ impl Counters {
     /// Loads the saved counters. If there are none, counting starts at the current end of each
     /// history.
     fn load(data: &Path) -> Result<Counters> {
-        let saved = files::load(&data.join(COUNTERS_FILE)).ok().flatten();
+        let saved = files::load_json(&data.join(COUNTERS_FILE)).ok().flatten();
         let counted = positions(data, Wall::LAST)?;
         Ok(saved.unwrap_or(Counters { counted, ..Counters::default() }))
     }
@@ -450,7 +451,7 @@ mod tests {
         pub fn of(core: &Core) -> Arc<Trends> {
             let trends = Arc::new(Trends::default());
             while trends.reader.lock().unwrap().read(core, &trends).unwrap() {}
-            trends.settle(core, core.now());
+            trends.refresh(core, core.now());
             trends
         }
     }
@@ -490,13 +491,13 @@ mod tests {
             let mut left = deleted;
             let window = Span { from: Wall(0), until: NOW };
             let scope = Scope::new(window, &fleet, CHANGES_MAX).unwrap();
-            let past = Past::read(data, &fleet, scope, NOW, |_, _, _, record| {
+            let past = HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, record| {
                 if record.seq == 50 {
                     (0..std::mem::take(&mut left))
                         .for_each(|_| _ = history.delete_oldest().unwrap());
                 }
             });
-            let mut past: Past<Charts> = past.unwrap();
+            let mut past: HistoryWindow<Charts> = past.unwrap();
             past.long_term_stats(NOW).save(data).unwrap();
             past.outages(window, |_| true).len()
         };
@@ -523,7 +524,7 @@ mod tests {
             history.put(NOW, result(&target, NOW, true));
         }
         let trends = Trends::of(&core);
-        let sums = trends.sums();
+        let sums = trends.lock_data();
         let web = "web".parse().unwrap();
         assert_eq!(sums.past.agents_of(&web).count(), 1);
         let all = sums.past.days(&web, NOW).into_values().collect::<Vec<_>>();

@@ -9,7 +9,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::StateChange;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
-use crate::model::stats::{Share, Spans};
+use crate::model::stats::{Ratio, Spans};
 
 /// One outage of a target, clipped to a window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl Uptime {
 
     /// Accounts for `ms` milliseconds spent in `state`, starting at `from`.
     fn add_period(&mut self, from: Wall, ms: u64, state: State) {
-        let Some(is_up) = state.answers() else { return };
+        let Some(is_up) = state.is_responding() else { return };
         if ms == 0 {
             return;
         }
@@ -87,8 +87,8 @@ impl Uptime {
     }
 
     /// Returns the share of observed time in which the target was not down.
-    pub fn share(&self) -> Share {
-        Share(self.known_ms - self.down_ms, self.known_ms)
+    pub fn share(&self) -> Ratio {
+        Ratio(self.known_ms - self.down_ms, self.known_ms)
     }
 
     pub fn longest_ms(&self) -> Option<u64> {
@@ -107,7 +107,7 @@ impl Uptime {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use crate::manager::evaluate::fleet_timelines::of_target;
+    use crate::manager::evaluate::fleet_timelines::combine_rows;
     use crate::manager::evaluate::fleet_timelines::tests::when;
     use crate::manager::evaluate::timeline::Timeline;
     use crate::model::DownWhen;
@@ -142,7 +142,7 @@ pub mod tests {
             .map(|text| Timeline { changes: changes(text).into(), scheduled: vec![Span::ALL] });
         let rows: Vec<Timeline> = rows.collect();
         let rows: Vec<&Timeline> = rows.iter().collect();
-        sums(&Uptime::new(window, &excluded, &of_target(&when(rule), &rows).changes))
+        sums(&Uptime::new(window, &excluded, &combine_rows(&when(rule), &rows).changes))
     }
 
     /// Returns the number of outages, the longest one in seconds, the number that have ended, and

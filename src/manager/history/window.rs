@@ -1,7 +1,7 @@
 //! The timelines and statistics of all rows and targets over a time window, built from stored
 //! records.
 //!
-//! The `report` command builds a [`Past`] once for its window. The status page keeps one and
+//! The `report` command builds a [`HistoryWindow`] once for its window. The status page keeps one and
 //! updates it with each new record. Both give the same answers, because both apply the same records
 //! in the same order.
 
@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::sync::Arc;
 
-use super::agent_rows::{PastRow, Walk};
-use super::daily_stats::Saved;
+use super::agent_rows::{AgentReplay, HistoricalRow};
+use super::daily_stats::DailyStats;
 use super::scope::Scope;
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
-use crate::manager::evaluate::fleet_timelines::{Verdicts, of_target};
+use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{Plan, RowNo};
+use crate::manager::evaluate::layout::{FleetLayout, RowNo};
 use crate::manager::evaluate::timeline::{StateChange, Timeline};
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
@@ -28,8 +28,8 @@ use crate::manager::store::tail::RunId;
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
-use crate::model::stats::{Counts, Spans};
-use crate::model::{Epoch, Failure, Id, Name, Timed, Wall};
+use crate::model::stats::{ResultAccumulator, Spans};
+use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
 
 /// The maximum number of outages in a list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
@@ -58,11 +58,11 @@ struct RowName {
 
 /// The evaluated history of a fleet within a [`Scope`]. `C` collects each row's probe statistics.
 #[derive(Default)]
-pub struct Past<C> {
+pub struct HistoryWindow<C> {
     pub scope: Scope,
     pub fleet: Arc<Fleet>,
     /// The replay state by agent name and ID. Several machines may have used the same name.
-    walks: HashMap<Name, BTreeMap<Id, Walk<C>>>,
+    walks: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
     /// For each agent with deleted records, the time of its oldest remaining record.
     certain_from: BTreeMap<Name, Wall>,
     /// All rows, sorted. `plan` and `verdicts` number the rows in this order.
@@ -70,33 +70,34 @@ pub struct Past<C> {
     /// The number of rows in `walks` when `rows` was last rebuilt. Rows are never removed, so a
     /// different count means that there are new rows.
     listed_row_count: Option<usize>,
-    plan: Plan,
-    verdicts: Verdicts,
+    plan: FleetLayout,
+    verdicts: FleetTimelines,
     /// Long-term statistics, which cover the time for which records have been deleted.
-    pub saved: Saved,
+    pub saved: DailyStats,
 }
 
-impl<C: Counts> Past<C> {
+impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Replays the stored histories of all agents, including agents that have left the fleet.
     ///
-    /// Every record is also passed to `on_record`. Call [`Past::settle`] before querying timelines.
+    /// Every record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before querying timelines.
     pub fn read(
         data: &Path,
         fleet: &Arc<Fleet>,
         scope: Scope,
         now: Wall,
         mut on_record: impl FnMut(&Scope, &Name, RunId, &Record),
-    ) -> Result<Past<C>> {
-        let saved = Saved::load(data, &fleet.edits.names);
-        let mut past = Past { scope, fleet: Arc::clone(fleet), saved, ..Past::default() };
+    ) -> Result<HistoryWindow<C>> {
+        let saved = DailyStats::load(data, &fleet.edits.names);
+        let mut past =
+            HistoryWindow { scope, fleet: Arc::clone(fleet), saved, ..HistoryWindow::default() };
         for (agent, id, dir) in replay::histories(data)? {
             let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
-            let mut walk = Walk::new(&past.fleet, &agent);
+            let mut walk = AgentReplay::new(&past.fleet, &agent);
             replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
-                walk.take(&past.scope, &clocks, epoch, &record, now);
+                walk.apply(&past.scope, &clocks, epoch, &record, now);
                 on_record(&past.scope, &agent, (id, epoch), &record);
             })?;
-            walk.catch_up(&past.scope, now);
+            walk.flush(&past.scope, now);
 
             // Check for deletions only after the replay. Records can be deleted while we read, but
             // whatever remains now has certainly been read.
@@ -108,8 +109,8 @@ impl<C: Counts> Past<C> {
         Ok(past)
     }
 
-    /// Applies a record that was stored after [`Past::read`].
-    pub fn take(
+    /// Applies a record that was stored after [`HistoryWindow::read`].
+    pub fn apply(
         &mut self,
         (agent, id): (&Name, Id),
         clocks: &Clocks,
@@ -118,12 +119,12 @@ impl<C: Counts> Past<C> {
         now: Wall,
     ) {
         let walks = self.walks.entry(agent.clone()).or_default();
-        let walk = walks.entry(id).or_insert_with(|| Walk::new(&self.fleet, agent));
-        walk.take(&self.scope, clocks, epoch, record, now);
+        let walk = walks.entry(id).or_insert_with(|| AgentReplay::new(&self.fleet, agent));
+        walk.apply(&self.scope, clocks, epoch, record, now);
     }
 
     /// Brings all timelines up to `now`, recomputing only rows that have changed or gone stale.
-    pub fn settle(&mut self, now: Wall) {
+    pub fn update_timelines(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
         let count =
             self.walks.values().flat_map(BTreeMap::values).map(|walk| walk.rows.len()).sum();
@@ -168,38 +169,38 @@ impl<C: Counts> Past<C> {
         self.rows.sort();
         self.rows.dedup();
         self.rows.shrink_to_fit();
-        self.plan = Plan::new(&self.fleet, self.rows.iter().map(|row| (&row.target, &row.agent)));
-        self.verdicts = Verdicts::new(&self.plan);
+        self.plan =
+            FleetLayout::new(&self.fleet, self.rows.iter().map(|row| (&row.target, &row.agent)));
+        self.verdicts = FleetTimelines::new(&self.plan);
     }
 
     /// Returns the timeline of a row, merged from all histories with the agent's name.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
-        let index = self.scope.targets[target].place;
+        let index = self.scope.targets[target].index;
         let is_due = self.fleet.targets.get(index).is_some_and(|target| target.probed_by(agent));
         let timelines = self.rows_of(target, agent).map(|row| row.timeline(is_due, now));
         match timelines.reduce(merge_timelines) {
             Some(timeline) => timeline,
             // The row is configured but has no records.
-            None => {
-                PastRow::<C>::new(&self.scope, target, self.scope.read.from).timeline(true, now)
-            }
+            None => HistoricalRow::<C>::new(&self.scope, target, self.scope.read.from)
+                .timeline(true, now),
         }
     }
 
     /// Returns the target's row from each history with the agent's name.
-    pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &PastRow<C>> {
+    pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
     }
 
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {
-        let mut rows = self.plan.rows_of(self.plan.target_no(target)?);
+        let mut rows = self.plan.rows_of(self.plan.target_index(target)?);
         rows.find(|row| self.rows[*row].agent == *agent)
     }
 
     /// Returns the agents that have probed the target or are configured to.
     pub fn agents_of(&self, target: &Name) -> impl Iterator<Item = &Name> {
-        let rows = self.plan.target_no(target).map(|no| self.plan.rows_of(no));
+        let rows = self.plan.target_index(target).map(|no| self.plan.rows_of(no));
         rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
@@ -216,7 +217,7 @@ impl<C: Counts> Past<C> {
     ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
             Some(agent) => self.row_no(target, agent).map(|row| self.verdicts.row(row)),
-            None => self.plan.target_no(target).map(|no| self.verdicts.target(no)),
+            None => self.plan.target_index(target).map(|no| self.verdicts.target(no)),
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
@@ -317,7 +318,7 @@ impl<C: Counts> Past<C> {
     /// Returns whether `agent` saw the target down at any time during `span`.
     fn saw_down(&self, target: &Name, agent: &Name, span: Span) -> bool {
         let Some(row) = self.row_no(target, agent) else { return false };
-        self.verdicts.row(row).stretches().any(|(period, state)| {
+        self.verdicts.row(row).periods().any(|(period, state)| {
             state == State::Down && period.from < span.until && span.from < period.until
         })
     }
@@ -332,14 +333,14 @@ fn retained_since(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Op
         return Ok(None);
     }
     let oldest = replay::epochs(dir)?.into_iter().flatten().next();
-    let start = oldest.and_then(|oldest| replay::begins(dir, &oldest, clocks));
+    let start = oldest.and_then(|oldest| replay::segment_start(dir, &oldest, clocks));
     Ok(Some(start.unwrap_or(Wall::LAST)))
 }
 
 /// Merges the timelines of two machines that have used the same agent name.
 fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
     // Wherever one timeline has no results, the other one decides.
-    let both = of_target(&Timed::default(), &[&a, &b]);
+    let both = combine_rows(&Versioned::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
     Timeline { scheduled, ..both }
 }

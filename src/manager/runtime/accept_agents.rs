@@ -13,7 +13,7 @@ use crate::model::Name;
 use crate::model::config::{Contact, KeyRule};
 use crate::model::key::Key;
 use crate::net::connection_limiter::{self, ConnectionLimiter};
-use crate::net::link::channel::{self, NoChannel};
+use crate::net::link::channel::{self, AcceptError};
 use crate::net::link::protocol::Open;
 use crate::net::link::protocol::handshake::Refusal;
 use crate::net::listen;
@@ -23,7 +23,7 @@ use crate::sys::clock;
 pub fn start(core: &Arc<Core>, addr: SocketAddr) -> Result<SocketAddr> {
     let acceptor = Arc::clone(core);
     let notifier = Arc::clone(core);
-    let limiter = ConnectionLimiter::of_links(move |line| notifier.notice(line));
+    let limiter = ConnectionLimiter::for_links(move |line| notifier.notice(line));
     let bound =
         listen::start(addr, "join", connection_limiter::THREADS_MAX, move |stream, peer| {
             handle_connection(&acceptor, &limiter, stream, peer);
@@ -46,12 +46,13 @@ fn handle_connection(
     // The handshake fills in the agent's name and link. An invited agent has no link yet.
     let agent_name = OnceCell::new();
     let link = OnceCell::new();
-    let answered = channel::answer(
+    let answered = channel::accept_handshake(
         stream,
         &core.me(),
         |open| {
             let name = open.agent.as_ref();
-            let name = name.ok_or_else(|| Refusal::silent("it did not send an agent name"))?;
+            let name =
+                name.ok_or_else(|| Refusal::without_reply("it did not send an agent name"))?;
             let name = agent_name.get_or_init(|| name.clone());
             if let Some(key) = find_invitation(core, name, open) {
                 return Ok(Some(key));
@@ -63,21 +64,21 @@ fn handle_connection(
         |hello, key, fresh| match link.get() {
             Some(link) => link.check_instance(hello),
             None => redeem_invitation(core, &hello.name, key, *fresh)
-                .map_err(|error| Refusal::explained(error.to_string())),
+                .map_err(|error| Refusal::with_reply(error.to_string())),
         },
     );
     match (answered, agent_name.get()) {
         (Ok((channel, ())), Some(name)) => {
-            pass.proved(channel.key.is_some());
+            pass.record_authenticated(channel.key.is_some());
             match link.get() {
-                Some(link) => link.arrive(channel),
+                Some(link) => link.accept_connection(channel),
                 None => core.notice(format!("agent {name} has joined with its invitation")),
             }
         }
-        (Err(NoChannel::Failed(error)), None) => pass.failed(&error),
+        (Err(AcceptError::Failed(error)), None) => pass.log_failure(&error),
         // This is reported only once, however often the agent retries.
-        (Err(NoChannel::Failed(error) | NoChannel::Refused(error)), Some(name)) => {
-            core.failed(format!("agent {name} asks to join: {error}"));
+        (Err(AcceptError::Failed(error) | AcceptError::Refused(error)), Some(name)) => {
+            core.report_failure(format!("agent {name} asks to join: {error}"));
         }
         _ => {}
     }
@@ -119,20 +120,20 @@ fn find_link(
         let is_invited = core.fleet().invited.iter().any(|agent| agent.name == *name);
         let reason =
             if is_invited { "its invitation is not valid" } else { "it is not in the fleet file" };
-        return Err(Refusal::unauthentic(reason));
+        return Err(Refusal::unauthenticated(reason));
     };
     if link.contact != Contact::DialsIn {
         let text = "the fleet file has an address for it, not \"dials_in\": true";
-        return Err(Refusal::unauthentic(text));
+        return Err(Refusal::unauthenticated(text));
     }
     let may_lack_key =
         from.to_canonical().is_loopback() || core.options.key_rule == KeyRule::Waived;
     if link.key_file.is_none() && !may_lack_key {
-        return Err(Refusal::unauthentic(format!(
+        return Err(Refusal::unauthenticated(format!(
             "it connects from another host without a key: run tcpmon-manager invite {name}"
         )));
     }
-    let key = link.pick(open)?;
+    let key = link.select_key(open)?;
     Ok((link, key))
 }
 

@@ -14,7 +14,7 @@ use crate::manager::store::invitations;
 use crate::manager::store::{replay, run_log};
 use crate::model::config::{Contact, FLEET_BYTES_MAX, Fleet, FleetAgent};
 use crate::model::{Id, Name, Wall};
-use crate::sys::files::{self, Holder, KeyFile};
+use crate::sys::files::{self, KeyFile, KeyHolder};
 
 type Links = BTreeMap<Name, Arc<Link>>;
 
@@ -27,18 +27,18 @@ impl Core {
 
         let mut board = self.board();
         board.set_fleet(&fleet, self.now());
-        board.is_filling = true;
+        board.is_loading_history = true;
         drop(board);
         self.replace_links(&fleet, &links);
-        self.follow_names(&fleet.edits);
+        self.apply_renames(&fleet.edits);
         self.set_fleet(fleet);
-        self.board().is_filling = false;
+        self.board().is_loading_history = false;
 
         let fleet = self.fleet();
         let silences = self.silences();
         // The threads started below read the fleet, so it has to be set first.
         for (name, link) in &links {
-            link.want(fleet.targets_for(name));
+            link.set_targets(fleet.targets_for(name));
         }
         let alerts = self.receivers.set_rules(self, &fleet);
         let exports = self.exports.set_rules(self, &fleet.export);
@@ -52,7 +52,7 @@ impl Core {
         // Evaluate now, so that the next query sees states instead of unevaluated targets.
         let now = self.now();
         self.board().settle(now, &silences.muted(&fleet, now));
-        self.bell.ring();
+        self.notifier.notify();
         Ok(())
     }
 
@@ -98,7 +98,7 @@ impl Core {
         let name = &agent.name;
         let joined = invitations::key_file_of(self.data(), agent);
         let path = joined.or_else(|| fleet.key_file_of(agent).map(|text| fleet.base.join(text)));
-        let holder = Holder::ManagerOf(name.clone());
+        let holder = KeyHolder::ManagerOf(name.clone());
         let key_file = path.map(|path| KeyFile::open(path, holder)).transpose()?;
 
         let saved = match existing {
@@ -143,13 +143,13 @@ impl Core {
         let state = link.state();
         let now = self.now();
         let until = if state.saved == Wall(0) { now } else { state.saved.min(now) };
-        let since = until.before(fleet.looks_back());
-        self.board().covers_from(agent, since);
+        let since = until.before(fleet.lookback());
+        self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
             let clocks = Clocks::new(&state, *id);
             // Lock the board per record, because this may read an hour of history.
             replay::replay(dir, &clocks, since, |epoch, record| {
-                self.board().replay(
+                self.board().replay_record(
                     agent,
                     epoch,
                     &record,
@@ -161,7 +161,7 @@ impl Core {
         }
         let mut board = self.board();
         for known in &state.states {
-            board.restore(agent, known, state.saved);
+            board.restore_row(agent, known, state.saved);
         }
         Ok(())
     }
@@ -192,7 +192,7 @@ impl Core {
         let edits = fleet.forget(&names, self.now());
         fleet_file::set_edits(&mut fleet, edits);
         self.apply(fleet)?;
-        file.unsaved = files::read_bounded(&fleet_file::copy_place(data), FLEET_BYTES_MAX).ok();
+        file.unsaved = files::read_bounded(&fleet_file::copy_path(data), FLEET_BYTES_MAX).ok();
         drop(file);
         self.save_fleet_copy();
         self.save_announced();
@@ -200,9 +200,9 @@ impl Core {
     }
 
     /// Reloads the fleet file immediately if it has changed, and returns any load error.
-    pub fn load_changes(self: &Arc<Core>) -> Result<()> {
-        self.watch_file();
-        self.trouble().map_or(Ok(()), Err)
+    pub fn reload_now(self: &Arc<Core>) -> Result<()> {
+        self.reload_if_changed();
+        self.load_error().map_or(Ok(()), Err)
     }
 
     /// Loads the fleet file at startup. If it is invalid, for example after a power cut, the last
@@ -211,11 +211,11 @@ impl Core {
     /// # Errors
     ///
     /// Fails if the file doesn't exist, or if it is invalid and there is no usable earlier version.
-    pub fn start_with(self: &Arc<Core>, path: &Path) -> Result<()> {
+    pub fn load_at_startup(self: &Arc<Core>, path: &Path) -> Result<()> {
         let Err(error) = self.load(path) else {
             return Ok(());
         };
-        let last = fleet_file::last(self.data(), path, self.options.key_rule, self.now());
+        let last = fleet_file::load_copy(self.data(), path, self.options.key_rule, self.now());
         let fleet = match last {
             Some(fleet) if files::exists(path) => fleet,
             _ => return Err(error),
@@ -230,7 +230,7 @@ impl Core {
 
     /// Reloads the fleet file if it has changed. A failed load is always retried, because the cause
     /// may be in a file that the fleet file refers to.
-    pub(super) fn watch_file(self: &Arc<Core>) {
+    pub(super) fn reload_if_changed(self: &Arc<Core>) {
         let FleetFile { path: Some(path), stamp: before, error, .. } = lock(&self.file).clone()
         else {
             return;

@@ -14,11 +14,11 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
-use crate::manager::board::{Look, Snapshot};
+use crate::manager::board::{BoardView, Snapshot};
 use crate::manager::collect::link::Link;
 use crate::manager::exporter::Exports;
 use crate::manager::fleet_file;
-use crate::manager::shared::{ManagerOptions, Shared, reading};
+use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
 use crate::model::{Name, Wall};
 use crate::sys::clock;
@@ -46,7 +46,7 @@ struct FleetFile {
 /// A running manager. It dereferences to the state that is shared with its worker threads.
 pub struct Core {
     shared: Arc<Shared>,
-    /// The lock on the data directory, until [`Core::stay`] takes it over.
+    /// The lock on the data directory, until [`Core::watch_data_dir`] takes it over.
     lock: Mutex<Option<DirLock>>,
     file: Mutex<FleetFile>,
     links: Mutex<BTreeMap<Name, Arc<Link>>>,
@@ -65,7 +65,7 @@ impl Deref for Core {
 impl Core {
     /// Locks the data directory and starts the worker threads. No fleet is loaded yet.
     pub fn start(options: ManagerOptions) -> Result<Arc<Core>> {
-        let lock = files::take_dir(&options.data)?;
+        let lock = files::open_data_dir(&options.data)?;
         let core = Core::assemble(options, Some(lock))?;
         let housekeeper = Arc::clone(&core);
         let evaluator = Arc::clone(&core);
@@ -91,12 +91,12 @@ impl Core {
 
     /// Watches for the data directory being unmounted or remounted. `listen` is called to reopen
     /// the control socket when the directory returns.
-    pub fn stay(self: &Arc<Core>, listen: fn(&Arc<Core>)) -> Result<()> {
+    pub fn watch_data_dir(self: &Arc<Core>, listen: fn(&Arc<Core>)) -> Result<()> {
         let core = Arc::clone(self);
         let Some(lock) = lock(&self.lock).take() else {
             return Ok(());
         };
-        files::stay(self.data(), lock, self.identity.id, move || {
+        files::watch_data_dir(self.data(), lock, self.identity.id, move || {
             listen(&core);
             Ok(())
         })
@@ -107,7 +107,7 @@ impl Core {
     }
 
     /// Returns the path of the current fleet file, or `None` if none has been loaded.
-    pub fn path(&self) -> Option<PathBuf> {
+    pub fn fleet_path(&self) -> Option<PathBuf> {
         lock(&self.file).path.clone()
     }
 
@@ -118,8 +118,8 @@ impl Core {
     /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
-        let bytes = fleet_file::bytes_of(path)?;
-        let mut fleet = fleet_file::checked(&bytes, path, self.options.key_rule)?;
+        let bytes = fleet_file::read_bytes(path)?;
+        let mut fleet = fleet_file::parse_and_check(&bytes, path, self.options.key_rule)?;
 
         let mut file = lock(&self.file);
         let before = self.fleet();
@@ -129,7 +129,7 @@ impl Core {
             fleet_file::set_edits(&mut fleet, edits);
             changes = fleet.changes_since(&before);
         } else {
-            fleet_file::remember(&mut fleet, &bytes, self.data(), self.now());
+            fleet_file::load_edits(&mut fleet, &bytes, self.data(), self.now());
         }
 
         self.apply(fleet)?;
@@ -148,9 +148,9 @@ impl Core {
     fn save_fleet_copy(&self) {
         let mut file = lock(&self.file);
         if let (Some(path), Some(bytes)) = (&file.path, &file.unsaved) {
-            match fleet_file::keep(self.data(), path, bytes, &self.fleet().edits.text) {
+            match fleet_file::save_copy(self.data(), path, bytes, &self.fleet().edits.text) {
                 Ok(()) => file.unsaved = None,
-                Err(error) => self.failed(error.to_string()),
+                Err(error) => self.report_failure(error.to_string()),
             }
         }
     }
@@ -158,13 +158,13 @@ impl Core {
     fn housekeeping_loop(self: Arc<Core>) {
         for round in 1.. {
             clock::sleep(HOUSEKEEPING_INTERVAL);
-            self.keep_once(round);
+            self.run_housekeeping(round);
         }
     }
 
     /// Runs one housekeeping round. Rounds are numbered from 1.
-    pub(super) fn keep_once(self: &Arc<Core>, round: u64) {
-        self.watch_file();
+    pub(super) fn run_housekeeping(self: &Arc<Core>, round: u64) {
+        self.reload_if_changed();
         self.save_fleet_copy();
         self.end_silences();
         self.save_announced();
@@ -176,12 +176,12 @@ impl Core {
             link.check_key();
             if is_saving {
                 if let Err(error) = link.save_if_changed() {
-                    self.failed(error.to_string());
+                    self.report_failure(error.to_string());
                 }
             }
         }
         if is_retaining {
-            self.retain();
+            self.enforce_retention();
             self.save_runs();
         }
     }
@@ -216,7 +216,7 @@ impl Core {
     }
 
     /// Returns the error from the last attempt to load the fleet file, or `None` if it succeeded.
-    pub fn trouble(&self) -> Option<Error> {
+    pub fn load_error(&self) -> Option<Error> {
         lock(&self.file).error.clone()
     }
 
@@ -227,7 +227,7 @@ impl Core {
             .fleet()
             .invited
             .iter()
-            .map(|agent| (agent.name.clone(), invitations::is_good(self.data(), &agent.name, now)))
+            .map(|agent| (agent.name.clone(), invitations::is_valid(self.data(), &agent.name, now)))
             .collect();
         snapshot
     }
@@ -237,15 +237,15 @@ impl Core {
     fn evaluation_loop(self: Arc<Core>) {
         let mut rounds = Rounds::default();
         loop {
-            let generation = self.bell.heard();
-            self.judge_once(&mut rounds);
-            clock::sleep(rounds::GAP);
-            self.bell.wait(generation, clock::mono().after(rounds.rest(self.now())));
+            let generation = self.notifier.generation();
+            self.evaluate_once(&mut rounds);
+            clock::sleep(rounds::MIN_ROUND_INTERVAL);
+            self.notifier.wait(generation, clock::mono().after(rounds.time_until_next(self.now())));
         }
     }
 
     /// Runs one evaluation round, and passes the resulting changes to the receivers.
-    pub(super) fn judge_once(&self, rounds: &mut Rounds) {
+    pub(super) fn evaluate_once(&self, rounds: &mut Rounds) {
         self.watch_clock();
         let now = self.now();
         let fleet = self.fleet();
@@ -254,28 +254,28 @@ impl Core {
 
         let mut board = self.board();
         board.receivers = receivers;
-        board.storing = self.is_storing().then(|| self.options.name.clone());
+        board.storing_manager = self.is_storing().then(|| self.options.name.clone());
         let muted = silences.muted(&fleet, now);
-        let has_events = rounds.turn(&mut board, &muted, now, |look: &Look<'_>| {
+        let has_events = rounds.run_round(&mut board, &muted, now, |look: &BoardView<'_>| {
             self.receivers.observe(&self.options.name, look)
         });
         drop(board);
         if has_events {
-            self.bell.ring();
+            self.notifier.notify();
         }
     }
 
     /// Tracks the system clock, so that the manager's own time doesn't jump when the clock is set.
     /// If a change is accepted, all timestamps in memory are shifted to match.
     fn watch_clock(&self) {
-        let change = lock(&self.time).look(reading());
+        let change = lock(&self.time).update(read_clocks());
         if let Some(ClockChange::Set(by_ms)) = change {
-            self.board().move_times(by_ms);
+            self.board().shift_times(by_ms);
             self.receivers.move_times(by_ms);
             for link in self.all_links() {
                 link.move_times(by_ms);
             }
-            self.retold.fetch_add(1, Ordering::Relaxed);
+            self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
         }
         if let Some(change) = change {
             self.notice(change.to_string());

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::agent::simulated::sample;
-use crate::manager::silences::Ask;
+use crate::manager::silences::SilenceRequest;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Mono};
 use crate::sys::clock::simulated as time;
@@ -45,9 +45,9 @@ impl Played {
             time::set_mono(Mono(second * 1_000_000));
             let said = &mut self.said;
             if self.is_judging {
-                self.core.judge_once(&mut self.rounds);
+                self.core.evaluate_once(&mut self.rounds);
             }
-            self.core.keep_once(1 + second % 30);
+            self.core.run_housekeeping(1 + second % 30);
             self.core.deliver_all(&mut |message| {
                 said.push((second, message.text()));
                 Ok(())
@@ -63,7 +63,13 @@ impl Played {
         let targets = vec!["db".parse().unwrap()];
         self.core
             .mute(
-                &Ask::Silence { targets, from: None, until, until_up: false, note: String::new() },
+                &SilenceRequest::Silence {
+                    targets,
+                    from: None,
+                    until,
+                    until_up: false,
+                    note: String::new(),
+                },
                 "",
             )
             .unwrap();
@@ -136,7 +142,7 @@ fn a_manager_is_alive_while_results_come_and_are_judged_and_stored() {
                 played.core.board().record(&agent, Epoch(1), &record, |at| at, now);
             }
             if stopped == Stopped::History {
-                played.core.make_way(&agent, &Error::new("disk full"));
+                played.core.handle_storage_error(&agent, &Error::new("disk full"));
             }
             played.is_judging = stopped != Stopped::Judge;
             played.run(second + 1, 0);
@@ -179,10 +185,10 @@ fn a_repeated_failure_is_reported_once() {
     let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
     // A directory in place of the file makes every write fail.
     std::fs::create_dir(data.path().join("events.json")).unwrap();
-    core.board().note("something".to_string(), Wall(1));
+    core.board().log_event("something".to_string(), Wall(1));
     for (minute, count) in [(0, 2), (1, 0), (4, 0), (8, 0), (14, 1)] {
         time::set_mono(Mono(0).after(Duration::from_secs(60 * minute)));
-        core.keep_once(1);
+        core.run_housekeeping(1);
         assert_eq!(core.take_notices().len(), count, "minute {minute}");
     }
 }
@@ -193,16 +199,16 @@ fn a_fleet_is_copied_once_and_in_force_before() {
     let (file, data) = (dir.path().join("fleet.json"), dir.path().join("data"));
     std::fs::write(&file, r#"{"targets":["db 127.0.0.1:2"],"agents":[]}"#).unwrap();
     let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
-    let copy = fleet_file::copy_place(&data);
+    let copy = fleet_file::copy_path(&data);
     // A directory in its place makes every write fail, as a full disk does.
     std::fs::create_dir(&copy).unwrap();
     core.load(&file).unwrap();
     assert_eq!((core.fleet().targets.len(), core.take_notices().len()), (1, 1));
     std::fs::remove_dir(&copy).unwrap();
-    core.keep_once(1);
+    core.run_housekeeping(1);
     assert_eq!(std::fs::read(&copy).unwrap(), std::fs::read(&file).unwrap());
     let written = files::stamp(&copy);
     core.load(&file).unwrap();
-    core.keep_once(1);
+    core.run_housekeeping(1);
     assert_eq!(files::stamp(&copy), written);
 }

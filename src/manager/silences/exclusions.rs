@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::model::Wall;
 use crate::model::config::{Edits, Fleet};
-use crate::model::maintenance::{Called, Maintenance, Pattern, Span, means};
+use crate::model::maintenance::{Maintenance, Pattern, Span, TargetAndGroup, any_matches};
 
 /// The maximum number of excluded periods per target, enough for 25 years of daily maintenance.
 pub(crate) const EXCLUDED_MAX: usize = 10_000;
@@ -69,11 +69,11 @@ fn corrects(new: &Maintenance, old: &Maintenance) -> bool {
 pub(crate) fn spans_of(
     exclusions: &[Exclusion<'_>],
     edits: &Edits,
-    target: Called<'_>,
+    target: TargetAndGroup<'_>,
 ) -> Vec<Span> {
     exclusions
         .iter()
-        .filter(|exclusion| means(exclusion.targets, edits.was(target, exclusion.named_at)))
+        .filter(|exclusion| any_matches(exclusion.targets, edits.was(target, exclusion.named_at)))
         .map(|exclusion| exclusion.span)
         .collect()
 }

@@ -15,11 +15,15 @@ use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::text;
-use crate::base::units::{HostPort, spoken_duration, utc_text};
-use crate::model::config::{Edits, Fleet, Part};
-use crate::model::maintenance::{Called, Pattern, Span, means};
+use crate::base::units::{HostPort, format_utc, parse_human_duration};
+use crate::model::config::{Edits, Fleet, Selection};
+use crate::model::maintenance::{Pattern, Span, TargetAndGroup, any_matches};
 use crate::model::{Name, Wall};
 use crate::sys::files;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_silences::*;
 
 const FILE: &str = "silences.json";
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
@@ -27,7 +31,7 @@ pub const SILENCES_MAX: usize = 1_000;
 /// The shortest allowed silence.
 const LASTING_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
-pub const LASTING_MAX: Duration = Duration::from_secs(30 * 86_400);
+pub const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of patterns listed in a message.
 const LISTED_PATTERNS_MAX: usize = 8;
 
@@ -41,7 +45,7 @@ words! {
 
 /// A silence or a maintenance window: one period in which some targets are muted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Muting {
+pub struct MutePeriod {
     pub cause: Cause,
     /// The muted targets. Never empty, and a stored silence has exactly one pattern.
     pub targets: Vec<Pattern>,
@@ -54,7 +58,7 @@ pub struct Muting {
 
 /// A request to create or lift silences.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ask {
+pub enum SilenceRequest {
     /// Creates a silence for each pattern, starting at `from` or immediately. An existing silence
     /// for the same pattern ends when the new one starts.
     Silence { targets: Vec<Pattern>, from: Option<Wall>, until: Wall, until_up: bool, note: String },
@@ -66,7 +70,7 @@ pub enum Ask {
 pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
-    pub open: Vec<(Cause, &'a [Pattern])>,
+    pub active: Vec<(Cause, &'a [Pattern])>,
     /// The sources for queries about other times. If `None`, `open` applies at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
@@ -74,17 +78,17 @@ pub struct Muted<'a> {
 impl Muted<'_> {
     /// Returns why `target` is muted at time `at`, or `None` if it is not. Queries about the
     /// present use the precomputed list.
-    pub fn cause(&self, target: Called<'_>, at: Wall) -> Option<Cause> {
+    pub fn cause(&self, target: TargetAndGroup<'_>, at: Wall) -> Option<Cause> {
         let active = match self.others {
             Some((silences, fleet)) if at != self.now => &silences.active_at(fleet, at),
-            _ => &self.open,
+            _ => &self.active,
         };
 
         // Silences follow renames, whereas maintenance refers to the names in use at the time.
         let historical = self.others.map_or(target, |(_, fleet)| fleet.edits.was(target, at));
         for &(cause, patterns) in active {
             let named = if cause == Cause::Silence { target } else { historical };
-            if means(patterns, named) {
+            if any_matches(patterns, named) {
                 return Some(cause);
             }
         }
@@ -92,7 +96,7 @@ impl Muted<'_> {
     }
 
     /// Returns the times within `window` that reports exclude for a target.
-    pub(crate) fn excluded(&self, target: Called<'_>, window: Span) -> Vec<Span> {
+    pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
         let Some((_, fleet)) = self.others else { return Vec::new() };
         exclusions::spans_of(&exclusions::exclusions(fleet, window), &fleet.edits, target)
     }
@@ -100,8 +104,8 @@ impl Muted<'_> {
     /// Returns why `group` is currently muted, or `None` if it is not. Muting a group also mutes
     /// its agents, because they are at the same site as its targets.
     pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
-        for &(cause, patterns) in &self.open {
-            if patterns.iter().any(|pattern| pattern.means_group(group)) {
+        for &(cause, patterns) in &self.active {
+            if patterns.iter().any(|pattern| pattern.matches_group(group)) {
                 return Some(cause);
             }
         }
@@ -112,27 +116,27 @@ impl Muted<'_> {
 /// All stored silences, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
-    silences: Vec<Muting>,
+    silences: Vec<MutePeriod>,
     /// The time of the last fleet edit whose renames have been applied to the patterns.
     named_at: Option<Wall>,
 }
 
-object_fields!(Muting: cause, targets, from, until, until_up, note);
+object_fields!(MutePeriod: cause, targets, from, until, until_up, note);
 object_fields!(Silences: silences, named_at);
 
 impl Silences {
     /// Loads the silences from the data directory. A missing file means that there are none. A
     /// corrupt file is moved aside, so that a new one can be written.
     pub fn load(data: &Path) -> Result<Silences> {
-        Ok(files::load_own(&data.join(FILE), "a list of silences")?.unwrap_or_default())
+        Ok(files::load_state(&data.join(FILE), "a list of silences")?.unwrap_or_default())
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {
-        files::keep(&data.join(FILE), self)
+        files::save_json(&data.join(FILE), self)
     }
 
     /// Applies target renames to the patterns. Returns whether the silences need to be saved.
-    pub fn follow(&mut self, edits: &Edits) -> bool {
+    pub fn apply_renames(&mut self, edits: &Edits) -> bool {
         let named_at = self.named_at.replace(edits.latest).unwrap_or_default();
         for pattern in self.silences.iter_mut().flat_map(|silence| &mut silence.targets) {
             let Ok(name) = pattern.as_str().parse() else { continue };
@@ -144,7 +148,7 @@ impl Silences {
 
     /// Returns a view of which targets are muted, optimized for queries about `now`.
     pub fn muted<'a>(&'a self, fleet: &'a Fleet, now: Wall) -> Muted<'a> {
-        Muted { now, open: self.active_at(fleet, now), others: Some((self, fleet)) }
+        Muted { now, active: self.active_at(fleet, now), others: Some((self, fleet)) }
     }
 
     /// Returns the maintenance windows and silences that are active at `at`.
@@ -164,7 +168,7 @@ impl Silences {
     }
 
     /// Returns the next time after `now` at which a silence or maintenance window starts or ends.
-    pub fn changes_at(&self, fleet: &Fleet, now: Wall) -> Option<Wall> {
+    pub fn next_change(&self, fleet: &Fleet, now: Wall) -> Option<Wall> {
         let windows = fleet.maintenance.iter().filter_map(|window| window.next(now));
         let windows = windows.flat_map(|span| [span.from, span.until]);
         let silences = self.silences.iter().flat_map(|silence| [silence.from, silence.until]);
@@ -173,11 +177,11 @@ impl Silences {
 
     /// Returns the active and future silences and the current or next window of each maintenance
     /// entry, sorted by start time.
-    pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<Muting> {
+    pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<MutePeriod> {
         let mut entries = Vec::new();
         for window in fleet.maintenance.iter() {
             let Some(Span { from, until }) = window.next(now) else { continue };
-            entries.push(Muting {
+            entries.push(MutePeriod {
                 cause: Cause::Maintenance,
                 targets: window.targets.clone(),
                 from,
@@ -199,13 +203,13 @@ impl Silences {
     ///
     /// Fails if a pattern matches no target, if there is no silence to lift, or if [`SILENCES_MAX`]
     /// would be exceeded.
-    pub fn change(&mut self, request: &Ask, fleet: &Fleet, now: Wall) -> Result<String> {
+    pub fn apply(&mut self, request: &SilenceRequest, fleet: &Fleet, now: Wall) -> Result<String> {
         match request {
-            Ask::Silence { targets, from, until, until_up, note } => {
+            SilenceRequest::Silence { targets, from, until, until_up, note } => {
                 if !fleet.targets.is_empty() {
                     check_patterns(targets, fleet)?;
                 }
-                let silence = Muting {
+                let silence = MutePeriod {
                     cause: Cause::Silence,
                     targets: targets.clone(),
                     from: from.unwrap_or(now),
@@ -215,12 +219,12 @@ impl Silences {
                 };
                 self.silence(silence, now)
             }
-            Ask::Unsilence(patterns) => self.unsilence(patterns.as_deref(), now),
+            SilenceRequest::Unsilence(patterns) => self.unsilence(patterns.as_deref(), now),
         }
     }
 
     /// Stores one silence for each pattern of `new`.
-    fn silence(&mut self, new: Muting, now: Wall) -> Result<String> {
+    fn silence(&mut self, new: MutePeriod, now: Wall) -> Result<String> {
         for pattern in &new.targets {
             for old in &mut self.silences {
                 if old.until > new.from && old.targets[0] == *pattern {
@@ -236,12 +240,12 @@ impl Silences {
                 };
                 self.silences.remove(expired);
             }
-            self.silences.push(Muting { targets: vec![pattern.clone()], ..new.clone() });
+            self.silences.push(MutePeriod { targets: vec![pattern.clone()], ..new.clone() });
         }
 
-        let mut message = format!("silence of {}", names(&new.targets));
+        let mut message = format!("silence of {}", list_patterns(&new.targets));
         if new.from > now {
-            message += &format!(" from {}", utc_text(new.from));
+            message += &format!(" from {}", format_utc(new.from));
         }
         message += &format!(" until {}", new.until_text());
         if !new.note.is_empty() {
@@ -251,7 +255,12 @@ impl Silences {
     }
 
     /// Returns the patterns of the active `until_up` silences whose targets are all up.
-    pub fn answered(&self, fleet: &Fleet, at: Wall, is_up: impl Fn(&Name) -> bool) -> Vec<Pattern> {
+    pub fn recovered(
+        &self,
+        fleet: &Fleet,
+        at: Wall,
+        is_up: impl Fn(&Name) -> bool,
+    ) -> Vec<Pattern> {
         self.silences
             .iter()
             .filter(|silence| silence.is_active(at) && silence.until_up == Some(true))
@@ -286,7 +295,7 @@ impl Silences {
         if lifted.is_empty() {
             return Ok("nothing is silenced".to_string());
         }
-        Ok(format!("silence of {} is lifted", names(&lifted)))
+        Ok(format!("silence of {} is lifted", list_patterns(&lifted)))
     }
 }
 
@@ -304,12 +313,12 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
         silenced.iter().filter(|pattern| pattern.matches(request.as_str())).cloned().collect();
     let mut message = format!("there is no silence of {request}");
     if !wider.is_empty() {
-        message += &format!("; it is covered by {}", names(&wider));
+        message += &format!("; it is covered by {}", list_patterns(&wider));
     }
     Error::new(message)
 }
 
-impl Muting {
+impl MutePeriod {
     fn is_active(&self, at: Wall) -> bool {
         (self.from..self.until).contains(&at)
     }
@@ -318,35 +327,38 @@ impl Muting {
     pub fn until_text(&self) -> String {
         match self.until_up {
             Some(_) => "up again".to_string(),
-            None => utc_text(self.until),
+            None => format_utc(self.until),
         }
     }
 }
 
-/// Parses the duration of a silence, which must be between one second and [`LASTING_MAX`].
-pub fn lasting(text: &str) -> std::result::Result<Duration, String> {
-    match spoken_duration(text) {
-        Ok(duration) if (LASTING_MIN..=LASTING_MAX).contains(&duration) => Ok(duration),
+/// Parses the duration of a silence, which must be between one second and [`DURATION_MAX`].
+pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
+    match parse_human_duration(text) {
+        Ok(duration) if (LASTING_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
         _ => Err("expected a duration from 1s to 30d".to_string()),
     }
 }
 
 /// Returns whether `pattern` matches at least one target and all that it matches are up.
 pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -> bool {
-    let mut targets =
-        fleet.targets.iter().filter(|target| means(from_ref(pattern), target.called())).peekable();
+    let mut targets = fleet
+        .targets
+        .iter()
+        .filter(|target| any_matches(from_ref(pattern), target.name_and_group()))
+        .peekable();
     targets.peek().is_some() && targets.all(|target| is_up(&target.name))
 }
 
 /// Formats patterns as a list for a message, abbreviated if there are many.
-pub fn names(patterns: &[Pattern]) -> String {
+pub fn list_patterns(patterns: &[Pattern]) -> String {
     let names: Vec<&str> = patterns.iter().map(Pattern::as_str).collect();
-    text::listed(&names, LISTED_PATTERNS_MAX)
+    text::format_list(&names, LISTED_PATTERNS_MAX)
 }
 
 /// Converts command arguments to patterns. An argument is a name, a pattern, or an address, which
 /// stands for the targets at that address.
-pub fn patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
+pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {
         let address = text.parse::<HostPort>();
@@ -355,7 +367,7 @@ pub fn patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
         let names = at_address.map(|target| target.name.as_str()).chain([&**text]);
         let found: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
         if found.is_empty() {
-            return Err(Error::new(fleet.unknown(text)));
+            return Err(Error::new(fleet.no_match_message(text)));
         }
         patterns.extend(found);
     }
@@ -364,19 +376,19 @@ pub fn patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
 
 /// Returns the part of the fleet that the command arguments select, or the whole fleet if there are
 /// none.
-pub fn part(texts: &[String], fleet: &Fleet) -> Result<Part> {
-    let patterns = patterns(texts, fleet)?;
+pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
+    let patterns = resolve_patterns(texts, fleet)?;
     if patterns.is_empty() {
-        return Ok(Part::default());
+        return Ok(Selection::default());
     }
     check_patterns(&patterns, fleet)?;
-    Ok(fleet.part(&patterns))
+    Ok(fleet.select(&patterns))
 }
 
 /// Fails if one of the patterns matches nothing in the fleet.
 fn check_patterns(patterns: &[Pattern], fleet: &Fleet) -> Result<()> {
-    match patterns.iter().find(|pattern| !fleet.has(pattern)) {
-        Some(unmatched) => Err(Error::new(fleet.unknown(unmatched.as_str()))),
+    match patterns.iter().find(|pattern| !fleet.matches_any(pattern)) {
+        Some(unmatched) => Err(Error::new(fleet.no_match_message(unmatched.as_str()))),
         None => Ok(()),
     }
 }

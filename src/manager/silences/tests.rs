@@ -6,7 +6,7 @@ impl<'a> Muted<'a> {
     /// These targets are muted at all times.
     pub fn always(by: Option<Cause>, targets: &'a [Pattern]) -> Muted<'a> {
         let open = by.into_iter().map(|cause| (cause, targets)).collect();
-        Muted { now: Wall(0), open, others: None }
+        Muted { now: Wall(0), active: open, others: None }
     }
 
     /// No target is ever muted.
@@ -31,19 +31,29 @@ fn at(text: &str) -> Wall {
     parse_utc(text).unwrap()
 }
 
-fn silence(targets: &[&str], until: Wall) -> Ask {
+fn silence(targets: &[&str], until: Wall) -> SilenceRequest {
     let targets = targets.iter().map(|name| name.parse().unwrap()).collect();
-    Ask::Silence { targets, from: None, until, until_up: false, note: "a \"note\"".to_string() }
+    SilenceRequest::Silence {
+        targets,
+        from: None,
+        until,
+        until_up: false,
+        note: "a \"note\"".to_string(),
+    }
 }
 
 #[test]
 fn targets_are_muted_exactly_during_maintenance_and_silences() {
     let (fleet, mut silences) = (fleet(), Silences::default());
     let (from, until) = (at("2026-11-28T00:00Z"), at("2026-11-29T03:00Z"));
-    silences.change(&silence(&["w*", "nas"], until), &fleet, from).unwrap();
+    silences.apply(&silence(&["w*", "nas"], until), &fleet, from).unwrap();
     // The silence of `w*` is ended early. Until then it still counts.
     silences
-        .change(&Ask::Unsilence(Some(vec!["w*".parse().unwrap()])), &fleet, at("2026-11-28T01:00Z"))
+        .apply(
+            &SilenceRequest::Unsilence(Some(vec!["w*".parse().unwrap()])),
+            &fleet,
+            at("2026-11-28T01:00Z"),
+        )
         .unwrap();
     let (maintenance, silence) = (Some(Cause::Maintenance), Some(Cause::Silence));
     for (target, begins, ends, cause) in [
@@ -67,7 +77,7 @@ fn targets_are_muted_exactly_during_maintenance_and_silences() {
         }
     }
     let texts = |now| -> Vec<String> {
-        let text = |e: &Muting| format!("{} of {}", e.cause, names(&e.targets));
+        let text = |e: &MutePeriod| format!("{} of {}", e.cause, list_patterns(&e.targets));
         silences.entries(&fleet, now).iter().map(text).collect()
     };
     let lifted = at("2026-11-28T01:00Z");
@@ -97,10 +107,10 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
     let hour = Wall(now.0 + 3_600_000);
     let lift = |which: &str| {
         let patterns = which.split(' ').map(|pattern| pattern.parse().unwrap());
-        Ask::Unsilence(Some(patterns.collect()))
+        SilenceRequest::Unsilence(Some(patterns.collect()))
     };
     for (ask, expected) in [
-        (Ask::Unsilence(None), "nothing is silenced"),
+        (SilenceRequest::Unsilence(None), "nothing is silenced"),
         (lift("1"), "there is no silence of 1"),
         (silence(&["db*", "web"], hour), "silence of db*, web until 2026-11-25T03:00Z: a \"note\""),
         (lift("db*"), "silence of db* is lifted"),
@@ -119,10 +129,10 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
         ),
         (lift("db*"), "silence of db* is lifted"),
         (lift("d* web"), "silence of db-1, web is lifted"),
-        (Ask::Unsilence(None), "silence of * is lifted"),
+        (SilenceRequest::Unsilence(None), "silence of * is lifted"),
     ] {
         let mut silences = Silences::load(dir.path()).unwrap();
-        let answer = silences.change(&ask, &fleet, now);
+        let answer = silences.apply(&ask, &fleet, now);
         let answer = answer.unwrap_or_else(|error| error.to_string());
         assert_eq!(answer, expected);
         silences.save(dir.path()).unwrap();
@@ -134,10 +144,15 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
 fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
     let (targets, note) = (vec![Pattern::any()], String::new());
-    let later =
-        Ask::Silence { targets, from: Some(Wall(20)), until: Wall(30), until_up: false, note };
-    for (ask, listed) in [(later, 1), (Ask::Unsilence(None), 0)] {
-        silences.change(&ask, &fleet, Wall(10)).unwrap();
+    let later = SilenceRequest::Silence {
+        targets,
+        from: Some(Wall(20)),
+        until: Wall(30),
+        until_up: false,
+        note,
+    };
+    for (ask, listed) in [(later, 1), (SilenceRequest::Unsilence(None), 0)] {
+        silences.apply(&ask, &fleet, Wall(10)).unwrap();
         assert_eq!(silences.entries(&fleet, Wall(11)).len(), listed, "{ask:?}");
     }
 }
@@ -147,21 +162,21 @@ fn silences_that_are_over_make_room_for_new_ones() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
     let all: Vec<String> = (0..SILENCES_MAX).map(|n| format!("x{n}")).collect();
     let all: Vec<&str> = all.iter().map(String::as_str).collect();
-    silences.change(&silence(&all, Wall(20)), &fleet, Wall(10)).unwrap();
-    let error = silences.change(&silence(&["y"], Wall(20)), &fleet, Wall(19)).unwrap_err();
+    silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10)).unwrap();
+    let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19)).unwrap_err();
     assert_eq!(error.to_string(), "there can be at most 1000 silences");
-    silences.change(&silence(&["y"], Wall(30)), &fleet, Wall(20)).unwrap();
+    silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20)).unwrap();
     let newest = silences.silences[SILENCES_MAX - 1].targets[0].as_str();
     assert_eq!((silences.silences.len(), newest), (SILENCES_MAX, "y"));
-    let answer = silences.change(&Ask::Unsilence(None), &fleet, Wall(19)).unwrap();
+    let answer = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(19)).unwrap();
     assert!(answer.starts_with("silence of x1, x2, "), "{answer}");
 }
 
 #[test]
 fn a_silence_replaces_an_earlier_one_of_the_same_targets() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
-    silences.change(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10)).unwrap();
-    silences.change(&silence(&["x"], Wall(30)), &fleet, Wall(20)).unwrap();
+    silences.apply(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10)).unwrap();
+    silences.apply(&silence(&["x"], Wall(30)), &fleet, Wall(20)).unwrap();
     let ends = |name: &str| {
         let muted =
             |at| silences.muted(&fleet, Wall(at)).cause((&name.parse().unwrap(), None), Wall(at));
@@ -175,12 +190,18 @@ fn a_silence_until_up_ends_when_all_its_targets_are_up() {
     let (fleet, mut silences) = (fleet(), Silences::default());
     let ask = |pattern: &str, until_up| {
         let targets = vec![pattern.parse().unwrap()];
-        Ask::Silence { targets, from: None, until: Wall(90), until_up, note: String::new() }
+        SilenceRequest::Silence {
+            targets,
+            from: None,
+            until: Wall(90),
+            until_up,
+            note: String::new(),
+        }
     };
-    let done = silences.change(&ask("db*", true), &fleet, Wall(10)).unwrap();
+    let done = silences.apply(&ask("db*", true), &fleet, Wall(10)).unwrap();
     assert_eq!(done, "silence of db* until up again");
     for (pattern, until_up) in [("*", true), ("web", false)] {
-        silences.change(&ask(pattern, until_up), &fleet, Wall(10)).unwrap();
+        silences.apply(&ask(pattern, until_up), &fleet, Wall(10)).unwrap();
     }
     for (up, now, expected) in [
         (&[][..], 20, &[][..]),
@@ -190,7 +211,7 @@ fn a_silence_until_up_ends_when_all_its_targets_are_up() {
         (&["db-1", "web", "nas"], 90, &[]),
     ] {
         let is_up = |name: &Name| up.contains(&name.as_str());
-        let answered = silences.answered(&fleet, Wall(now), is_up);
+        let answered = silences.recovered(&fleet, Wall(now), is_up);
         let answered: Vec<_> = answered.iter().map(Pattern::as_str).collect();
         assert_eq!(answered, expected, "{up:?} {now}");
     }
@@ -220,7 +241,7 @@ fn people_name_targets_by_names_patterns_and_addresses() {
         ("h:81", "no target is named h:81"),
         ("d b", "no target is named d b"),
     ] {
-        let found = patterns(&[text.to_string()], &fleet);
-        assert_eq!(found.map_or_else(|e| e.to_string(), |found| names(&found)), expected);
+        let found = resolve_patterns(&[text.to_string()], &fleet);
+        assert_eq!(found.map_or_else(|e| e.to_string(), |found| list_patterns(&found)), expected);
     }
 }

@@ -22,7 +22,7 @@ const AWAY_MAX: usize = 100;
 
 /// A period during which the agent was disconnected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Away {
+pub struct Disconnection {
     /// When the last message from the agent arrived.
     pub heard: Wall,
     /// When the manager noticed the disconnection.
@@ -33,11 +33,11 @@ pub struct Away {
     pub text: String,
 }
 
-object_fields!(Away: heard, from, until, text);
+object_fields!(Disconnection: heard, from, until, text);
 
 /// The setting of an agent's clock for a range of records. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ClockSet {
+pub struct ClockSetting {
     pub epoch: Epoch,
     /// The first record to which this entry applies.
     pub seq: u64,
@@ -54,7 +54,7 @@ pub struct ClockSet {
     pub is_settled: Option<bool>,
 }
 
-object_fields!(ClockSet: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_estimate, is_settled);
+object_fields!(ClockSetting: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_estimate, is_settled);
 
 /// The contents of an agent's state file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -67,7 +67,7 @@ pub struct AgentState {
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
     /// The history of the agent's clock, oldest first.
-    pub clock_sets: Vec<ClockSet>,
+    pub clock_sets: Vec<ClockSetting>,
     /// The id of the host's latest boot, and its time on the manager's clock.
     pub boots: Vec<(String, i64)>,
     /// Whether a keepalive has arrived since the state was loaded. Not saved.
@@ -77,24 +77,24 @@ pub struct AgentState {
     /// The clock offset for runs that have no entry in `clock_sets`.
     pub otherwise_ms: Option<i64>,
     /// The latest disconnections, oldest first.
-    pub away: Vec<Away>,
+    pub away: Vec<Disconnection>,
 }
 
 impl AgentState {
     /// Returns the number of records that the agent last announced.
-    pub fn held(&self) -> u64 {
+    pub fn announced_count(&self) -> u64 {
         let ranges = self.announced_epochs.iter();
         ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()
     }
 
     /// Records the start of a disconnection.
-    pub fn left(&mut self, heard: Wall, from: Wall, text: &str) {
+    pub fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
         self.away.drain(..(self.away.len() + 1).saturating_sub(AWAY_MAX));
-        self.away.push(Away { heard, from, until: None, text: text.to_string() });
+        self.away.push(Disconnection { heard, from, until: None, text: text.to_string() });
     }
 
     /// Ends the current disconnection, if there is one.
-    pub fn came(&mut self, at: Wall) {
+    pub fn record_reconnect(&mut self, at: Wall) {
         if let Some(away) = self.away.last_mut() {
             away.until.get_or_insert(at);
         }
@@ -102,17 +102,17 @@ impl AgentState {
 
     /// Loads an agent's state. A missing file yields the default state.
     pub fn load(data: &Path, agent: &Name) -> Result<AgentState> {
-        Ok(files::load(&path(data, agent))?.unwrap_or_default())
+        Ok(files::load_json(&path(data, agent))?.unwrap_or_default())
     }
 
     /// Loads an agent's state for the manager that owns `data`. Moves a damaged file aside and
     /// returns `None`.
     pub fn load_own(data: &Path, agent: &Name) -> Result<Option<AgentState>> {
-        files::load_own(&path(data, agent), "an agent's state")
+        files::load_state(&path(data, agent), "an agent's state")
     }
 
     pub fn save(&self, data: &Path, agent: &Name) -> Result<()> {
-        files::keep(&path(data, agent), self)
+        files::save_json(&path(data, agent), self)
     }
 }
 
@@ -133,7 +133,7 @@ pub fn last_saved(data: &Path) -> Result<Wall> {
 
 /// Returns the sorted names of all agents that have a state file.
 pub fn names(data: &Path) -> Result<Vec<Name>> {
-    let files = files::names_in(&data.join("agents"))?;
+    let files = files::list_dir(&data.join("agents"))?;
     let names = files.iter().filter_map(|file| file.strip_suffix(".json")?.parse().ok());
     let mut names: Vec<Name> = names.collect();
     names.sort();
@@ -175,7 +175,7 @@ mod tests {
                 .to_vec(),
             boots: vec![("b".into(), -3)],
             has_compared: false,
-            clock_sets: vec![ClockSet {
+            clock_sets: vec![ClockSetting {
                 epoch: Epoch(9),
                 seq: 2,
                 boot: "b".into(),
@@ -187,7 +187,12 @@ mod tests {
             }],
             compared_up_ms: Some(4),
             otherwise_ms: Some(-6),
-            away: vec![Away { heard: Wall(1), from: Wall(2), until: None, text: "silent".into() }],
+            away: vec![Disconnection {
+                heard: Wall(1),
+                from: Wall(2),
+                until: None,
+                text: "silent".into(),
+            }],
         };
         for state in [AgentState::default(), full] {
             state.save(dir.path(), &name).unwrap();

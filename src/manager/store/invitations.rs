@@ -15,6 +15,10 @@ use crate::model::{KeyId, Name, Wall};
 use crate::sys::clock;
 use crate::sys::files;
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_store_invitations::*;
+
 /// How long an invitation remains valid.
 const VALID_FOR: Duration = Duration::from_secs(86_400);
 
@@ -46,10 +50,10 @@ fn save(path: &Path, key: &Key) -> Result<()> {
 /// If the agent has already joined, its key remains valid until the invitation is used. Otherwise,
 /// it gets a random placeholder key that nobody knows.
 pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
-    let invitation = Key::new(agent.clone(), files::secret()?);
+    let invitation = Key::new(agent.clone(), files::random_secret()?);
     files::ensure_dir(&data.join("keys"))?;
     if !has_joined {
-        save(&key_file(data, agent), &Key::new(agent.clone(), files::secret()?))?;
+        save(&key_file(data, agent), &Key::new(agent.clone(), files::random_secret()?))?;
     }
     let extension = if has_joined { REPLACEMENT_INVITATION } else { FIRST_INVITATION };
     save(&file(data, agent, extension), &invitation)?;
@@ -72,14 +76,14 @@ pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
 }
 
 /// Loads the active fleet of the manager on `data`, with invited agents marked as such.
-pub fn fleet_in_force(data: &Path, path: &Path) -> Result<Fleet> {
-    let mut fleet = fleet_file::in_force(data, path, clock::wall())?;
+pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
+    let mut fleet = fleet_file::read_with_edits(data, path, clock::wall())?;
     fleet.set_invited(|agent| is_invited(data, agent));
     Ok(fleet)
 }
 
 /// Returns whether the agent has an invitation that has not expired at `now`.
-pub fn is_good(data: &Path, agent: &Name, now: Wall) -> bool {
+pub fn is_valid(data: &Path, agent: &Name, now: Wall) -> bool {
     let created = files::modified(&invitation_file(data, agent));
     created.is_some_and(|created| now < created.after(VALID_FOR))
 }
@@ -87,7 +91,7 @@ pub fn is_good(data: &Path, agent: &Name, now: Wall) -> bool {
 /// Returns the agent's invitation if it has this id and has not expired at `now`.
 pub fn find(data: &Path, agent: &Name, id: KeyId, now: Wall) -> Option<Key> {
     let keys = files::read_keys(&invitation_file(data, agent)).ok()?;
-    keys.into_iter().find(|key| key.id() == id && is_good(data, agent, now))
+    keys.into_iter().find(|key| key.id() == id && is_valid(data, agent, now))
 }
 
 /// Deletes the agent's invitation and saves its new key.

@@ -13,7 +13,7 @@ use crate::base::json::{self, Field, object_fields};
 use crate::model::record;
 use crate::model::{Epoch, Id};
 use crate::sys::files::{self, disk};
-use crate::sys::journal::{Base, Index, SyncTrust, Totals};
+use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 
 /// Maximum number of fully deleted runs that are remembered, so that they are not fetched again.
 const DELETED_MAX: usize = 1000;
@@ -68,8 +68,8 @@ pub fn path(data: &Path, id: Id) -> PathBuf {
 
 /// Returns the ids of all agents that have or once had a history.
 pub fn agents(data: &Path) -> Result<BTreeSet<Id>> {
-    let mut names = files::names_in(&data.join("history"))?;
-    let lists = files::names_in(&data.join("runs"))?;
+    let mut names = files::list_dir(&data.join("history"))?;
+    let lists = files::list_dir(&data.join("runs"))?;
     names.extend(lists.iter().filter_map(|name| Some(name.strip_suffix(".jsonl")?.into())));
     Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
 }
@@ -120,7 +120,7 @@ impl Runs {
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
         match files::replace(&self.path, &pad(text, padded_len)) {
-            Err(error) if error.is_of_full_disk() => {
+            Err(error) if error.is_disk_full() => {
                 let len = files::stamp(&self.path).map_or(0, |stamp| stamp.bytes as usize);
                 disk::overwrite(&self.path, &pad(text, len))
                     .map(drop)
@@ -147,7 +147,7 @@ impl Runs {
         runs
     }
 
-    pub fn knows(&self, epoch: Epoch) -> bool {
+    pub fn contains(&self, epoch: Epoch) -> bool {
         self.runs.contains_key(&epoch)
     }
 
@@ -162,7 +162,7 @@ impl Runs {
     }
 
     /// Records that a run is durable in the history up to `end`.
-    pub fn note(&mut self, end: &Base) {
+    pub fn record_end(&mut self, end: &SegmentHeader) {
         let run = self.runs.entry(end.epoch).or_default();
         run.run = end.epoch;
         run.order = end.order;
@@ -173,7 +173,7 @@ impl Runs {
     }
 
     /// Records that retention is deleting a run up to `through`.
-    pub fn note_deleted(&mut self, through: &Base) {
+    pub fn record_deletion(&mut self, through: &SegmentHeader) {
         let run = self.runs.entry(through.epoch).or_default();
         run.run = through.epoch;
         run.order = through.order;
@@ -190,17 +190,17 @@ impl Runs {
     /// saving it.
     ///
     /// If the file was not intact, the records before each run's first segment count as deleted.
-    pub fn learn(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
+    pub fn catch_up(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
         self.is_dirty |= !is_intact;
         for epoch in index.epochs() {
             let first = &epoch.segments[0].base;
             if !is_intact && first.last > self.get(epoch.epoch).deleted.last {
-                self.note_deleted(first);
+                self.record_deletion(first);
             }
             let tail = epoch.tail(agent);
             if tail.last > self.get(epoch.epoch).end.last {
-                index.secure(epoch.epoch, SyncTrust::Whole)?;
-                self.note(&tail);
+                index.make_durable(epoch.epoch, SyncTrust::Whole)?;
+                self.record_end(&tail);
             }
         }
         Ok(())
@@ -214,7 +214,7 @@ fn pad(text: &str, len: usize) -> Vec<u8> {
     bytes
 }
 
-fn mark(base: &Base) -> Mark {
+fn mark(base: &SegmentHeader) -> Mark {
     Mark { last: base.last, totals: base.totals }
 }
 
@@ -228,8 +228,8 @@ fn push_line(text: &mut String, line: &impl Field) {
 mod tests {
     use super::*;
 
-    fn base(epoch: u64, last: u64) -> Base {
-        Base {
+    fn base(epoch: u64, last: u64) -> SegmentHeader {
+        SegmentHeader {
             agent: Id(7),
             epoch: Epoch(epoch),
             order: epoch,
@@ -245,9 +245,9 @@ mod tests {
         let path = dir.path().join("x.jsonl");
         let (mut runs, is_intact) = Runs::read(&path).unwrap();
         assert!(!is_intact);
-        runs.note(&base(1, 9));
-        runs.note(&base(2, 5));
-        runs.note_deleted(&base(1, 4));
+        runs.record_end(&base(1, 9));
+        runs.record_end(&base(2, 5));
+        runs.record_deletion(&base(1, 4));
         runs.save().unwrap();
         assert_eq!(Runs::read(&path).unwrap(), (runs, true));
         let whole = std::fs::read(&path).unwrap().trim_ascii_end().to_vec();
@@ -271,13 +271,13 @@ mod tests {
         let path = dir.join("x.jsonl");
         let (mut runs, _) = Runs::read(&path).unwrap();
         for epoch in 1..=300 {
-            runs.note(&base(epoch, 1_000_000));
+            runs.record_end(&base(epoch, 1_000_000));
         }
         runs.save().unwrap();
 
         files::simulated::with(|disk| disk.fail(dir, Some((0, files::simulated::Failing::Full))));
         for epoch in 1..=300 {
-            runs.note_deleted(&base(epoch, 1_000_000));
+            runs.record_deletion(&base(epoch, 1_000_000));
             runs.save().unwrap();
         }
         assert_eq!(Runs::read(&path).unwrap(), (runs, true));
@@ -286,10 +286,10 @@ mod tests {
     #[test]
     fn the_end_of_a_run_never_goes_back() {
         let (mut runs, _) = Runs::read(Path::new("none")).unwrap();
-        runs.note(&base(1, 9));
-        runs.note(&base(1, 3));
-        runs.note_deleted(&base(1, 5));
-        runs.note_deleted(&base(1, 4));
+        runs.record_end(&base(1, 9));
+        runs.record_end(&base(1, 3));
+        runs.record_deletion(&base(1, 5));
+        runs.record_deletion(&base(1, 4));
         let run = runs.get(Epoch(1));
         assert_eq!((run.end.last, run.deleted.last), (9, 5));
         assert_eq!(runs.next_order(), 2);
@@ -302,10 +302,10 @@ mod tests {
         let (mut runs, _) = Runs::read(&path).unwrap();
         let most = DELETED_MAX as u64;
         // The first one still has files.
-        runs.note(&base(1, 2));
+        runs.record_end(&base(1, 2));
         for epoch in 2..most + 12 {
-            runs.note(&base(epoch, 2));
-            runs.note_deleted(&base(epoch, 2));
+            runs.record_end(&base(epoch, 2));
+            runs.record_deletion(&base(epoch, 2));
         }
         runs.save().unwrap();
         let (runs, _) = Runs::read(&path).unwrap();

@@ -36,8 +36,9 @@ object_fields!(Exported: places);
 /// Returns the saved positions of all exports in the data directory.
 pub fn exported(data: &Path) -> Result<Vec<Positions>> {
     let dir = data.join("exports");
-    let names = files::names_in(&dir)?;
-    let exports = names.iter().filter_map(|name| files::load::<Exported>(&dir.join(name)).ok()?);
+    let names = files::list_dir(&dir)?;
+    let exports =
+        names.iter().filter_map(|name| files::load_json::<Exported>(&dir.join(name)).ok()?);
     Ok(exports.filter_map(|export| export.places).collect())
 }
 
@@ -82,7 +83,7 @@ pub struct Appended<'a> {
 #[derive(Debug)]
 pub struct Tail {
     data: PathBuf,
-    pub places: Positions,
+    pub positions: Positions,
     /// The most recently read segment of each run.
     open: HashMap<RunId, OpenSegment>,
     /// The index of the history that the next poll starts with.
@@ -101,7 +102,7 @@ struct OpenSegment {
 impl Tail {
     /// Creates a tail that resumes after the given positions. Runs without a position are read from the start.
     pub fn new(data: &Path, places: Positions) -> Tail {
-        Tail { data: data.to_path_buf(), places, open: HashMap::new(), turn: 0 }
+        Tail { data: data.to_path_buf(), positions: places, open: HashMap::new(), turn: 0 }
     }
 
     /// Calls `each` for everything that is new since the last call, and returns whether more is
@@ -148,7 +149,7 @@ impl Tail {
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
-        self.places.retain(|key, _| seen.contains(key));
+        self.positions.retain(|key, _| seen.contains(key));
         self.open.retain(|key, _| seen.contains(key));
         Ok(has_more)
     }
@@ -156,13 +157,13 @@ impl Tail {
     /// Forgets the positions of an agent's vanished epochs, and returns the ranges of them that
     /// retention deleted before they were delivered.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
-        let mut gone = self.places.clone();
+        let mut gone = self.positions.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));
         if gone.is_empty() {
             return Ok(Vec::new());
         }
         let (runs, _) = Runs::read(&run_log::path(&self.data, id))?;
-        self.places.retain(|key, _| !gone.contains_key(key));
+        self.positions.retain(|key, _| !gone.contains_key(key));
         let rest = gone.into_iter().map(|((_, epoch), last)| {
             (epoch, SeqSpan { first: last + 1, seq: runs.get(epoch).deleted.last })
         });
@@ -178,7 +179,7 @@ impl Tail {
         segments: &[SegmentName],
         mut each: impl FnMut(SeqSpan, Option<&[u8]>) -> bool,
     ) -> bool {
-        let mut next = self.places.get(&key).map_or(segments[0].first, |last| last + 1);
+        let mut next = self.positions.get(&key).map_or(segments[0].first, |last| last + 1);
         let first_segment = segments.iter().rposition(|s| s.first <= next).unwrap_or(0);
         for segment in &segments[first_segment..] {
             let path = dir.join(&segment.name);
@@ -203,7 +204,7 @@ impl Tail {
                 }
             };
             next = scanner.next;
-            self.places.insert(key, next - 1);
+            self.positions.insert(key, next - 1);
             let seen_bytes = if reached_end { bytes } else { 0 };
             let scanner = (reached_end || !wants_more).then_some(scanner);
             self.open.insert(key, OpenSegment { path, scanner, seen_bytes });
@@ -267,13 +268,13 @@ mod tests {
         store(data, E, 1, 3);
         let mut tail = Tail::new(data, positions(data, Wall::LAST).unwrap());
         assert_eq!(polled(&mut tail, 9), (vec![], false));
-        assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
+        assert_eq!(tail.positions, Positions::from([((ID, E), 3)]));
         store(data, E, 4, 5);
         store(data, E, 6, 6);
         store(data, F, 1, 1);
         let (part, more) = polled(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:4 e:5".to_string(), true));
-        assert_eq!(tail.places[&(ID, E)], 5);
+        assert_eq!(tail.positions[&(ID, E)], 5);
         let (part, more) = polled(&mut tail, 2);
         assert_eq!((part.join(" "), more), ("e:6 f:1".to_string(), false));
         assert_eq!(polled(&mut tail, 2), (vec![], false));
@@ -359,7 +360,7 @@ mod tests {
         for (tail, expected) in [(&mut now, "hole e:9-12"), (&mut kept, "f:1 f:2 hole e:6-12")] {
             assert_eq!(polled(tail, 9).0.join(" "), expected);
             assert_eq!(polled(tail, 9), (vec![], false));
-            assert_eq!(tail.places, Positions::from([((ID, F), 2)]));
+            assert_eq!(tail.positions, Positions::from([((ID, F), 2)]));
         }
     }
 
@@ -380,10 +381,10 @@ mod tests {
         let kept = Positions::from([((ID, E), 2)]);
         let mut tail = Tail::new(data, kept.clone());
         assert_eq!(polled(&mut tail, 9), (vec![], false));
-        assert_eq!(tail.places, kept);
+        assert_eq!(tail.positions, kept);
         std::fs::remove_file(&path).unwrap();
         std::fs::rename(&aside, &path).unwrap();
         assert_eq!(polled(&mut tail, 9), (vec!["e:3".to_string()], false));
-        assert_eq!(tail.places, Positions::from([((ID, E), 3)]));
+        assert_eq!(tail.positions, Positions::from([((ID, E), 3)]));
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::View;
 use super::components::format_ms;
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::base::units::http_date;
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::history::window::Outage;
@@ -136,7 +136,7 @@ pub fn render(
 /// Returns the median latency of each bucket in microseconds, or 0 if no probe succeeded. If the
 /// history has several rows for this target and agent, the highest latency is used.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
-    let sums = view.trends.sums();
+    let sums = view.trends.lock_data();
     let mut rows =
         sums.past.rows_of(target, agent).map(|row| row.counts.latencies(range, view.now));
     let mut merged = rows.next().unwrap_or_default();
@@ -196,7 +196,7 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> S
         };
         // Lower the baseline so that the text is centred on the line.
         let y = last_us.map_or(HEIGHT / 2, |us| axis.y(us)) + 4;
-        let text = format!("{} {value}", cut(row.agent.as_str(), 12));
+        let text = format!("{} {value}", truncate(row.agent.as_str(), 12));
         labels.push(LineLabel { y, line_index, text });
     }
     labels.sort();

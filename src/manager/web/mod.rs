@@ -27,8 +27,8 @@ use self::page::Page;
 use self::public_names::{DisplayNames, Position};
 use self::query::Query;
 use crate::base::error::{self, Error};
-use crate::manager::board::{AgentStatus, Event, Overall, RowStatus, Snapshot};
-use crate::manager::display::locations::{Class, class};
+use crate::manager::board::{AgentStatus, Event, OverallStatus, RowStatus, Snapshot};
+use crate::manager::display::locations::{StateClass, class};
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::model::config::{Fleet, FleetTarget};
@@ -87,11 +87,11 @@ struct View {
 /// A target in a [`View`].
 struct ListedTarget {
     position: Position,
-    overall: Overall,
+    overall: OverallStatus,
 }
 
 impl ListedTarget {
-    fn class(&self) -> Class {
+    fn class(&self) -> StateClass {
         class(&self.overall)
     }
 }
@@ -152,11 +152,11 @@ impl Web {
                 let Some(file) = &group.token_file else { continue };
                 let file = fleet.base.join(file);
                 if let Err(error) = read_token(&file) {
-                    self.core.failed(error.to_string());
+                    self.core.report_failure(error.to_string());
                     continue;
                 }
-                if access::shows(request, &file) {
-                    if request.is_for_another_site() {
+                if access::presents_token(request, &file) {
+                    if request.is_cross_site_embed() {
                         break;
                     }
                     return Ok(Grant::Group(group.name.clone()));
@@ -192,7 +192,7 @@ impl Web {
             positions.iter().map(|position| &names.fleet.targets[position.index].name);
         let board = self.core.board();
         let states = board.states(target_names, now);
-        let (agents, mut events) = board.around(now);
+        let (agents, mut events) = board.agents_and_events(now);
         drop(board);
 
         if is_public {
@@ -206,7 +206,7 @@ impl Web {
             }
         }
 
-        self.trends.settle(&self.core, now);
+        self.trends.refresh(&self.core, now);
         View {
             created,
             now,
@@ -318,7 +318,7 @@ impl View {
 /// Routes a request to its handler.
 fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let path = &request.path[1..];
-    if !request.only_reads() {
+    if !request.is_read_only() {
         return api::handle_write(web, request).map(Answer::from);
     }
     // Health checks need no token.
@@ -348,7 +348,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
         Ok(reply) => Ok(reply.into()),
         // The details of an error could reveal private information.
         Err(error) if view.is_public() => Err(error),
-        Err(error) => Err(error.explained()),
+        Err(error) => Err(error.with_cause_in_body()),
     }
 }
 

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use super::components::{format_duration, seen_by};
+use super::components::{format_elapsed, seen_by};
 use super::public_names::DisplayNames;
 use super::{Result, View, Web};
 use crate::base::crypto::sha256;
-use crate::base::text::html;
+use crate::base::text::escape_html;
 use crate::base::units::timestamp;
 use crate::manager::history::window::Outage;
 use crate::model::maintenance::Span;
@@ -30,7 +30,7 @@ pub fn within(
     is_selected: impl Fn(&Name) -> bool,
     window: Span,
 ) -> Result<Vec<Outage>> {
-    let sums = view.trends.sums();
+    let sums = view.trends.lock_data();
     if !sums.is_complete {
         return Err(Reply::text(503, "the history is still being read"));
     }
@@ -94,7 +94,7 @@ fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
     let public_name = names.public_names.get(target).unwrap_or(target);
     let state = match outage.until {
         None => "is down".to_string(),
-        Some(until) => format!("was down for {}", format_duration(until.since(*from))),
+        Some(until) => format!("was down for {}", format_elapsed(until.since(*from))),
     };
 
     // The summary reads like `seen from attic: connect to …`, and is empty in public views.
@@ -132,7 +132,7 @@ fn uuid_urn(text: &str) -> String {
 /// Escapes text for XML, replacing the two characters that HTML allows but XML doesn't (XML 1.0,
 /// section 2.2).
 fn escape_xml(text: &str) -> String {
-    html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
+    escape_html(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
 }
 
 #[cfg(test)]

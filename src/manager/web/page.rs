@@ -13,9 +13,9 @@ use super::query::Query;
 use super::{Result, View, Web};
 use crate::base::crypto::sha256;
 use crate::base::json::Field;
-use crate::base::text::html;
-use crate::base::units::clock_text;
-use crate::manager::display::locations::Class;
+use crate::base::text::escape_html;
+use crate::base::units::format_time_of_day;
+use crate::manager::display::locations::StateClass;
 use crate::model::key::base64;
 use crate::net::http::access::Grant;
 use crate::net::http::reply::{HTML, Reply};
@@ -43,7 +43,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
 pub struct Page {
     title: String,
     /// The class of the page's verdict, which sets the icon's colour.
-    class: Option<Class>,
+    class: Option<StateClass>,
     pub html: String,
     cells: Cells,
 }
@@ -57,7 +57,7 @@ impl Page {
     /// The heading, without markup, also becomes the page title.
     pub fn add_verdict(
         &mut self,
-        class: Class,
+        class: StateClass,
         heading: &str,
         beside: (&str, String),
         below: String,
@@ -113,19 +113,19 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
         include_str!("page.html"),
         title = page.title,
         root = root,
-        name = html(view.names.fleet.page.title.as_deref().unwrap_or("tcpmon")),
+        name = escape_html(view.names.fleet.page.title.as_deref().unwrap_or("tcpmon")),
         colour = match page.class {
-            Some(Class::Down) => "d93a2e",
-            Some(Class::Slow) => "cc8400",
-            Some(Class::Up) => "38a272",
+            Some(StateClass::Down) => "d93a2e",
+            Some(StateClass::Slow) => "cc8400",
+            Some(StateClass::Up) => "38a272",
             _ => "5d6571",
         },
         style = STYLE,
         note = match &query.target {
             Some(_) => "<a href=\"../\">All targets</a>".to_string(),
-            None => html(&view.names.fleet.page.note),
+            None => escape_html(&view.names.fleet.page.note),
         },
-        clock = &clock_text(view.now)[..5],
+        clock = &format_time_of_day(view.now)[..5],
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = links,
@@ -158,7 +158,7 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
         }
         404 => {
             let heading = match request.path.strip_prefix("/target/") {
-                Some(name) => format!("No target is named {}", html(name)),
+                Some(name) => format!("No target is named {}", escape_html(name)),
                 None => "There is nothing here".to_string(),
             };
             (heading, format!("<a href=\"{root}\">All targets</a>"))
@@ -172,8 +172,8 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
 
 /// Sets the body of `reply` to an HTML document, and adds the security headers.
 fn with_html(reply: Reply, text: String) -> Reply {
-    let reply = reply.saying(HTML, text).with("Content-Security-Policy", POLICY.as_str());
-    reply.with("X-Frame-Options", "DENY")
+    let reply = reply.with_body(HTML, text).with_header("Content-Security-Policy", POLICY.as_str());
+    reply.with_header("X-Frame-Options", "DENY")
 }
 
 /// Streams the changed cells as JSON once a second. The first event contains every cell, because

@@ -15,7 +15,7 @@ use crate::model::Name;
 use crate::model::alert::Subject;
 use crate::model::config::{Fleet, FleetTarget, PageSettings};
 use crate::model::key::Identity;
-use crate::model::maintenance::means;
+use crate::model::maintenance::any_matches;
 
 /// The position of a target in the fleet.
 #[derive(Debug, Clone, Copy)]
@@ -79,7 +79,7 @@ impl DisplayNames {
         let mut public_names = HashMap::new();
         let mut fleet_names = HashMap::new();
         for target in targets {
-            if means(&fleet.page.hide, target.called()) {
+            if any_matches(&fleet.page.hide, target.name_and_group()) {
                 continue;
             }
             let Some(name) = public_name(target) else { continue };
@@ -136,7 +136,7 @@ fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
 }
 
 fn pseudonym(name: &Name, manager: &Identity) -> Name {
-    let bytes = manager.number(&format!("public name of {name}"));
+    let bytes = manager.derive(&format!("public name of {name}"));
     let digits: String = bytes[..6].iter().map(|byte| format!("{byte:02x}")).collect();
     format!("target-{digits}").parse().expect("a pseudonym is a valid name")
 }

@@ -2,9 +2,9 @@
 //! link.
 
 use super::{ListedTarget, View};
-use crate::manager::display::locations::Class;
+use crate::manager::display::locations::StateClass;
 use crate::model::stats::charts::Series;
-use crate::net::http::request::{Request, encoded};
+use crate::net::http::request::{Request, percent_encode};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Query {
@@ -15,7 +15,7 @@ pub struct Query {
     /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
     /// Show only the targets in this class.
-    pub state: Option<Class>,
+    pub state: Option<StateClass>,
     /// The time that one bar of a strip represents.
     pub by: Series,
     /// The page number, starting at 1.
@@ -33,7 +33,7 @@ impl Query {
             target: target.map(|name| name.trim_start_matches('/').to_string()),
             range: Series::CHARTS.into_iter().find(|series| Some(series.as_str()) == range),
             search: request.query("q").unwrap_or_default().to_lowercase(),
-            state: request.query("state").and_then(Class::from_word),
+            state: request.query("state").and_then(StateClass::from_word),
             by: if by_day { Series::Days } else { Series::Hours },
             page: page.unwrap_or(1).max(1),
         }
@@ -43,8 +43,8 @@ impl Query {
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
         let is_current = page == self.page && by == self.by;
         let current = if is_current { " aria-current=\"true\"" } else { "" };
-        let search = encoded(&self.search);
-        let state = self.state.map_or("", Class::as_str);
+        let search = percent_encode(&self.search);
+        let state = self.state.map_or("", StateClass::as_str);
         format!(
             "<a href=\"?by={by}&amp;page={page}&amp;state={state}&amp;q={search}\"{current}>{text}</a>"
         )

@@ -6,18 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::components::{
-    BARS, TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_duration, format_duration_coarse,
+    BARS, TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
     format_ms, format_uptime, format_window, list_item, list_or_message, time_element,
 };
 use super::page::{Page, element};
 use super::query::Query;
 use super::{ListedTarget, View, Web};
-use crate::base::text::{cut, html, listed};
-use crate::base::units::counted;
+use crate::base::text::{escape_html, format_list, truncate};
+use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{AWAY_MIN, AgentStatus, Overall, State, TargetStatus};
-use crate::manager::display::locations::{self, Cell, Class, Places, ServiceLine, class};
-use crate::model::alert::{Change, Condition, On, Subject};
+use crate::manager::board::{
+    AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, State, TargetStatus,
+};
+use crate::manager::display::locations::{
+    self, Cell, LocationMatrix, MatrixRow, StateClass, class,
+};
+use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
@@ -52,7 +56,7 @@ struct TargetRow<'v> {
 /// Renders the status page.
 pub fn render(web: &Web, view: &View, query: &Query) -> Page {
     let total = total_uptime(view);
-    let has_silences = !view.is_public() && web.access.takes_changes();
+    let has_silences = !view.is_public() && web.access.allows_writes();
     let table = Table { has_silences, ..Table::new(view, query.by, &total) };
     let mut page = Page::default();
 
@@ -89,8 +93,8 @@ fn total_uptime(view: &View) -> Arc<UptimeSummary> {
 }
 
 /// Returns whether a target needs attention.
-pub fn needs_attention(overall: &Overall) -> bool {
-    class(overall) != Class::Up || overall.cert_due || overall.partly.is_some()
+pub fn needs_attention(overall: &OverallStatus) -> bool {
+    class(overall) != StateClass::Up || overall.cert_due || overall.partial_outage_since.is_some()
 }
 
 /// Sorts targets by group, starting with the groups that have the worst states. Ungrouped targets
@@ -98,7 +102,7 @@ pub fn needs_attention(overall: &Overall) -> bool {
 fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v ListedTarget> {
     let mut targets: Vec<&ListedTarget> = targets.collect();
     let group_count = targets.iter().map(|target| target.position.group_rank + 1).max();
-    let mut worst = vec![Class::Up; group_count.unwrap_or_default()];
+    let mut worst = vec![StateClass::Up; group_count.unwrap_or_default()];
     for target in &targets {
         let group = target.position.group_rank;
         worst[group] = worst[group].min(target.class());
@@ -114,36 +118,36 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
 
 /// Returns the label for a class. `is_suppressed` is whether any of the targets is behind a failed
 /// dependency, rather than just lacking results.
-fn class_label(class: Class, is_suppressed: bool) -> &'static str {
+fn class_label(class: StateClass, is_suppressed: bool) -> &'static str {
     match class {
-        Class::Unreachable if !is_suppressed => "without results",
+        StateClass::Unreachable if !is_suppressed => "without results",
         _ => class.as_str(),
     }
 }
 
-fn targets_in(view: &View, class: Class) -> impl Iterator<Item = &ListedTarget> {
+fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTarget> {
     view.targets.iter().filter(move |target| target.class() == class)
 }
 
 /// Returns whether any target in `class` is behind a failed dependency.
-fn has_suppressed(view: &View, class: Class) -> bool {
+fn has_suppressed(view: &View, class: StateClass) -> bool {
     targets_in(view, class).any(|target| target.overall.state == State::Unreachable)
 }
 
 /// Adds the verdict: the number of targets in each state, worst first, or the reason why results
 /// are missing. `details` is shown below it.
 fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
-    let mut counts = Class::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
+    let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
 
     let cause = match counts.first() {
-        Some((Class::Unreachable, _)) => missing_results_cause(view),
+        Some((StateClass::Unreachable, _)) => missing_results_cause(view),
         _ => None,
     };
     let (colour, heading) = if let Some(cause) = cause {
-        (Class::Slow, filter_link(query, Class::Unreachable, "", &cause))
+        (StateClass::Slow, filter_link(query, StateClass::Unreachable, "", &cause))
     } else if counts.is_empty() {
-        (Class::Unreachable, "No targets yet".to_string())
+        (StateClass::Unreachable, "No targets yet".to_string())
     } else {
         let (worst, count) = counts.remove(0);
         let (colour, text) = headline(view, worst, count);
@@ -160,32 +164,34 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
 }
 
 /// Returns the verdict's colour and heading if `count` targets are in the class `worst`.
-fn headline(view: &View, worst: Class, count: usize) -> (Class, String) {
+fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String) {
     let is_partial =
-        !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_apart);
+        !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
-        Class::Up if is_partial => (Class::Slow, "up, but not from every location"),
-        Class::Muted => (Class::Up, "muted, nothing is down"),
-        Class::Slow
+        StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
+        StateClass::Muted => (StateClass::Up, "muted, nothing is down"),
+        StateClass::Slow
             if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
         {
-            (Class::Slow, "slow or flapping")
+            (StateClass::Slow, "slow or flapping")
         }
-        Class::Unreachable => (Class::Slow, class_label(worst, has_suppressed(view, worst))),
+        StateClass::Unreachable => {
+            (StateClass::Slow, class_label(worst, has_suppressed(view, worst)))
+        }
         _ => (worst, worst.as_str()),
     };
 
     let verb = if count == 1 { "is" } else { "are" };
     let text = match view.targets.len() {
         1 => format!("The target {verb} {state}"),
-        total if worst == Class::Up => format!("All {total} targets {verb} {state}"),
+        total if worst == StateClass::Up => format!("All {total} targets {verb} {state}"),
         total => format!("{count} <i>of {total} targets</i> {verb} {state}"),
     };
     (colour, text)
 }
 
 /// Formats a link that shows only the targets in `class`.
-fn filter_link(query: &Query, class: Class, css_class: &str, text: &str) -> String {
+fn filter_link(query: &Query, class: StateClass, css_class: &str, text: &str) -> String {
     let current = if query.state == Some(class) { " aria-current=\"true\"" } else { "" };
     let tag =
         format!("a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}");
@@ -198,12 +204,12 @@ fn missing_results_cause(view: &View) -> Option<String> {
         return None;
     }
     let affected: Vec<&FleetTarget> =
-        targets_in(view, Class::Unreachable).map(|target| view.config(target)).collect();
+        targets_in(view, StateClass::Unreachable).map(|target| view.config(target)).collect();
     let responsible = view
         .agents
         .iter()
         .filter(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
-    locations::lost(responsible)
+    locations::describe_unavailable_agents(responsible)
 }
 
 /// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty in
@@ -217,7 +223,7 @@ fn from_locations(view: &View) -> String {
         .iter()
         .filter(|agent| agent.is_connected() && agent.uplink_down.is_none())
         .count();
-    let locations = counted(view.agents.len(), "location");
+    let locations = pluralize(view.agents.len(), "location");
     if working < view.agents.len() {
         format!(" from {working} of {locations}")
     } else {
@@ -229,14 +235,14 @@ fn from_locations(view: &View) -> String {
 fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> String {
     let view = table.view;
     let agents = if view.is_public() { &[][..] } else { &view.agents };
-    let lost_agents = locations::lost(agents.iter())
+    let lost_agents = locations::describe_unavailable_agents(agents.iter())
         .map(|description| format!("Seen{}: {description}.", from_locations(view)));
 
     let mut problems: Vec<&ListedTarget> = view
         .targets
         .iter()
-        .filter(|target| target.overall.is_wrong())
-        .filter(|target| !view.is_public() || target.class() != Class::Up)
+        .filter(|target| target.overall.needs_attention())
+        .filter(|target| !view.is_public() || target.class() != StateClass::Up)
         .collect();
     if problems.is_empty() {
         let summary = if view.targets.is_empty() {
@@ -244,7 +250,7 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
         } else if let Some(lost_agents) = lost_agents {
             lost_agents
         } else if table.has_short_history() {
-            format!("Watching for {}{}.", format_duration_coarse(table.age), from_locations(view))
+            format!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
         } else {
             format!("{} in {}", format_uptime(&total.month), format_window(30, table.age))
         };
@@ -255,9 +261,11 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     let omitted = problems.len().saturating_sub(PROBLEMS_MAX);
     problems.truncate(PROBLEMS_MAX);
     let rows = web.agent_rows(view, &problems);
-    let statuses: Vec<_> = rows.iter().filter_map(|rows| TargetStatus::of(rows.iter())).collect();
+    let statuses: Vec<_> =
+        rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
 
-    let mut out = matrix_table(view, &Places::new(&statuses, agents).narrowed(LOCATIONS_MAX));
+    let mut out =
+        matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
     if omitted > 0 {
         out += &format!("<p>and {omitted} more</p>");
     }
@@ -269,26 +277,26 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
 
 /// Formats a table with a row per target and a column per location. Public views omit the
 /// locations.
-fn matrix_table(view: &View, matrix: &Places<'_>) -> String {
+fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> String {
     let mut head = String::new();
     if !view.is_public() && view.agents.len() != 1 {
         head += "<thead><tr><td></td>";
-        for location in &matrix.places {
+        for location in &matrix.locations {
             let class = if location.is_lost { " class=\"unreachable\"" } else { "" };
             head += &format!("<th scope=\"col\"{class}><i>from </i>{}</th>", location.name);
         }
         head += "<td></td><td></td></tr></thead>";
     }
-    let rows: String = matrix.lines.iter().map(|line| matrix_row(view, line)).collect();
+    let rows: String = matrix.rows.iter().map(|line| matrix_row(view, line)).collect();
     format!("<table class=\"s\">{head}<tbody>{rows}</tbody></table>")
 }
 
-fn matrix_row(view: &View, line: &ServiceLine<'_>) -> String {
+fn matrix_row(view: &View, line: &MatrixRow<'_>) -> String {
     let name = target_link(line.target);
     let class = line.class;
     let cells: String = line.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration =
-        line.since.map(|since| format_duration(view.now.since(since))).unwrap_or_default();
+        line.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = if view.is_public() { "" } else { &line.fault };
     format!(
         "<tr class=\"{class}\"><th scope=\"row\">{name}</th>{cells}<td>{duration}</td><td>{fault}</td></tr>"
@@ -328,7 +336,7 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
     let agent_rows = web.agent_rows(view, &targets);
     let mut rows = Vec::new();
     for (target, agent_rows) in targets.iter().zip(&agent_rows) {
-        if let Some(status) = TargetStatus::of(agent_rows.iter()) {
+        if let Some(status) = TargetStatus::from_rows(agent_rows.iter()) {
             rows.push(TargetRow { status, config: view.config(target) });
         }
     }
@@ -338,7 +346,7 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
 
 /// Formats the search form, the column headings and a description of any active filter.
 fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> String {
-    let search = html(&query.search);
+    let search = escape_html(&query.search);
     // The script can filter only the rows that are on the page.
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = format!(
@@ -360,7 +368,7 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> String {
     }
     let mut criteria = Vec::new();
     if !query.search.is_empty() {
-        criteria.push(format!("“{}”", html(&query.search)));
+        criteria.push(format!("“{}”", escape_html(&query.search)));
     }
     if let Some(state) = query.state {
         criteria.push(state.to_string());
@@ -412,8 +420,9 @@ fn add_table<'r>(
         let name = status.name;
         let tags = config.tags.join(" ");
         // A failing target shows its full address on the line below instead.
-        let hides_address = table.view.is_public() || class(status) <= Class::Slow;
-        let address = if hides_address { String::new() } else { html(&status.address.to_string()) };
+        let hides_address = table.view.is_public() || class(status) <= StateClass::Slow;
+        let address =
+            if hides_address { String::new() } else { escape_html(&status.address.to_string()) };
         let heading = format!(
             "<a href=\"target/{name}\" data-t=\"{tags}\">{name}</a><small>{address}</small>"
         );
@@ -424,13 +433,13 @@ fn add_table<'r>(
 
 /// Returns the common class of a group with several targets if they are all down or all
 /// unreachable.
-fn common_failure(members: &[&ListedTarget]) -> Option<Class> {
+fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
     // The members are sorted by class, so it is enough to compare the first and the last.
     let [first, .., last] = members else {
         return None;
     };
     let class = first.class();
-    if class == last.class() && class <= Class::Unreachable { Some(class) } else { None }
+    if class == last.class() && class <= StateClass::Unreachable { Some(class) } else { None }
 }
 
 /// Opens a group's `<details>` element and adds its heading, which covers all of the group's
@@ -453,7 +462,8 @@ fn open_group(
     let mut down_names = Vec::new();
     let mut other_names = Vec::new();
     for target in &members {
-        let names = if target.class() == Class::Down { &mut down_names } else { &mut other_names };
+        let names =
+            if target.class() == StateClass::Down { &mut down_names } else { &mut other_names };
         names.push(view.display_name(target).as_str());
     }
     let state = if query.has_filter() {
@@ -465,7 +475,7 @@ fn open_group(
         describe_group(&members, &down_names)
     };
     let name = group.map_or("no group", Name::as_str);
-    let others = listed(&other_names, OTHER_NAMES_MAX);
+    let others = format_list(&other_names, OTHER_NAMES_MAX);
     let heading = format!("<h3>{name}</h3>{state}<small>{others}</small>");
 
     let names = members.iter().map(|target| view.display_name(target));
@@ -475,18 +485,18 @@ fn open_group(
     let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
     page.add_live_element(
         &format!("g-{name}"),
-        failure.map_or("", Class::as_str),
+        failure.map_or("", StateClass::as_str),
         "summary",
         &cells,
     );
 }
 
 /// Describes a group whose targets are all in the failing `class`: `All 5 down · 3 min`.
-fn describe_failed_group(view: &View, members: &[&ListedTarget], class: Class) -> String {
+fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> String {
     let is_suppressed = members.iter().any(|target| target.overall.state == State::Unreachable);
     let mut text = format!("All {} {}", members.len(), class_label(class, is_suppressed));
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
-        text += &format!(" · {}", format_duration(view.now.since(since)));
+        text += &format!(" · {}", format_elapsed(view.now.since(since)));
     }
     element("b", &text)
 }
@@ -495,13 +505,13 @@ fn describe_failed_group(view: &View, members: &[&ListedTarget], class: Class) -
 /// collapsed.
 fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
     let total = members.len();
-    let up = members.iter().filter(|target| target.class() == Class::Up).count();
+    let up = members.iter().filter(|target| target.class() == StateClass::Up).count();
     let count = if up == total { format!("{total} up") } else { format!("{up} of {total} up") };
     let count = element("small", &count);
     if down_names.is_empty() {
         return count;
     }
-    format!("<b class=\"down\">Down: {}</b>{count}", listed(down_names, DOWN_NAMES_MAX))
+    format!("<b class=\"down\">Down: {}</b>{count}", format_list(down_names, DOWN_NAMES_MAX))
 }
 
 /// Formats the links to the adjacent pages. Empty if everything fits on the current page.
@@ -539,11 +549,11 @@ fn agent_list(view: &View) -> String {
 }
 
 fn agent_item(agent: &AgentStatus, now: Wall) -> String {
-    if agent.is_connected() && !agent.is_troubled() {
+    if agent.is_connected() && !agent.needs_attention() {
         return format!("<span class=\"i up\">{}</span>", agent.name);
     }
-    let class = if agent.is_connected() { Class::Slow } else { Class::Unreachable };
-    let notes = html(cut(&agent.notes(now).join(", "), TEXT_LEN_MAX));
+    let class = if agent.is_connected() { StateClass::Slow } else { StateClass::Unreachable };
+    let notes = escape_html(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX));
     format!("<span class=\"i {class}\">{} <small>{notes}</small></span>", agent.name)
 }
 
@@ -551,9 +561,9 @@ fn agent_item(agent: &AgentStatus, now: Wall) -> String {
 pub fn failing_receivers(receivers: &[Receiver]) -> String {
     let mut out = String::new();
     for receiver in receivers {
-        if let Some((_, reason)) = &receiver.kept.failing {
+        if let Some((_, reason)) = &receiver.state.failing {
             let name = &receiver.rule.name;
-            let reason = html(cut(reason, TEXT_LEN_MAX));
+            let reason = escape_html(truncate(reason, TEXT_LEN_MAX));
             out += &format!("<span class=\"i slow\">alert {name} <small>{reason}</small></span>");
         }
     }
@@ -607,7 +617,7 @@ fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     if recovery.count > 1 {
         text += &format!(", {} times", recovery.count);
     }
-    Some(list_item(Class::Up, &subject, &time_element(recovery.at), &text))
+    Some(list_item(StateClass::Up, &subject, &time_element(recovery.at), &text))
 }
 
 /// Describes the recovery that a change represents, or returns `None` if it isn't one.
@@ -617,16 +627,16 @@ fn describe_recovery(change: &Change) -> Option<String> {
     }
     let duration = change.lasted().unwrap_or_default();
     match change.on {
-        On::Up if duration.is_zero() => Some("up".to_string()),
-        On::Up => Some(format!("up after {}", format_duration(duration))),
+        EventKind::Up if duration.is_zero() => Some("up".to_string()),
+        EventKind::Up => Some(format!("up after {}", format_elapsed(duration))),
         // A shorter absence is probably just a restart.
-        On::Agent if duration >= AWAY_MIN => {
+        EventKind::Agent if duration >= MIN_DISCONNECTED_TIME => {
             let event = match change.was.condition {
                 Condition::UplinkDown => "network restored",
                 Condition::Trouble => "recovered",
                 _ => "reconnected",
             };
-            Some(format!("{event} after {}", format_duration(duration)))
+            Some(format!("{event} after {}", format_elapsed(duration)))
         }
         _ => None,
     }

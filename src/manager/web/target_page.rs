@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::components::{
-    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_duration, format_duration_coarse,
+    TABLE_HEAD, TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse,
     format_ms, format_uptime, format_window, list_item, list_or_message, notes_html, seen_by,
     time_element,
 };
@@ -11,15 +11,15 @@ use super::page::{Page, element};
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
 use super::{Result, View, Web, latency_chart, not_found, outages};
-use crate::base::text::{cut, html};
-use crate::base::units::duration_text;
-use crate::manager::board::{Overall, RowStatus, State, TargetStatus};
-use crate::manager::display::locations::{Class, class, reason};
-use crate::manager::evaluate::certificate::about;
+use crate::base::text::{escape_html, truncate};
+use crate::base::units::format_duration;
+use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::display::locations::{StateClass, class, failure_label};
+use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
 use crate::model::config::FleetTarget;
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::stats::{Latest, percent};
+use crate::model::stats::{RecentStats, percent};
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -31,7 +31,7 @@ const OUTAGES_MAX: usize = 20;
 /// Fails with status 404 if the view has no such target.
 pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page> {
     let (rows, target) = web.find_target(view, name)?;
-    let status = TargetStatus::of(rows.iter()).ok_or_else(not_found)?;
+    let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
     let outages = recent_outages(view, &status);
     let uptime = UptimeSummary::new(view, status.name, None);
     let since = uptime.since.unwrap_or(view.now);
@@ -64,7 +64,7 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
 
     page.html +=
         &format!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));
-    if !view.is_public() && web.access.takes_changes() {
+    if !view.is_public() && web.access.allows_writes() {
         page.html += &format!(include_str!("silence.html"), target = status.name);
     }
     Ok(page)
@@ -92,13 +92,13 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 
     let mut labels = Vec::new();
     if !view.is_public() {
-        labels.push(html(&status.address.to_string()));
+        labels.push(escape_html(&status.address.to_string()));
     }
     labels.extend(target.group.iter().chain(&target.tags).map(Name::to_string));
 
     let mut parts = Vec::new();
     if let Some(since) = status.since {
-        parts.push(format!("For {}", format_duration_coarse(view.now.since(since))));
+        parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
     let notes = notes_html(view, status);
     if !notes.is_empty() {
@@ -125,7 +125,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
         uptime_tile(view, name, &title, days)
     });
 
-    let loss = match status.loss.brief() {
+    let loss = match status.loss.short_percent() {
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
         _ => String::new(),
     };
@@ -136,7 +136,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
 
 /// Formats the uptime over `days`, annotated with the downtime or else the share of failed probes.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
-    let sums = view.trends.sums();
+    let sums = view.trends.lock_data();
     let uptime = sums.past.uptime_of(target, None, days, view.now);
 
     let (series, bar_count) =
@@ -149,7 +149,7 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
     let note = match (uptime.down_ms, probes.answered().missing()) {
         (0, None | Some(0)) => String::new(),
         (0, Some(failed)) => format!("{}% failed", percent(failed)),
-        (down_ms, _) => format!("{} down", format_duration(Duration::from_millis(down_ms))),
+        (down_ms, _) => format!("{} down", format_elapsed(Duration::from_millis(down_ms))),
     };
     tile(title, &format_uptime(&uptime), &note)
 }
@@ -209,7 +209,7 @@ fn add_agent_table(
 /// Returns the target's status according to the agent of `row` only.
 fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> TargetStatus<'s> {
     TargetStatus {
-        overall: Overall {
+        overall: OverallStatus {
             state: row.state,
             since: row.since,
             flapping: row.flapping,
@@ -218,7 +218,7 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
         last_us: row.us,
         why: row.why,
         text: &row.text,
-        latest: Latest::of(&row.recent),
+        latest: RecentStats::from_results(&row.recent),
         loss: row.loss,
         rows: Vec::new(),
         ..status.clone()
@@ -231,13 +231,18 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
         notes.push("still down".to_string());
     }
     if let Some(cause) = &outage.cause {
-        notes.push(reason(cause.why).to_string());
+        notes.push(failure_label(cause.why).to_string());
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 
     let start = element("a class=\"i\"", &time_element(outage.from));
-    let duration = format_duration(outage.until.unwrap_or(view.now).since(outage.from));
-    list_item(Class::Down, &start, &element("time", &duration), &html(&notes.join(", ")))
+    let duration = format_elapsed(outage.until.unwrap_or(view.now).since(outage.from));
+    list_item(
+        StateClass::Down,
+        &start,
+        &element("time", &duration),
+        &escape_html(&notes.join(", ")),
+    )
 }
 
 /// Formats the target's certificate, probe settings and public name as a description list.
@@ -245,16 +250,16 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> Stri
     let mut out = String::new();
     if !view.is_public() {
         if let Some(certificate) = status.certificate {
-            let validity = about(certificate, view.now);
-            let issuer = html(cut(&certificate.issuer, TEXT_LEN_MAX));
-            let trust = certificate.trust.map_or("not verified", Trust::about);
+            let validity = describe(certificate, view.now);
+            let issuer = escape_html(truncate(&certificate.issuer, TEXT_LEN_MAX));
+            let trust = certificate.trust.map_or("not verified", Trust::description);
             out += &format!("<dt>Certificate</dt><dd>{validity}; issued by {issuer}; {trust}</dd>");
         }
     }
 
     let settings = view.names.fleet.resolved(target);
-    let interval = duration_text(settings.interval);
-    let timeout = duration_text(settings.timeout);
+    let interval = format_duration(settings.interval);
+    let timeout = format_duration(settings.timeout);
     out += &format!("<dt>Probe</dt><dd>every {interval}, timeout {timeout}</dd>");
 
     if let Some(public_name) = view.names.public_names.get(status.name) {

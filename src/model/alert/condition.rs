@@ -1,6 +1,6 @@
 //! The conditions of targets, certificates, agents and managers that alerts report.
 
-use super::{On, Subject};
+use super::{EventKind, Subject};
 use crate::base::json::{Field, Value};
 use crate::base::keyword::words;
 use crate::model::Wall;
@@ -31,9 +31,9 @@ words! {
 
 impl Condition {
     /// Returns the name shown to users, such as `up` or `connected` instead of `fine`.
-    pub fn word(self, subject: &Subject) -> &'static str {
+    pub fn display_name(self, subject: &Subject) -> &'static str {
         match (self, subject) {
-            (Condition::Fine, Subject::Target(_) | Subject::Places(_)) => "up",
+            (Condition::Fine, Subject::Target(_) | Subject::Locations(_)) => "up",
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
                 "connected"
             }
@@ -42,47 +42,49 @@ impl Condition {
         }
     }
 
-    pub fn since(self, since: Wall) -> Fact {
-        Fact { condition: self, since }
+    pub fn since(self, since: Wall) -> TimedCondition {
+        TimedCondition { condition: self, since }
     }
 
     /// Returns the kind of event that reports this condition of `subject`.
-    pub fn on(self, subject: &Subject) -> On {
+    pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
-            (Subject::Agent(_) | Subject::Coverage(_) | Subject::Receiver(_), _) => On::Agent,
-            (Subject::Manager(_), _) => On::Alive,
-            (Subject::Certificate(_), _) => On::Certificate,
-            (Subject::Places(_), _) => On::Partly,
-            (_, Condition::Down | Condition::Flapping) => On::Down,
-            (_, Condition::Slow) => On::Slow,
-            _ => On::Up,
+            (Subject::Agent(_) | Subject::Coverage(_) | Subject::Receiver(_), _) => {
+                EventKind::Agent
+            }
+            (Subject::Manager(_), _) => EventKind::Alive,
+            (Subject::Certificate(_), _) => EventKind::Certificate,
+            (Subject::Locations(_), _) => EventKind::Partly,
+            (_, Condition::Down | Condition::Flapping) => EventKind::Down,
+            (_, Condition::Slow) => EventKind::Slow,
+            _ => EventKind::Up,
         }
     }
 }
 
 /// A condition and the time at which it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Fact {
+pub struct TimedCondition {
     pub condition: Condition,
     pub since: Wall,
 }
 
-impl Fact {
+impl TimedCondition {
     pub fn is_fine(self) -> bool {
         self.condition == Condition::Fine
     }
 
     /// Returns whether the condition has changed, or a certificate has crossed its next expiry
     /// warning threshold.
-    pub fn differs_from(self, was: Fact) -> bool {
+    pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer
     }
 }
 
-impl Field for Fact {
-    fn read(value: &Value<'_>) -> Result<Fact, String> {
-        Field::read(value).map(|(condition, since)| Fact { condition, since })
+impl Field for TimedCondition {
+    fn read(value: &Value<'_>) -> Result<TimedCondition, String> {
+        Field::read(value).map(|(condition, since)| TimedCondition { condition, since })
     }
 
     fn write(&self, out: &mut String) {

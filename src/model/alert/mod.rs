@@ -8,7 +8,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::base::json::object_fields;
-use crate::base::keyword::{expected, words};
+use crate::base::keyword::{expected_one_of, words};
 use crate::base::units::{HostPort, HttpUrl};
 use crate::model::maintenance::Pattern;
 use crate::model::{FailureKind, Name, Wall};
@@ -16,7 +16,7 @@ use crate::model::{FailureKind, Name, Wall};
 mod condition;
 mod message;
 
-pub use condition::{Condition, Fact};
+pub use condition::{Condition, TimedCondition};
 
 /// The placeholder names that a webhook template may use. Those that describe an event refer to the
 /// first event in the message.
@@ -30,7 +30,7 @@ const PAGERDUTY_EVENTS_MAX: usize = 20;
 
 words! {
     /// The kinds of event that a receiver can subscribe to, in the order in which they are saved.
-    pub enum On {
+    pub enum EventKind {
         /// A target is down, or flapping.
         Down = "down",
         Up = "up",
@@ -48,23 +48,23 @@ words! {
 
 /// How a receiver's messages are delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Way {
+pub enum DeliveryMethod {
     /// A program and its arguments, run without a shell.
     Run(Vec<String>),
     Webhook {
         url: HttpUrl,
-        body: Form,
+        body: PayloadFormat,
     },
     /// A webhook whose URL is kept in a separate file. `file` is the path as configured.
     WebhookFile {
         file: String,
-        body: Form,
+        body: PayloadFormat,
     },
 }
 
 /// The format of a webhook's payload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum Form {
+pub enum PayloadFormat {
     /// The JSON form of [`Notification`].
     #[default]
     Json,
@@ -82,25 +82,25 @@ pub enum Form {
     Template(String),
 }
 
-static FORMS: [(&str, Form); 8] = [
-    ("json", Form::Json),
-    ("slack", Form::Slack),
-    ("ntfy", Form::Ntfy),
-    ("discord", Form::Discord),
-    ("teams", Form::Teams),
-    ("telegram", Form::Telegram),
-    ("pagerduty", Form::PagerDuty),
-    ("alertmanager", Form::Alertmanager),
+static FORMS: [(&str, PayloadFormat); 8] = [
+    ("json", PayloadFormat::Json),
+    ("slack", PayloadFormat::Slack),
+    ("ntfy", PayloadFormat::Ntfy),
+    ("discord", PayloadFormat::Discord),
+    ("teams", PayloadFormat::Teams),
+    ("telegram", PayloadFormat::Telegram),
+    ("pagerduty", PayloadFormat::PagerDuty),
+    ("alertmanager", PayloadFormat::Alertmanager),
 ];
 
 const TEAMS_HOSTS: [&str; 2] = [".logic.azure.com", ".environment.api.powerplatform.com"];
 
-impl Form {
+impl PayloadFormat {
     /// Guesses the format from the URL's host name, falling back to JSON.
-    pub fn of(url: &HttpUrl) -> Form {
+    pub fn detect(url: &HttpUrl) -> PayloadFormat {
         let host = url.address.host.to_string();
         if TEAMS_HOSTS.iter().any(|end| host.ends_with(end)) {
-            return Form::Teams;
+            return PayloadFormat::Teams;
         }
         let form = FORMS.iter().find(|(word, _)| host.contains(word));
         form.map(|(_, form)| form.clone()).unwrap_or_default()
@@ -110,15 +110,17 @@ impl Form {
     /// missing part and gives an example.
     pub fn check(&self, url: &HttpUrl) -> Result<(), String> {
         let (parts, example) = match self {
-            Form::Telegram => (
+            PayloadFormat::Telegram => (
                 ["/sendMessage", "chat_id="],
                 "https://api.telegram.org/bot<token>/sendMessage?chat_id=<id>",
             ),
-            Form::PagerDuty => (
+            PayloadFormat::PagerDuty => (
                 ["/v2/enqueue", "routing_key="],
                 "https://events.pagerduty.com/v2/enqueue?routing_key=<key>",
             ),
-            Form::Alertmanager => (["/api/v2/alerts", ""], "http://localhost:9093/api/v2/alerts"),
+            PayloadFormat::Alertmanager => {
+                (["/api/v2/alerts", ""], "http://localhost:9093/api/v2/alerts")
+            }
             _ => return Ok(()),
         };
         match parts.iter().find(|part| !url.target.contains(**part)) {
@@ -128,25 +130,25 @@ impl Form {
     }
 }
 
-impl FromStr for Form {
+impl FromStr for PayloadFormat {
     type Err = String;
 
     /// Parses the name of a built-in format. Text that contains a placeholder is a template.
-    fn from_str(text: &str) -> Result<Form, String> {
+    fn from_str(text: &str) -> Result<PayloadFormat, String> {
         if let Some((_, form)) = FORMS.iter().find(|(word, _)| *word == text) {
             return Ok(form.clone());
         }
         if text.contains("{{") {
-            return check_template(text).map(|()| Form::Template(text.to_string()));
+            return check_template(text).map(|()| PayloadFormat::Template(text.to_string()));
         }
         let words = FORMS.each_ref().map(|(word, _)| *word);
-        Err(format!("{}, or a text with {{{{placeholders}}}}", expected(&words)))
+        Err(format!("{}, or a text with {{{{placeholders}}}}", expected_one_of(&words)))
     }
 }
 
-impl fmt::Display for Form {
+impl fmt::Display for PayloadFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Form::Template(text) = self {
+        if let PayloadFormat::Template(text) = self {
             return f.write_str(text);
         }
         let built_in = FORMS.iter().find(|(_, form)| form == self);
@@ -172,10 +174,10 @@ pub struct AlertRule {
     pub comment: Option<String>,
     pub name: Name,
     /// The subscribed kinds of event: sorted, without duplicates and never empty.
-    pub on: Vec<On>,
+    pub on: Vec<EventKind>,
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
-    pub way: Way,
+    pub way: DeliveryMethod,
     pub timeout: Duration,
     /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
@@ -185,10 +187,12 @@ pub struct AlertRule {
 
 impl AlertRule {
     /// Returns the webhook's payload format, or `None` if the receiver is a program.
-    pub fn form(&self) -> Option<&Form> {
+    pub fn form(&self) -> Option<&PayloadFormat> {
         match &self.way {
-            Way::Run(_) => None,
-            Way::Webhook { body, .. } | Way::WebhookFile { body, .. } => Some(body),
+            DeliveryMethod::Run(_) => None,
+            DeliveryMethod::Webhook { body, .. } | DeliveryMethod::WebhookFile { body, .. } => {
+                Some(body)
+            }
         }
     }
 
@@ -197,26 +201,30 @@ impl AlertRule {
     /// Alertmanager keeps alerts only in memory and expects clients to resend them (see its "Alerts
     /// API" documentation). It deduplicates them, so users see each alert once.
     pub fn reminder(&self) -> Option<Duration> {
-        let is_alertmanager = self.form() == Some(&Form::Alertmanager);
+        let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { Some(ALERTMANAGER_REPEAT) } else { self.repeat }
     }
 
     /// Returns whether the service opens incidents that stay open until a recovery is sent.
     pub fn has_incidents(&self) -> bool {
-        matches!(self.form(), Some(Form::PagerDuty | Form::Alertmanager))
+        matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
     /// Returns how long a recovery keeps being resent. After a restart, Alertmanager forgets its
     /// alerts but remembers whom it has notified, so a single recovery message could be lost.
     pub fn ends_repeated_for(&self) -> Duration {
-        let is_alertmanager = self.form() == Some(&Form::Alertmanager);
+        let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
         if is_alertmanager { ALERTMANAGER_REPEAT * 3 } else { Duration::ZERO }
     }
 
     /// Returns the maximum number of events per message. PagerDuty needs one request per event, and
     /// a failed delivery restarts from the first.
     pub fn events_max(&self) -> usize {
-        if self.form() == Some(&Form::PagerDuty) { PAGERDUTY_EVENTS_MAX } else { usize::MAX }
+        if self.form() == Some(&PayloadFormat::PagerDuty) {
+            PAGERDUTY_EVENTS_MAX
+        } else {
+            usize::MAX
+        }
     }
 }
 
@@ -227,7 +235,7 @@ pub enum Subject {
     Certificate(Name),
     Agent(Name),
     /// Whether a target that is up is reachable from all locations.
-    Places(Name),
+    Locations(Name),
     Manager(Name),
     /// Whether an alert receiver accepts messages.
     Receiver(Name),
@@ -241,7 +249,7 @@ impl Subject {
             Subject::Target(name)
             | Subject::Certificate(name)
             | Subject::Agent(name)
-            | Subject::Places(name)
+            | Subject::Locations(name)
             | Subject::Manager(name)
             | Subject::Receiver(name)
             | Subject::Coverage(name) => name,
@@ -253,7 +261,7 @@ impl Subject {
         match self {
             Subject::Target(name) => Subject::Target(rename(&name)),
             Subject::Certificate(name) => Subject::Certificate(rename(&name)),
-            Subject::Places(name) => Subject::Places(rename(&name)),
+            Subject::Locations(name) => Subject::Locations(rename(&name)),
             other => other,
         }
     }
@@ -271,11 +279,11 @@ pub struct AgentView {
 /// A transition of a subject from one condition to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    pub on: On,
+    pub on: EventKind,
     pub subject: Subject,
     /// The condition that was last reported. In a reminder, it is the same as the current one.
-    pub was: Fact,
-    pub is: Fact,
+    pub was: TimedCondition,
+    pub is: TimedCondition,
     /// How much of the earlier condition was not measured, or is excluded from reports.
     pub uncounted_ms: u64,
 }
@@ -315,8 +323,8 @@ impl Deref for AlertEvent {
 }
 
 impl Change {
-    pub fn new(subject: Subject, was: Fact, is: Fact) -> Change {
-        Change { on: is.condition.on(&subject), subject, was, is, uncounted_ms: 0 }
+    pub fn new(subject: Subject, was: TimedCondition, is: TimedCondition) -> Change {
+        Change { on: is.condition.event_kind(&subject), subject, was, is, uncounted_ms: 0 }
     }
 
     /// Creates the event for an outage that ended before it could be reported.
@@ -324,7 +332,7 @@ impl Change {
         let subject = Subject::Target(target);
         let was = Condition::Down.since(from);
         let is = Condition::Fine.since(until);
-        Change { on: On::Down, subject, was, is, uncounted_ms: 0 }
+        Change { on: EventKind::Down, subject, was, is, uncounted_ms: 0 }
     }
 
     /// Returns how long the previous condition lasted, if it was a problem and has ended.
@@ -344,7 +352,7 @@ impl Change {
 
     /// Returns whether this reports a past outage rather than the current state.
     pub fn is_past(&self) -> bool {
-        self.on == On::Down && self.is_well()
+        self.on == EventKind::Down && self.is_recovery()
     }
 
     pub fn began(&self) -> Wall {
@@ -355,7 +363,7 @@ impl Change {
     }
 
     /// Returns whether the subject has recovered or was removed from the fleet file.
-    pub fn is_well(&self) -> bool {
+    pub fn is_recovery(&self) -> bool {
         matches!(self.is.condition, Condition::Fine | Condition::Gone | Condition::Alive)
     }
 }
@@ -381,9 +389,9 @@ mod tests {
     #[test]
     fn forms_and_event_kinds_are_written_as_words() {
         for word in FORMS.iter().map(|(word, _)| *word).chain(["{{text}}"]) {
-            assert_eq!(word.parse::<Form>().unwrap().to_string(), word);
+            assert_eq!(word.parse::<PayloadFormat>().unwrap().to_string(), word);
         }
-        assert!(On::ALL.is_sorted());
-        assert_eq!(format!("{:>5}", On::Up), "   up");
+        assert!(EventKind::ALL.is_sorted());
+        assert_eq!(format!("{:>5}", EventKind::Up), "   up");
     }
 }

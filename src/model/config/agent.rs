@@ -6,10 +6,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::parse_context::{ParseContext, Problem, Problems, parse};
-use super::schema::{Entry, Keys, compact};
+use super::schema::{Entry, Keys, to_compact_json};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
-use crate::base::units::{Reach, duration_text};
+use crate::base::units::{AddressFilter, format_duration};
 use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 impl Entry for Target {
@@ -31,10 +31,10 @@ impl Entry for Target {
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_port(&self.address, self.family, self.want, object);
         if self.timeout > self.interval {
-            let timeout = duration_text(self.timeout);
-            let interval = duration_text(self.interval);
+            let timeout = format_duration(self.timeout);
+            let interval = format_duration(self.interval);
             let text = format!("{timeout} is longer than the interval of {interval}");
-            object.problem_of("timeout_ms", &text);
+            object.problem_at_key("timeout_ms", &text);
         }
     }
 }
@@ -42,7 +42,7 @@ impl Entry for Target {
 /// Serializes an agent's configuration as compact JSON. The output is deterministic and preserves
 /// the order of `targets`.
 pub fn agent_config_json(targets: &[Target]) -> String {
-    format!("{{\"targets\":{}}}", compact(targets.iter().cloned()))
+    format!("{{\"targets\":{}}}", to_compact_json(targets.iter().cloned()))
 }
 
 /// Parses and validates the output of [`agent_config_json`].
@@ -51,20 +51,22 @@ pub fn agent_config_json(targets: &[Target]) -> String {
 ///
 /// Returns the problems found. In addition to invalid values, these include duplicate target names
 /// and literal IP addresses that `reach` does not allow.
-pub fn parse_agent_config(text: &[u8], reach: &Reach) -> Result<Vec<Target>, Vec<Problem>> {
+pub fn parse_agent_config(text: &[u8], reach: &AddressFilter) -> Result<Vec<Target>, Vec<Problem>> {
     let targets = parse(text, read_targets)?;
 
     let mut names = HashSet::new();
     let mut problems = Problems::default();
     for target in &targets {
-        if let Some(refusal) = target.address.literal().and_then(|addr| reach.refusal(addr.ip())) {
+        if let Some(refusal) =
+            target.address.literal().and_then(|addr| reach.denial_reason(addr.ip()))
+        {
             problems.report(&target.name, || refusal);
         }
         if !names.insert(&target.name) {
             problems.report(&target.name, || "another target already has this name".to_string());
         }
     }
-    if problems.is_empty() { Ok(targets) } else { Err(problems.listed(None)) }
+    if problems.is_empty() { Ok(targets) } else { Err(problems.into_list(None)) }
 }
 
 /// Reads the `targets` list, interning each target's settings right away to limit peak memory use.
@@ -80,9 +82,9 @@ fn read_targets(config: &mut ParseContext<'_, '_>) -> Vec<Target> {
     };
 
     let mut interner = SettingsInterner::default();
-    let targets = config.below("targets", list).list(TARGETS_MAX, |cx| {
+    let targets = config.child("targets", list).list(TARGETS_MAX, |cx| {
         let mut target = cx.entry();
-        interner.share(&mut target);
+        interner.intern(&mut target);
         if cx.problems.is_empty() { Some(target) } else { None }
     });
     targets.unwrap_or_default()

@@ -12,7 +12,7 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::base::units::duration_text;
+use crate::base::units::format_duration;
 use crate::model::{RESULTS_MAX, RETRIES_MAX};
 
 mod agent;
@@ -26,15 +26,16 @@ mod script;
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
 pub use fleet::{
-    BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, Lack,
-    NameHistory, PageSettings, Part, Service, Settings, key_needed, name_of, parse_fleet, rows,
+    BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
+    NameHistory, PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
+    missing_key_message, parse_fleet, parse_service_list,
 };
-pub use parse_context::{Problem, Problems, problems_at, quoted, unknown};
+pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,
 };
-pub use schema::{Entry, changed, settings};
-pub use script::{Draft, Exchange, script_json};
+pub use schema::{Entry, settings, with_setting};
+pub use script::{Exchange, RawStep, script_json};
 
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.
@@ -91,7 +92,11 @@ fn duration_in_range(value: Duration, range: RangeInclusive<Duration>) -> Result
     if range.contains(&value) {
         return Ok(value);
     }
-    Err(format!("expected {} to {}", duration_text(*range.start()), duration_text(*range.end())))
+    Err(format!(
+        "expected {} to {}",
+        format_duration(*range.start()),
+        format_duration(*range.end())
+    ))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::fmt;
 use super::PROBLEMS_MAX;
 use crate::base::json::{self, Kind, Value, line_column};
 use crate::base::text::{self, encoding};
-use crate::base::units::count_text;
+use crate::base::units::format_count;
 
 /// An error in a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -55,7 +55,7 @@ impl Problems {
         }
     }
 
-    /// Adds a problem that was found after parsing and so has no offset. [`problems_at`] can look
+    /// Adds a problem that was found after parsing and so has no offset. [`locate_problems`] can look
     /// up its position from `path`.
     pub fn report(&mut self, path: impl fmt::Display, text: impl FnOnce() -> String) {
         self.add(0, path, text);
@@ -67,7 +67,7 @@ impl Problems {
 
     /// Returns the problems in source order, followed by a count of any that were omitted. Lines
     /// and columns are only filled in if `source` is given.
-    pub fn listed(mut self, source: Option<&[u8]>) -> Vec<Problem> {
+    pub fn into_list(mut self, source: Option<&[u8]>) -> Vec<Problem> {
         self.collected.sort_by_key(|(offset, _)| *offset);
         let mut list = Vec::new();
         for (offset, mut problem) in self.collected {
@@ -77,7 +77,8 @@ impl Problems {
             list.push(problem);
         }
         if self.omitted > 0 {
-            let text = format!("problems that are not listed: {}", count_text(self.omitted as u64));
+            let text =
+                format!("problems that are not listed: {}", format_count(self.omitted as u64));
             list.push(Problem { text, ..Problem::default() });
         }
         list
@@ -118,9 +119,9 @@ impl<'v> ParseContext<'_, 'v> {
     }
 
     /// Reports a problem with the value of `key`. Does nothing if this object has no such key.
-    pub fn problem_of(&mut self, key: &str, text: &str) {
+    pub fn problem_at_key(&mut self, key: &str, text: &str) {
         if let Some(value) = self.value.get(key) {
-            self.below(key, value).problem(text);
+            self.child(key, value).problem(text);
         }
     }
 
@@ -165,7 +166,7 @@ impl<'v> ParseContext<'_, 'v> {
     }
 
     /// Returns the context for `value`, which is this object's member `key`.
-    pub fn below<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> ParseContext<'c, 'v> {
+    pub fn child<'c>(&'c mut self, key: &'c str, value: Value<'v>) -> ParseContext<'c, 'v> {
         ParseContext { value, path: KeyPath::Key(&self.path, key), problems: self.problems }
     }
 
@@ -201,13 +202,13 @@ impl<'v> ParseContext<'_, 'v> {
 ///
 /// # Errors
 ///
-/// Returns the problems that `read` reported, as listed by [`Problems::listed`]. A JSON syntax
+/// Returns the problems that `read` reported, as listed by [`Problems::into_list`]. A JSON syntax
 /// error is returned as the only problem.
 pub fn parse<T>(
     text: &[u8],
     read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
 ) -> Result<T, Vec<Problem>> {
-    let text = encoding::json(text);
+    let text = encoding::normalize_json(text);
     let mut problems = Problems::default();
     match json::parse(&text) {
         Ok(value) => {
@@ -219,18 +220,18 @@ pub fn parse<T>(
         }
         Err(error) => problems.add(error.at, "", || format!("not valid JSON: {error}")),
     }
-    Err(problems.listed(Some(&text)))
+    Err(problems.into_list(Some(&text)))
 }
 
 /// Lists problems that were found after parsing, locating each one in `text` by its key path.
-pub fn problems_at(text: &[u8], mut problems: Problems) -> Vec<Problem> {
-    let text = encoding::json(text);
+pub fn locate_problems(text: &[u8], mut problems: Problems) -> Vec<Problem> {
+    let text = encoding::normalize_json(text);
     if let Ok(root) = json::parse(&text) {
         for (offset, problem) in &mut problems.collected {
             *offset = find_by_path(root, &problem.path).at;
         }
     }
-    problems.listed(Some(&text))
+    problems.into_list(Some(&text))
 }
 
 /// Returns the value at a path such as `agents[1].key_file`, or its nearest existing ancestor.
@@ -251,8 +252,12 @@ fn find_by_path<'a>(root: Value<'a>, path: &str) -> Value<'a> {
 
 /// Returns the message for an unknown name, with a suggestion if one of the `known` names is
 /// similar. For example: `no target is named ruoter: did you mean router?`
-pub fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    match text::nearest(&name.replace('*', ""), known) {
+pub fn unknown_name_message<'a>(
+    kind: &str,
+    name: &str,
+    known: impl Iterator<Item = &'a str>,
+) -> String {
+    match text::closest_match(&name.replace('*', ""), known) {
         Some(similar) => format!("no {kind} is named {name}: did you mean {similar}?"),
         None => format!("no {kind} is named {name}"),
     }

@@ -32,9 +32,9 @@ pub struct ProbeModule {
 impl Entry for ProbeModule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("the module's name");
+        keys.describe("the module's name");
         keys.name(&mut self.name);
-        keys.means("time limit of a probe; the scraper's timeout applies if it is shorter");
+        keys.describe("time limit of a probe; the scraper's timeout applies if it is shorter");
         keys.duration("timeout", &mut self.timeout, TIMEOUT_MIN..=MODULE_TIMEOUT_MAX);
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
@@ -68,7 +68,7 @@ pub fn parse_modules(text: &[u8]) -> Result<Vec<ProbeModule>, Vec<Problem>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::schema::line;
+    use crate::model::config::schema::to_json_line;
 
     #[test]
     fn modules_are_read_and_shown() {
@@ -76,7 +76,8 @@ mod tests {
             {"name": "ssh", "script": "ssh", "timeout": "5s", "family": "4"},
             {"name": "shut", "want": "closed"},
             {"name": "web", "script": {"preset": "http", "path": "/health"}}]}"#;
-        let shown: Vec<String> = parse_modules(text.as_bytes()).unwrap().iter().map(line).collect();
+        let shown: Vec<String> =
+            parse_modules(text.as_bytes()).unwrap().iter().map(to_json_line).collect();
         assert_eq!(
             shown,
             [

@@ -14,8 +14,8 @@ use std::time::Duration;
 use super::parse_context::{KeyPath, ParseContext, parse, quoted};
 use super::{Problem, duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
-use crate::base::text::nearest;
-use crate::base::units::{HostPort, HttpUrl, duration_text, parse_duration};
+use crate::base::text::closest_match;
+use crate::base::units::{HostPort, HttpUrl, format_duration, parse_duration};
 use crate::model::Name;
 
 /// A configuration struct that maps to a JSON object.
@@ -28,7 +28,7 @@ pub trait Entry: Clone + Default {
 
     /// Parses a shorthand form of the object, such as a plain string. Returns `false` if the value
     /// is not a shorthand and should be parsed as an object.
-    fn short(&mut self, _cx: &mut ParseContext<'_, '_>) -> bool {
+    fn parse_shorthand(&mut self, _cx: &mut ParseContext<'_, '_>) -> bool {
         false
     }
 
@@ -107,7 +107,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     /// Sets the description of the next key, which is shown in the menu and the reference.
-    pub fn means(&mut self, description: &'static str) {
+    pub fn describe(&mut self, description: &'static str) {
         self.next_description = description;
     }
 
@@ -147,7 +147,7 @@ impl<'v> Keys<'_, 'v> {
 
         let given = self.given(name);
         if let Some(object) = &mut self.object {
-            if let Some(value) = given.and_then(|value| read(&mut object.below(name, value))) {
+            if let Some(value) = given.and_then(|value| read(&mut object.child(name, value))) {
                 S::set(slot, value);
             }
         } else if let Some(value) = S::value(slot) {
@@ -190,7 +190,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     /// Visits a string that is validated by `check`.
-    pub fn checked(
+    pub fn validated_string(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<String>,
@@ -231,7 +231,7 @@ impl<'v> Keys<'_, 'v> {
             name,
             slot,
             |cx| cx.string(expected, |text| duration_in_range(parse_duration(text)?, range)),
-            |value| quote(&duration_text(*value)),
+            |value| quote(&format_duration(*value)),
         );
     }
 
@@ -246,7 +246,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     /// Visits a list of at most `len_max` strings, each of which is parsed with [`FromStr`].
-    pub fn texts<T: FromStr<Err: Display> + Display>(
+    pub fn string_list<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
         slot: &mut impl KeyField<Vec<T>>,
@@ -262,7 +262,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     pub fn object<T: Entry>(&mut self, name: &'static str, slot: &mut T) {
-        self.key(name, slot, |cx| Some(cx.entry()), line);
+        self.key(name, slot, |cx| Some(cx.entry()), to_json_line);
     }
 
     /// Visits a list of at most `len_max` objects, which are serialized one per line.
@@ -319,7 +319,7 @@ impl<'v> ParseContext<'_, 'v> {
     /// Parses this value as a `T`. If any problem is reported, the result may contain placeholders.
     pub fn entry<T: Entry>(&mut self) -> T {
         let mut item = T::default();
-        if item.short(self) {
+        if item.parse_shorthand(self) {
             return item;
         }
         if self.value.kind() != Kind::Object {
@@ -361,7 +361,7 @@ impl<'v> ParseContext<'_, 'v> {
 
 fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let found = quoted(key);
-    match nearest(key, names.iter().copied()) {
+    match closest_match(key, names.iter().copied()) {
         Some(name) => format!("unknown key {found}: did you mean \"{name}\"?"),
         None => {
             let names: Vec<_> = names.iter().copied().filter(|name| *name != "comment").collect();
@@ -378,7 +378,7 @@ fn serialize<T: Entry>(mut item: T) -> Keys<'static, 'static> {
 }
 
 /// Serializes each item as pairs of key and JSON value, omitting keys that have their default value.
-pub fn explicit<T: Entry>(
+pub fn non_default_members<T: Entry>(
     items: impl Iterator<Item = T>,
 ) -> impl Iterator<Item = Vec<(&'static str, String)>> {
     let mut defaults = None;
@@ -396,7 +396,7 @@ pub fn explicit<T: Entry>(
 /// Serializes each item as a single line of JSON, with spaces for readability.
 fn to_json_lines<T: Entry>(items: &[T]) -> Vec<String> {
     let mut lines = Vec::new();
-    for members in explicit(items.iter().cloned()) {
+    for members in non_default_members(items.iter().cloned()) {
         let members: Vec<_> =
             members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
         lines.push(format!("{{ {} }}", members.join(", ")));
@@ -405,7 +405,7 @@ fn to_json_lines<T: Entry>(items: &[T]) -> Vec<String> {
 }
 
 /// Serializes `item` as a single line of JSON, with spaces for readability.
-pub fn line<T: Entry>(item: &T) -> String {
+pub fn to_json_line<T: Entry>(item: &T) -> String {
     to_json_lines(std::slice::from_ref(item)).concat()
 }
 
@@ -444,13 +444,13 @@ fn display_value(json: &str) -> String {
 /// # Errors
 ///
 /// Fails if the key is unknown or no interpretation of the value is valid.
-pub fn changed<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
+pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
     let names = serialize(T::default()).names;
     if !names.contains(&key) {
         return Err(unknown_key_message(key, &names));
     }
 
-    let other_members: Vec<String> = explicit(std::iter::once(item.clone()))
+    let other_members: Vec<String> = non_default_members(std::iter::once(item.clone()))
         .flatten()
         .filter(|(name, _)| *name != key)
         .map(|(name, json)| format!("{}:{json}", quote(name)))
@@ -512,9 +512,9 @@ fn parse_members<T: Entry>(members: &[String], edited_key: &str) -> Result<T, St
 }
 
 /// Serializes `items` as a JSON array without whitespace.
-pub fn compact<T: Entry>(items: impl Iterator<Item = T>) -> String {
+pub fn to_compact_json<T: Entry>(items: impl Iterator<Item = T>) -> String {
     let mut out = String::new();
-    json::array(&mut out, explicit(items), |out, members| {
+    json::array(&mut out, non_default_members(items), |out, members| {
         json::object(out, |object| {
             for (name, json) in &members {
                 object.raw(name, json);

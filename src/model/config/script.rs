@@ -4,9 +4,9 @@
 //! has separate keys for TLS; [`Exchange::expand`] converts one form to the other.
 
 use super::parse_context::ParseContext;
-use super::schema::{Entry, Keys, compact, line};
+use super::schema::{Entry, Keys, to_compact_json, to_json_line};
 use crate::base::json::{Kind, quote};
-use crate::base::text::nearest;
+use crate::base::text::closest_match;
 use crate::base::units::{Family, Host, HostPort, is_host};
 use crate::model::Want;
 use crate::model::script::preset::{NAMES, Preset};
@@ -21,7 +21,7 @@ const HOST_EXPECTED: &str = "a host name in quotes";
 /// What a probe does after connecting, as written in a fleet or modules file.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Exchange {
-    pub tls: Option<Begin>,
+    pub tls: Option<TlsMode>,
     /// The host name for TLS and HTTP, if it differs from the host in the address.
     pub server_name: Option<String>,
     pub cert: CertRule,
@@ -31,22 +31,27 @@ pub struct Exchange {
 
 /// When the TLS handshake starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Begin {
+pub enum TlsMode {
     /// Immediately after connecting (implicit TLS).
-    AtOnce,
+    Implicit,
     /// After negotiating an upgrade in plaintext (STARTTLS).
     StartTls,
 }
 
 impl Exchange {
     pub fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("start with TLS, or upgrade with STARTTLS");
+        keys.describe("start with TLS, or upgrade with STARTTLS");
         keys.key("tls", &mut self.tls, read_tls, write_tls);
-        keys.means("the host name for TLS and HTTP; by default the one in `address`");
-        keys.checked("server_name", &mut self.server_name, HOST_EXPECTED, check_server_name);
-        keys.means("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
+        keys.describe("the host name for TLS and HTTP; by default the one in `address`");
+        keys.validated_string(
+            "server_name",
+            &mut self.server_name,
+            HOST_EXPECTED,
+            check_server_name,
+        );
+        keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
-        keys.means("the reply to expect: a preset, or a list of steps");
+        keys.describe("the reply to expect: a preset, or a list of steps");
         keys.key("script", &mut self.script, read_fleet_script, FleetScript::json);
     }
 
@@ -54,7 +59,7 @@ impl Exchange {
     pub fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.tls_mode().is_none() {
             for key in ["server_name", "cert"] {
-                object.problem_of(key, "this key requires TLS; add \"tls\": true");
+                object.problem_at_key(key, "this key requires TLS; add \"tls\": true");
             }
         }
 
@@ -63,25 +68,25 @@ impl Exchange {
             _ => false,
         };
         if self.tls.is_some() && script_starts_tls {
-            object.problem_of("tls", "the script also starts TLS; remove one of the two");
+            object.problem_at_key("tls", "the script also starts TLS; remove one of the two");
         }
 
         let can_upgrade =
             matches!(&self.script, Some(FleetScript::Preset(preset)) if supports_starttls(preset));
-        if self.tls == Some(Begin::StartTls) && !can_upgrade && !script_starts_tls {
+        if self.tls == Some(TlsMode::StartTls) && !can_upgrade && !script_starts_tls {
             let presets: Vec<&str> =
                 NAMES.into_iter().filter(|name| supports_starttls(&Preset::new(name))).collect();
             let message =
                 format!("\"starttls\" requires one of these presets: {}", presets.join(", "));
-            object.problem_of("tls", &message);
+            object.problem_at_key("tls", &message);
         }
     }
 
     /// Returns the effective TLS mode. The `https` preset implies TLS.
-    fn tls_mode(&self) -> Option<Begin> {
+    fn tls_mode(&self) -> Option<TlsMode> {
         match (self.tls, &self.script) {
             (None, Some(FleetScript::Preset(preset))) if preset.name == "https" => {
-                Some(Begin::AtOnce)
+                Some(TlsMode::Implicit)
             }
             _ => self.tls,
         }
@@ -99,19 +104,19 @@ impl Exchange {
 
         let mut steps = match &self.script {
             None => Vec::new(),
-            Some(FleetScript::Steps(steps)) => steps.iter().filter_map(Draft::step).collect(),
+            Some(FleetScript::Steps(steps)) => steps.iter().filter_map(RawStep::step).collect(),
             Some(FleetScript::Preset(preset)) => {
                 let host = self.server_name.as_deref().map_or(address.host.clone(), Host::from);
                 let server = HostPort { host, port: address.port };
                 match self.tls {
-                    Some(Begin::StartTls) => {
+                    Some(TlsMode::StartTls) => {
                         preset.starttls(&server, tls.clone()).unwrap_or_default()
                     }
                     _ => preset.steps(&server),
                 }
             }
         };
-        if self.tls_mode() == Some(Begin::AtOnce) {
+        if self.tls_mode() == Some(TlsMode::Implicit) {
             steps.insert(0, Step::Tls(tls));
         }
         Script { steps }
@@ -122,11 +127,11 @@ fn supports_starttls(preset: &Preset) -> bool {
     preset.starttls(&HostPort::default(), StartTls::default()).is_some()
 }
 
-fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<Begin> {
+fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<TlsMode> {
     match (cx.value.bool(), cx.value.str().as_deref()) {
-        (Some(true), _) => Some(Begin::AtOnce),
+        (Some(true), _) => Some(TlsMode::Implicit),
         (Some(false), _) => None,
-        (_, Some("starttls")) => Some(Begin::StartTls),
+        (_, Some("starttls")) => Some(TlsMode::StartTls),
         _ => {
             cx.unexpected("expected true or \"starttls\"");
             None
@@ -134,10 +139,10 @@ fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<Begin> {
     }
 }
 
-fn write_tls(begin: &Begin) -> String {
+fn write_tls(begin: &TlsMode) -> String {
     match begin {
-        Begin::AtOnce => "true".to_string(),
-        Begin::StartTls => quote("starttls"),
+        TlsMode::Implicit => "true".to_string(),
+        TlsMode::StartTls => quote("starttls"),
     }
 }
 
@@ -151,7 +156,7 @@ fn check_server_name(name: &str) -> Result<String, String> {
 /// The value of the `script` key: explicit steps or a preset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FleetScript {
-    Steps(Vec<Draft>),
+    Steps(Vec<RawStep>),
     Preset(Box<Preset>),
 }
 
@@ -159,11 +164,11 @@ impl FleetScript {
     /// Serializes the script. A preset without parameters is written as just its name.
     pub fn json(&self) -> String {
         match self {
-            FleetScript::Steps(steps) => compact(steps.iter().cloned()),
+            FleetScript::Steps(steps) => to_compact_json(steps.iter().cloned()),
             FleetScript::Preset(preset) if **preset == Preset::new(preset.name) => {
                 quote(preset.name)
             }
-            FleetScript::Preset(preset) => line(&**preset),
+            FleetScript::Preset(preset) => to_json_line(&**preset),
         }
     }
 }
@@ -178,22 +183,24 @@ impl Entry for Preset {
             |cx| cx.string("a preset name in quotes", parse_preset_name),
             |name| quote(name),
         );
-        keys.checked("path", &mut self.path, "a path in quotes", path);
+        keys.validated_string("path", &mut self.path, "a path in quotes", path);
         keys.number("status", &mut self.status, 100..=599);
-        keys.checked("body", &mut self.body, "text in quotes", check_body);
-        keys.checked("user", &mut self.user, "a user name in quotes", check_user);
+        keys.validated_string("body", &mut self.body, "text in quotes", check_body);
+        keys.validated_string("user", &mut self.user, "a user name in quotes", check_user);
         keys.comment(&mut self.comment);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if !self.is_http() {
             for key in ["path", "status", "body"] {
-                object
-                    .problem_of(key, "this key only applies to the presets \"http\" and \"https\"");
+                object.problem_at_key(
+                    key,
+                    "this key only applies to the presets \"http\" and \"https\"",
+                );
             }
         }
         if !matches!(self.name, "mysql" | "postgres") {
-            object.problem_of(
+            object.problem_at_key(
                 "user",
                 "this key only applies to the presets \"mysql\" and \"postgres\"",
             );
@@ -205,7 +212,7 @@ fn parse_preset_name(text: &str) -> Result<&'static str, String> {
     if let Some(name) = NAMES.into_iter().find(|name| *name == text) {
         return Ok(name);
     }
-    match nearest(text, NAMES.into_iter()) {
+    match closest_match(text, NAMES.into_iter()) {
         Some(similar) => Err(format!("expected a preset such as \"{similar}\"")),
         None => Err(format!("expected a preset ({})", NAMES.join(", "))),
     }
@@ -255,7 +262,7 @@ fn read_fleet_script(cx: &mut ParseContext<'_, '_>) -> Option<FleetScript> {
 
 /// A script step as written, before its combination of keys has been validated.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Draft {
+pub struct RawStep {
     comment: Option<String>,
     send: Option<Vec<u8>>,
     expect: Vec<Vec<u8>>,
@@ -265,19 +272,19 @@ pub struct Draft {
     cert: CertRule,
 }
 
-impl Entry for Draft {
+impl Entry for RawStep {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("the text to send; no line ending is added");
+        keys.describe("the text to send; no line ending is added");
         keys.key("send", &mut self.send, read_text, |bytes| quote(&escape(bytes)));
-        keys.means("one of these texts must arrive after the last `send`");
+        keys.describe("one of these texts must arrive after the last `send`");
         visit_patterns(keys, "expect", &mut self.expect);
-        keys.means("like `expect`, but the reply must start with the text");
+        keys.describe("like `expect`, but the reply must start with the text");
         visit_patterns(keys, "expect_start", &mut self.expect_start);
-        keys.means("with `expect`: the probe fails immediately if a line starts with this text");
+        keys.describe("with `expect`: the probe fails immediately if a line starts with this text");
         visit_patterns(keys, "reject", &mut self.reject);
-        keys.means("start TLS here, for this host name; `\"\"` accepts any");
-        keys.checked("tls", &mut self.tls, HOST_EXPECTED, check_optional_host);
-        keys.means("with `tls`: as in a target");
+        keys.describe("start TLS here, for this host name; `\"\"` accepts any");
+        keys.validated_string("tls", &mut self.tls, HOST_EXPECTED, check_optional_host);
+        keys.describe("with `tls`: as in a target");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
         keys.comment(&mut self.comment);
     }
@@ -289,7 +296,7 @@ impl Entry for Draft {
     }
 }
 
-impl Draft {
+impl RawStep {
     /// Converts to a [`Step`], or returns `None` unless the keys describe exactly one action.
     fn step(&self) -> Option<Step> {
         let expects = !self.expect.is_empty() || !self.expect_start.is_empty();
@@ -307,14 +314,14 @@ impl Draft {
         }
     }
 
-    fn from_step(step: &Step) -> Draft {
+    fn from_step(step: &Step) -> RawStep {
         match step.clone() {
-            Step::Send(bytes) => Draft { send: Some(bytes), ..Draft::default() },
+            Step::Send(bytes) => RawStep { send: Some(bytes), ..RawStep::default() },
             Step::Tls(StartTls { host, cert }) => {
-                Draft { tls: Some(host), cert, ..Draft::default() }
+                RawStep { tls: Some(host), cert, ..RawStep::default() }
             }
             Step::Expect(Expect { anywhere, start, reject }) => {
-                Draft { expect: anywhere, expect_start: start, reject, ..Draft::default() }
+                RawStep { expect: anywhere, expect_start: start, reject, ..RawStep::default() }
             }
         }
     }
@@ -360,14 +367,14 @@ fn parse_text(text: &str) -> Result<Vec<u8>, String> {
 /// Reads a script in the form that agents receive: a list of steps.
 pub fn read_script(cx: &mut ParseContext<'_, '_>) -> Option<Script> {
     let drafts = read_steps(cx)?;
-    Some(Script { steps: drafts.iter().filter_map(Draft::step).collect() })
+    Some(Script { steps: drafts.iter().filter_map(RawStep::step).collect() })
 }
 
-fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
+fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
     let mut tls_steps = 0;
     // The limit allows one extra step for starting TLS.
     let steps = cx.list(STEPS_MAX + 1, |cx| {
-        let step: Draft = cx.entry();
+        let step: RawStep = cx.entry();
         if step.tls.is_some() {
             tls_steps += 1;
         }
@@ -381,9 +388,9 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Draft>> {
 
 /// Visits the `family` and `want` keys.
 pub fn port_keys(keys: &mut Keys<'_, '_>, family: &mut Family, want: &mut Want) {
-    keys.means("the IP version to connect with");
+    keys.describe("the IP version to connect with");
     keys.text("family", family, "\"any\", \"4\" or \"6\" in quotes");
-    keys.means(
+    keys.describe(
         "the expected behaviour of the port: accept connections, refuse them, or not accept any",
     );
     keys.text("want", want, "\"open\", \"refused\" or \"closed\"");
@@ -397,12 +404,12 @@ pub fn check_port(
     want: Want,
     object: &mut ParseContext<'_, '_>,
 ) {
-    if address.literal().is_some_and(|addr| !family.has(addr.ip())) {
-        object.problem_of("family", &format!("{} is not an IPv{family} address", address.host));
+    if address.literal().is_some_and(|addr| !family.includes(addr.ip())) {
+        object.problem_at_key("family", &format!("{} is not an IPv{family} address", address.host));
     }
     if want != Want::Open {
         for key in ["tls", "script"] {
-            object.problem_of(
+            object.problem_at_key(
                 key,
                 &format!("this key requires an open port, not \"want\": \"{want}\""),
             );
@@ -412,5 +419,5 @@ pub fn check_port(
 
 /// Serializes a script as a JSON list of steps, which parses back to an equal script.
 pub fn script_json(script: &Script) -> String {
-    compact(script.steps.iter().map(Draft::from_step))
+    to_compact_json(script.steps.iter().map(RawStep::from_step))
 }

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use super::schema::line;
+use super::schema::to_json_line;
 use super::*;
-use crate::base::units::Reach;
+use crate::base::units::AddressFilter;
 use crate::model::{ProbeSettings, Target};
 
 /// Loads the cases in a file under `tests/data/fleet` as (name, fleet file, expected output).
@@ -222,7 +222,7 @@ fn a_list_with_too_many_entries_is_rejected() {
 #[test]
 fn typed_values_change_settings_or_are_rejected() {
     let web = FleetTarget::new("web".parse().unwrap(), "w:80".parse().unwrap());
-    let web = changed(&web, "interval", "30s").unwrap();
+    let web = with_setting(&web, "interval", "30s").unwrap();
     let start = r#"{ "name": "web", "address": "w:80""#;
     for (key, value, expected) in [
         ("interval", "5", r#", "interval": "5s" }"#),
@@ -232,7 +232,7 @@ fn typed_values_change_settings_or_are_rejected() {
         ("tags", "7", r#", "interval": "30s", "tags": ["7"] }"#),
         ("interval", "-", " }"),
     ] {
-        let changed = changed(&web, key, value).map(|target| line(&target));
+        let changed = with_setting(&web, key, value).map(|target| to_json_line(&target));
         assert_eq!(changed, Ok(format!("{start}{expected}")), "{key} {value}");
     }
     for (key, value, expected) in [
@@ -241,7 +241,7 @@ fn typed_values_change_settings_or_are_rejected() {
         ("intervl", "1s", "unknown key \"intervl\": did you mean \"interval\"?"),
         ("address", "-", "\"address\" is missing"),
     ] {
-        assert_eq!(changed(&web, key, value).unwrap_err(), expected, "{key} {value}");
+        assert_eq!(with_setting(&web, key, value).unwrap_err(), expected, "{key} {value}");
     }
 }
 
@@ -297,7 +297,7 @@ fn an_agents_configuration_is_written_and_read_back() {
     for count in [0, 1, 2, TARGETS_MAX] {
         let sent = targets(count);
         let text = agent_config_json(&sent);
-        assert_eq!(parse_agent_config(text.as_bytes(), &Reach::default()), Ok(sent));
+        assert_eq!(parse_agent_config(text.as_bytes(), &AddressFilter::default()), Ok(sent));
     }
 }
 
@@ -318,7 +318,7 @@ fn an_agent_rejects_an_invalid_configuration() {
         ),
         (with(r#","retries":0"#, ""), "1:13: targets[0]: \"retries\" is missing"),
     ];
-    let reach = Reach::parse([].into_iter(), ["10.0.0.0/24"].into_iter()).unwrap();
+    let reach = AddressFilter::parse([].into_iter(), ["10.0.0.0/24"].into_iter()).unwrap();
     for (text, want) in cases {
         let problems = parse_agent_config(text.as_bytes(), &reach).unwrap_err();
         assert_eq!(problems[0].to_string(), want, "{text}");
@@ -327,7 +327,7 @@ fn an_agent_rejects_an_invalid_configuration() {
 
 #[test]
 fn only_the_first_problems_are_listed_and_the_others_counted() {
-    let reach = Reach::parse([].into_iter(), ["2001:db8::/32"].into_iter()).unwrap();
+    let reach = AddressFilter::parse([].into_iter(), ["2001:db8::/32"].into_iter()).unwrap();
     let agents = agent_config_json(&targets(100));
     let unknown = vec![r#""x": 0"#; 100].join(", ");
     let names = vec![r#""web h:1""#; 101].join(", ");

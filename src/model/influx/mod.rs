@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use crate::base::units::HttpUrl;
-use crate::model::maintenance::{Pattern, means};
+use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::record::{Body, Record, phase_keys};
 use crate::model::{Name, Sample, Wall};
 
@@ -41,7 +41,7 @@ impl ExportRule {
         // Names need no escaping, because they cannot contain a comma, space, `=` or backslash.
         let tags = |target: &Name| {
             let (target, group) = current_name(target, manager_time(record.at));
-            if !means(&self.targets, (&target, group.as_ref())) {
+            if !any_matches(&self.targets, (&target, group.as_ref())) {
                 return None;
             }
             let group = group.map_or(String::new(), |group| format!(",group={group}"));

@@ -23,7 +23,7 @@ fn lines(record: &str) -> (String, u64) {
         "web" | "old" => ("web".parse().unwrap(), Some("shop".parse().unwrap())),
         _ => (name.clone(), None),
     };
-    let count = rule().write(&mut out, &agent, &record, |at| at.moved(-1_000), group);
+    let count = rule().write(&mut out, &agent, &record, |at| at.offset_by(-1_000), group);
     (out, count)
 }
 

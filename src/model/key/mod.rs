@@ -65,7 +65,7 @@ impl Key {
 
     /// Derives the key for the agent `name` from a master key. An agent's key is returned
     /// unchanged.
-    pub fn of_agent(&self, name: &Name) -> Key {
+    pub fn derive_for_agent(&self, name: &Name) -> Key {
         if self.agent.is_some() {
             return self.clone();
         }
@@ -117,7 +117,7 @@ pub struct Identity {
 impl Identity {
     /// Creates an identity from 32 random bytes.
     pub fn new(secret: [u8; SECRET_LEN]) -> Identity {
-        Identity { secret, id: id_of(&x25519_public(&secret)) }
+        Identity { secret, id: id_from_public_key(&x25519_public(&secret)) }
     }
 
     /// Returns the public key from which the ID is derived.
@@ -126,12 +126,12 @@ impl Identity {
     }
 
     /// Computes the X25519 shared secret with a peer. Returns `None` if the peer's key is invalid.
-    pub fn shared_with(&self, theirs: &[u8; 32]) -> Option<[u8; 32]> {
+    pub fn shared_secret(&self, theirs: &[u8; 32]) -> Option<[u8; 32]> {
         x25519_shared(&self.secret, theirs)
     }
 
     /// Derives a value from `text` that only the owner of this identity can compute.
-    pub fn number(&self, text: &str) -> [u8; 32] {
+    pub fn derive(&self, text: &str) -> [u8; 32] {
         derive_secret(&self.secret, text)
     }
 
@@ -153,7 +153,7 @@ impl FromStr for Identity {
     fn from_str(line: &str) -> Result<Identity, String> {
         let expected = "expected an id and its secret";
         let (id, secret) = line.split_once(' ').ok_or(expected)?;
-        let identity = Identity::new(secret_from(secret).ok_or(expected)?);
+        let identity = Identity::new(decode_secret(secret).ok_or(expected)?);
         if identity.id.to_string() != id {
             return Err(expected.to_string());
         }
@@ -162,7 +162,7 @@ impl FromStr for Identity {
 }
 
 /// Derives an ID from a public key.
-pub fn id_of(public: &[u8; 32]) -> Id {
+pub fn id_from_public_key(public: &[u8; 32]) -> Id {
     Id(first_64_bits(&sha256(public)))
 }
 
@@ -178,7 +178,7 @@ pub fn base64(bytes: &[u8]) -> String {
 }
 
 /// Decodes a base64 secret. Returns `None` unless it is exactly 32 bytes long.
-pub fn secret_from(text: &str) -> Option<[u8; SECRET_LEN]> {
+pub fn decode_secret(text: &str) -> Option<[u8; SECRET_LEN]> {
     let mut bytes = Vec::new();
     if !base64_decode(text.as_bytes(), &mut bytes) {
         return None;
@@ -207,7 +207,7 @@ impl FromStr for Key {
                 );
             }
         };
-        let Some(secret) = secret_from(secret) else {
+        let Some(secret) = decode_secret(secret) else {
             return Err(format!("its secret is not {SECRET_LEN} bytes in base64"));
         };
         Ok(Key { secret, rights: rights.parse()?, agent: agent.map(str::parse).transpose()? })
@@ -218,7 +218,7 @@ impl FromStr for Key {
 ///
 /// The keys must all be master keys, or all belong to the same agent.
 pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
-    let bytes = encoding::plain(bytes);
+    let bytes = encoding::normalize(bytes);
     let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
     let mut keys: Vec<Key> = Vec::new();
     for (number, line) in (1..).zip(text.lines().map(str::trim_end)) {

@@ -12,7 +12,8 @@ fn name(text: &str) -> Name {
 
 #[test]
 fn a_key_is_read_back_as_written() {
-    for key in [master(), Key::master([0xff; 32], Rights::Read), master().of_agent(&name("attic"))]
+    for key in
+        [master(), Key::master([0xff; 32], Rights::Read), master().derive_for_agent(&name("attic"))]
     {
         let line = key.line();
         let again: Key = line.trim_end().parse().unwrap();
@@ -28,10 +29,10 @@ fn keys_differ_by_name_rights_and_master_secret() {
     let reader = Key::master([7; 32], Rights::Read);
     let keys = [
         master(),
-        master().of_agent(&name("attic")),
-        master().of_agent(&name("cellar")),
-        reader.of_agent(&name("attic")),
-        Key::master([8; 32], Rights::Own).of_agent(&name("attic")),
+        master().derive_for_agent(&name("attic")),
+        master().derive_for_agent(&name("cellar")),
+        reader.derive_for_agent(&name("attic")),
+        Key::master([8; 32], Rights::Own).derive_for_agent(&name("attic")),
     ];
     for (at, key) in keys.iter().enumerate() {
         for other in &keys[at + 1..] {
@@ -40,13 +41,13 @@ fn keys_differ_by_name_rights_and_master_secret() {
         }
     }
     let attic = &keys[1];
-    assert_eq!(attic.of_agent(&name("cellar")).line(), attic.line());
+    assert_eq!(attic.derive_for_agent(&name("cellar")).line(), attic.line());
     assert_eq!(format!("{attic:?}"), format!("key {}", attic.id()));
 }
 
 #[test]
 fn editing_the_rights_or_name_makes_a_different_key() {
-    let reader = Key::master([7; 32], Rights::Read).of_agent(&name("attic"));
+    let reader = Key::master([7; 32], Rights::Read).derive_for_agent(&name("attic"));
     for (word, other) in [(" read ", " own "), (" attic ", " cellar ")] {
         let edited: Key = reader.line().trim_end().replace(word, other).parse().unwrap();
         assert_ne!(edited.id(), reader.id());
@@ -63,15 +64,15 @@ fn an_identity_is_read_back_and_a_forged_id_is_rejected() {
     for line in [forged.as_str(), "", "0000000000000007", &one.line()[..40]] {
         assert!(read(line).is_err(), "{line}");
     }
-    assert_eq!(one.shared_with(&other.public()), other.shared_with(&one.public()));
+    assert_eq!(one.shared_secret(&other.public()), other.shared_secret(&one.public()));
     assert_eq!(format!("{one:?}"), format!("identity {}", one.id));
 }
 
 #[test]
 fn invalid_key_files_are_rejected_without_revealing_secrets() {
     let good = master().line();
-    let attic = master().of_agent(&name("attic")).line();
-    let cellar = master().of_agent(&name("cellar")).line();
+    let attic = master().derive_for_agent(&name("attic")).line();
+    let cellar = master().derive_for_agent(&name("cellar")).line();
     let other = Key::master([8; 32], Rights::Own).line();
     let third = Key::master([9; 32], Rights::Own).line();
     for (text, expected) in [

@@ -39,7 +39,7 @@ impl Pattern {
     }
 
     /// Returns whether this is a group pattern that matches the group `name`.
-    pub fn means_group(&self, name: &Name) -> bool {
+    pub fn matches_group(&self, name: &Name) -> bool {
         self.is_group() && self.matches(&format!("{GROUP}{name}"))
     }
 
@@ -86,12 +86,12 @@ impl fmt::Display for Pattern {
 text_fields!(Pattern);
 
 /// A target's name and optional group.
-pub type Called<'n> = (&'n Name, Option<&'n Name>);
+pub type TargetAndGroup<'n> = (&'n Name, Option<&'n Name>);
 
 /// Returns whether any pattern matches the target or its group.
-pub fn means(patterns: &[Pattern], (target, group): Called<'_>) -> bool {
+pub fn any_matches(patterns: &[Pattern], (target, group): TargetAndGroup<'_>) -> bool {
     patterns.iter().any(|pattern| {
-        pattern.matches(target.as_str()) || group.is_some_and(|group| pattern.means_group(group))
+        pattern.matches(target.as_str()) || group.is_some_and(|group| pattern.matches_group(group))
     })
 }
 

@@ -1,7 +1,7 @@
 //! Tests target patterns and weekly maintenance windows.
 
 use super::*;
-use crate::base::units::{parse_moment, timestamp};
+use crate::base::units::{parse_human_time, timestamp};
 
 #[test]
 fn a_star_in_a_pattern_matches_any_text() {
@@ -42,7 +42,7 @@ fn a_weekly_time_gives_its_current_or_next_occurrence() {
         ("Sat,Sun 00:00-24:00", "2026-11-25", "2026-11-28T00:00", "2026-11-29T00:00"),
         ("Wed 00:00-00:00", "2026-11-25", "2026-11-25T00:00", "2026-11-26T00:00"),
     ] {
-        let at = parse_moment(at, Wall(0)).unwrap();
+        let at = parse_human_time(at, Wall(0)).unwrap();
         let span = weekly.parse::<Weekly>().unwrap().next(at, None).unwrap();
         let got = [span.from, span.until].map(|at| timestamp(at)[..16].to_string());
         assert_eq!(got, [from, until], "{weekly}");
@@ -117,8 +117,8 @@ fn local_times_are_right_on_the_days_when_clocks_change() {
             "2026-01-01 04:00 to 03:00",
         ),
     ] {
-        let clock = Zone::of_rule(zone).unwrap();
-        let [from, until] = [from, until].map(|at| parse_moment(at, Wall(0)).unwrap());
+        let clock = Zone::from_posix_rule(zone).unwrap();
+        let [from, until] = [from, until].map(|at| parse_human_time(at, Wall(0)).unwrap());
         let span = clock.span(Span { from, until });
         let [from, until] = [span.from, span.until].map(timestamp);
         let got = format!("{} {} to {}", &from[..10], &from[11..16], &until[11..16]);
@@ -168,8 +168,8 @@ fn zones_are_names_of_files_or_rules() {
         (&format!("{rule}\n"), None),
         ("TZif2\n\n", None),
         (&format!("TZif2\0\n\0\n{rule}"), None),
-        (&format!("TZif2\0\n\0\n{rule}\n"), Zone::of_rule(rule)),
+        (&format!("TZif2\0\n\0\n{rule}\n"), Zone::from_posix_rule(rule)),
     ] {
-        assert_eq!(Zone::of_file(file.as_bytes()), expected, "{file:?}");
+        assert_eq!(Zone::from_tzif(file.as_bytes()), expected, "{file:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Exposition, Metric, one, seconds};
 use crate::base::json::object_fields;
-use crate::model::record::{SkipReason, Sums, phase_keys};
+use crate::model::record::{SkipReason, TargetSummary, phase_keys};
 use crate::model::{Certificate, FailureKind, Sample, Tls, Trust};
 
 /// Upper bounds of the histogram buckets in microseconds. They range from LAN latencies to the
@@ -52,12 +52,12 @@ impl Tally {
             }
         }
         self.late_us = self.late_us.saturating_add(sample.late_us);
-        self.retransmits += u64::from(sample.is_resent());
+        self.retransmits += u64::from(sample.is_syn_retransmitted());
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 
     /// Counts the results of a summary record, reconstructing them in the same way as reports do.
-    pub fn add_summary(&mut self, sums: &Sums) {
+    pub fn add_summary(&mut self, sums: &TargetSummary) {
         sums.results().for_each(|(_, us)| self.add_success(us));
         self.last_ms = self.last_ms.max(sums.to.0);
     }
@@ -128,7 +128,7 @@ pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
     out.write(rows, |(labels, _)| labels.to_vec(), |(_, tally)| tally.metrics());
     let tls_rows: Vec<_> =
         rows.iter().filter_map(|(labels, tally)| Some((labels, tally.tls.as_deref()?))).collect();
-    out.write(&tls_rows, |(labels, _)| labels.to_vec(), |(_, tls)| of_tls(tls));
+    out.write(&tls_rows, |(labels, _)| labels.to_vec(), |(_, tls)| tls_metrics(tls));
 }
 
 /// Returns a certificate's expiry as Unix time in seconds.
@@ -137,7 +137,7 @@ fn expiry_seconds(certificate: &Certificate) -> f64 {
 }
 
 /// Returns the TLS metrics of a server, under the names that blackbox_exporter uses.
-pub fn of_tls(tls: &Tls) -> Vec<Metric<'_>> {
+pub fn tls_metrics(tls: &Tls) -> Vec<Metric<'_>> {
     let presented = tls.certificate.as_ref();
     let trusted = presented.filter(|certificate| certificate.trust == Some(Trust::Trusted));
     let earliest = "probe_ssl_earliest_cert_expiry gauge Earliest expiry of the server's certificate or one that it depends on, in Unix time.";

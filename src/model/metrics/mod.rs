@@ -8,10 +8,10 @@ mod counters;
 
 use std::fmt::Write;
 
-pub use counters::{LabelledTally, PHASES, Tally, of_tls, write_rows};
+pub use counters::{LabelledTally, PHASES, Tally, tls_metrics, write_rows};
 
 /// The `Content-Type` of the text format.
-pub const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 pub type Labels<'a> = Vec<(&'static str, &'a str)>;
 

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
     use crate::model::Name;
     use crate::model::record;
-    use crate::sys::clock::simulated::Dice;
+    use crate::sys::clock::simulated::SeededRng;
 
     const LINES: [&str; 4] = [
         r#"{"seq":7,"at":1763820000123,"target":"web","ok":true,"us":900,"connect_us":870,"close_us":90,"c":"873eb189"}"#,
@@ -91,7 +91,7 @@ mod tests {
             let record = read(line.as_bytes(), names).expect(line);
             assert_eq!(Ok(record), record::parse_json(line.as_bytes(), names), "{line}");
         }
-        let mut dice = Dice::new(1);
+        let mut dice = SeededRng::new(1);
         let mut count = 0;
         for _ in 0..100_000 {
             let mut line = dice.one_of(&LINES).as_bytes().to_vec();

@@ -15,9 +15,9 @@ pub const TRIES_MAX: u64 = 65_535;
 /// Maximum number of skipped probes in one record: 13 years at the shortest interval.
 pub const SKIPPED_MAX: u64 = u32::MAX as u64;
 /// Maximum number of targets in one summary, which keeps the line well below the length limit.
-pub const SUMS_MAX: usize = 100;
+pub const SUMMARY_TARGETS_MAX: usize = 100;
 /// Maximum time between the first and the last result of a target in one summary.
-pub const SUMS_WITHIN: Duration = Duration::from_secs(1800);
+pub const SUMMARY_SPAN_MAX: Duration = Duration::from_secs(1800);
 /// Maximum number of results in one summary. Readers expand every summarised result, so this bounds
 /// their work per line, while an extra line costs the agent little.
-pub const SUMMED_MAX: u64 = 2_000;
+pub const SUMMARY_RESULTS_MAX: u64 = 2_000;

@@ -15,16 +15,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::crc32::crc32;
-use crate::base::json::{self, Member, Value, at_most, field_of};
+use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
 use crate::model::{
-    Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NamesSeen, Phases, Sample, TEXT_LEN_MAX, Tls, Wall,
-    millis,
+    Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, Phases, Sample, TEXT_LEN_MAX, Tls,
+    Wall, millis,
 };
 
 pub use limits::*;
-pub use summary::{Results, Sums};
+pub use summary::{ReconstructedResults, TargetSummary};
 
 /// Maximum length in bytes of a record, message or base line, including the newline.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
@@ -76,7 +76,7 @@ pub enum Body {
     /// Replaces the plain results `first..=seq` with statistics, to save space. If a period needs
     /// several summaries, the first ones hold the statistics for all, and `of` is empty in the
     /// rest.
-    Summary { first: u64, of: Vec<Sums> },
+    Summary { first: u64, of: Vec<TargetSummary> },
 }
 
 words! {
@@ -129,7 +129,7 @@ impl Record {
     }
 
     /// Parses a line whose checksum has already been verified, interning target names in `seen`.
-    pub fn parse_checked(line: &[u8], seen: &mut NamesSeen) -> Result<Record, Damage> {
+    pub fn parse_checked(line: &[u8], seen: &mut NameInterner) -> Result<Record, Damage> {
         let names = &mut |name: &str| seen.name(name);
         if let Some(answer) = fast_parse::read(line, names) {
             return Ok(answer);
@@ -139,7 +139,7 @@ impl Record {
 
     /// Returns whether the record concerns a selected target or the agent as a whole. If the record
     /// is a summary, the statistics of unselected targets are removed from it.
-    pub fn cut(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
+    pub fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
         match &mut self.body {
             Body::Result(sample) => is_selected(&sample.target),
             Body::Began { target, .. } | Body::Ended { target, .. } | Body::Skip { target, .. } => {
@@ -165,7 +165,7 @@ impl Body {
 
     /// Returns the reason why the replaced records are gone, or `None` if this is not a gap or
     /// summary.
-    pub fn gap_why(&self) -> Option<GapReason> {
+    pub fn gap_reason(&self) -> Option<GapReason> {
         match self {
             Body::Gap { why, .. } => Some(*why),
             Body::Summary { .. } => Some(GapReason::Summarised),
@@ -324,11 +324,11 @@ pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
     if is_replacement {
         return None;
     }
-    Some(own_checksum(line))
+    Some(extract_checksum(line))
 }
 
 /// Extracts the checksum from a verified line.
-pub fn own_checksum(line: &[u8]) -> String {
+pub fn extract_checksum(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[line.len() - CHECKSUM_LEN + 5..line.len() - 2]).into_owned()
 }
 
@@ -351,8 +351,8 @@ type NameParser<'n> = dyn FnMut(&str) -> Result<Name, String> + 'n;
 fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String> {
     let record = json::parse(line).map_err(|error| error.to_string())?;
     let fields = record.object().unwrap_or_default();
-    let seq = at_most("seq", field_of(&fields, "seq")?, SEQ_MAX)?;
-    let at = Wall(at_most("at", field_of(&fields, "at")?, Wall::LAST.0)?);
+    let seq = at_most("seq", read_member(&fields, "seq")?, SEQ_MAX)?;
+    let at = Wall(at_most("at", read_member(&fields, "at")?, Wall::LAST.0)?);
 
     let is_event = fields.iter().any(|field| field.key == "event");
     let body = if is_event { parse_event(&record)? } else { parse_result(at, &fields, names)? };
@@ -363,7 +363,7 @@ fn parse_json(line: &[u8], names: &mut NameParser<'_>) -> Result<Record, String>
 }
 
 fn optional_address(fields: &[Member<'_>], key: &str) -> Result<Option<Box<SocketAddr>>, String> {
-    let Some(text) = field_of::<Option<String>>(fields, key)? else {
+    let Some(text) = read_member::<Option<String>>(fields, key)? else {
         return Ok(None);
     };
     let address = text.parse().map_err(|_| format!("{key} is not a valid address"))?;
@@ -375,12 +375,12 @@ fn parse_result(
     fields: &[Member<'_>],
     names: &mut NameParser<'_>,
 ) -> Result<Body, String> {
-    let number = |key: &str, max: u64| at_most(key, field_of::<Option<u64>>(fields, key)?, max);
-    let failure = if field_of(fields, "ok")? {
+    let number = |key: &str, max: u64| at_most(key, read_member::<Option<u64>>(fields, key)?, max);
+    let failure = if read_member(fields, "ok")? {
         None
     } else {
-        let text = at_most("text", field_of(fields, "text")?, TEXT_LEN_MAX as u64)?;
-        Some(Failure { why: field_of(fields, "why")?, text })
+        let text = at_most("text", read_member(fields, "text")?, TEXT_LEN_MAX as u64)?;
+        Some(Failure { why: read_member(fields, "why")?, text })
     };
     let phases = Phases {
         dns: number("dns_us", US_MAX)?,
@@ -391,17 +391,17 @@ fn parse_result(
         close: number("close_us", US_MAX)?,
     };
     Ok(Body::Result(Sample {
-        target: names(&field_of::<String>(fields, "target")?)?,
+        target: names(&read_member::<String>(fields, "target")?)?,
         at,
         us: number("us", US_MAX)?.ok_or("us is missing")?,
         phases,
         failure,
-        network: field_of(fields, "network")?,
+        network: read_member(fields, "network")?,
         tries: number("tries", TRIES_MAX)?.map_or(1, |n| n as u32),
         late_us: number("late_us", US_MAX)?.unwrap_or_default(),
         addr: optional_address(fields, "addr")?,
         slow_addr: optional_address(fields, "slow_addr")?,
-        tls: field_of::<Option<Tls>>(fields, "tls")?.map(Box::new),
+        tls: read_member::<Option<Tls>>(fields, "tls")?.map(Box::new),
     }))
 }
 

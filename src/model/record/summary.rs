@@ -1,13 +1,13 @@
 //! The statistics that a summary record stores in place of a target's individual results: their
 //! count, time range and latency distribution.
 
-use super::{SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, US_MAX};
+use super::{SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX, US_MAX};
 use crate::base::json::{Value, object_fields};
 use crate::model::{Name, Wall};
 
 /// Statistics of one or more successful probes of a target. Latencies are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sums {
+pub struct TargetSummary {
     pub target: Name,
     pub count: u64,
     /// The start times of the first and the last probe.
@@ -23,14 +23,14 @@ pub struct Sums {
 /// One in this many reconstructed results is given the 95th percentile as its latency.
 const P95_EVERY: u64 = 20;
 
-impl Sums {
+impl TargetSummary {
     /// Computes the statistics of `(start time, latency)` pairs. Panics if `results` is empty.
-    pub fn of(target: Name, results: &[(Wall, u64)]) -> Sums {
+    pub fn from_results(target: Name, results: &[(Wall, u64)]) -> TargetSummary {
         let mut us: Vec<u64> = results.iter().map(|result| result.1).collect();
         us.sort_unstable();
         let count = us.len();
         let sum: u128 = us.iter().map(|us| u128::from(*us)).sum();
-        Sums {
+        TargetSummary {
             target,
             count: count as u64,
             from: results[0].0,
@@ -46,8 +46,8 @@ impl Sums {
     ///
     /// The results are evenly spaced. The first has the minimum latency, the last has the maximum,
     /// and one in twenty has the 95th percentile. The rest are chosen to preserve the mean.
-    pub fn results(&self) -> Results {
-        let Sums { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
+    pub fn results(&self) -> ReconstructedResults {
+        let TargetSummary { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
         let p95_count = count.saturating_sub(2) / P95_EVERY;
         let typical_count = count.saturating_sub(2 + p95_count);
 
@@ -57,7 +57,16 @@ impl Sums {
         let share_us = total_us.saturating_sub(fixed_us) / u128::from(typical_count.max(1));
         let typical_us = u64::try_from(share_us).unwrap_or(u64::MAX).clamp(min_us, max_us);
 
-        Results { next: 0, count, from, span_ms: to.0 - from.0, min_us, typical_us, p95_us, max_us }
+        ReconstructedResults {
+            next: 0,
+            count,
+            from,
+            span_ms: to.0 - from.0,
+            min_us,
+            typical_us,
+            p95_us,
+            max_us,
+        }
     }
 
     /// Checks that the statistics are consistent with each other.
@@ -65,7 +74,7 @@ impl Sums {
         if self.count == 0 {
             return Err("count is 0".to_string());
         }
-        if self.to < self.from || self.to.since(self.from) > SUMS_WITHIN {
+        if self.to < self.from || self.to.since(self.from) > SUMMARY_SPAN_MAX {
             return Err("\"to\" is before \"from\", or more than half an hour after it".to_string());
         }
         let range = self.min_us..=self.max_us;
@@ -76,16 +85,16 @@ impl Sums {
     }
 }
 
-object_fields!(Sums: target, count, from, to, min_us, mean_us, max_us <= US_MAX, p95_us);
+object_fields!(TargetSummary: target, count, from, to, min_us, mean_us, max_us <= US_MAX, p95_us);
 
 /// Parses and validates the per-target statistics of a summary record.
-pub(super) fn read(summary: &Value<'_>) -> Result<Vec<Sums>, String> {
-    let rows: Vec<Sums> = summary.field("of")?;
-    rows.iter().try_for_each(Sums::validate)?;
+pub(super) fn read(summary: &Value<'_>) -> Result<Vec<TargetSummary>, String> {
+    let rows: Vec<TargetSummary> = summary.field("of")?;
+    rows.iter().try_for_each(TargetSummary::validate)?;
     let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
-    if rows.len() > SUMS_MAX || results > SUMMED_MAX {
+    if rows.len() > SUMMARY_TARGETS_MAX || results > SUMMARY_RESULTS_MAX {
         return Err(format!(
-            "the summary has more than {SUMS_MAX} rows or more than {SUMMED_MAX} results"
+            "the summary has more than {SUMMARY_TARGETS_MAX} rows or more than {SUMMARY_RESULTS_MAX} results"
         ));
     }
     Ok(rows)
@@ -93,7 +102,7 @@ pub(super) fn read(summary: &Value<'_>) -> Result<Vec<Sums>, String> {
 
 /// An iterator over the `(start time, latency)` pairs reconstructed from a summary, oldest first.
 #[derive(Debug, Clone)]
-pub struct Results {
+pub struct ReconstructedResults {
     next: u64,
     count: u64,
     from: Wall,
@@ -104,7 +113,7 @@ pub struct Results {
     max_us: u64,
 }
 
-impl Iterator for Results {
+impl Iterator for ReconstructedResults {
     type Item = (Wall, u64);
 
     fn next(&mut self) -> Option<(Wall, u64)> {
@@ -127,12 +136,12 @@ impl Iterator for Results {
     }
 }
 
-impl Results {
+impl ReconstructedResults {
     /// Shifts the series so that it starts at `from`, for example to correct clock skew.
-    pub fn starting(self, from: Wall) -> Results {
+    pub fn starting_at(self, from: Wall) -> ReconstructedResults {
         // Clamp the start so that adding offsets cannot overflow.
         let from = from.min(Wall::LAST);
-        Results { from, ..self }
+        ReconstructedResults { from, ..self }
     }
 }
 
@@ -147,11 +156,11 @@ mod tests {
     #[test]
     fn sums_are_calculated_from_the_results() {
         let results: Vec<(Wall, u64)> = (1..=100).map(|n| (Wall(n * 1000), 101 - n)).collect();
-        let sums = Sums::of(web(), &results);
+        let sums = TargetSummary::from_results(web(), &results);
         assert_eq!((sums.count, sums.from, sums.to), (100, Wall(1000), Wall(100_000)));
         let latencies = (sums.min_us, sums.mean_us, sums.p95_us, sums.max_us);
         assert_eq!(latencies, (1, 50, 95, 100));
-        let one = Sums::of(web(), &[(Wall(7), 5)]);
+        let one = TargetSummary::from_results(web(), &[(Wall(7), 5)]);
         assert_eq!((one.count, one.from, one.to), (1, Wall(7), Wall(7)));
         assert_eq!((one.min_us, one.mean_us, one.p95_us, one.max_us), (5, 5, 5, 5));
     }
@@ -161,9 +170,9 @@ mod tests {
         for count in [1, 2, 3, 19, 20, 21, 22, 100, 2500] {
             let results: Vec<(Wall, u64)> =
                 (0..count).map(|n| (Wall(5_000 + n * 1000), 1_000 + n * 7919 % 1000)).collect();
-            let sums = Sums::of(web(), &results);
+            let sums = TargetSummary::from_results(web(), &results);
             let made: Vec<(Wall, u64)> = sums.results().collect();
-            let again = Sums::of(web(), &made);
+            let again = TargetSummary::from_results(web(), &made);
             let ends = (again.count, again.from, again.to);
             assert_eq!(ends, (count, sums.from, sums.to));
             let times = made.iter().zip(&results).all(|(a, b)| a.0 == b.0);

@@ -23,8 +23,8 @@ fn sample(failure: Option<Failure>) -> Sample {
     }
 }
 
-fn sums(target: &str) -> Sums {
-    Sums {
+fn sums(target: &str) -> TargetSummary {
+    TargetSummary {
         target: name(target),
         count: 3,
         from: Wall(1),
@@ -224,7 +224,7 @@ fn each_number_has_a_limit_and_the_error_names_it() {
         (skip, "count", 1, 1, 0),
         (began, "interval_ms", 999, 604_800_000, 604_800_001),
         (began, "interval_ms", 999, 100, 99),
-        (sums, "count", 2, SUMMED_MAX, SUMMED_MAX + 1),
+        (sums, "count", 2, SUMMARY_RESULTS_MAX, SUMMARY_RESULTS_MAX + 1),
         (sums, "count", 2, 1, 0),
         (sums, "to", 9, 1_800_007, 1_800_008),
         (sums, "to", 9, 7, 6),
@@ -254,17 +254,17 @@ fn each_text_has_a_limit_and_the_error_names_it() {
 #[test]
 fn the_rows_and_results_of_a_summary_are_limited() {
     let is_accepted = |rows: usize, count: u64| {
-        let sums = Sums { count, ..sums("web") };
+        let sums = TargetSummary { count, ..sums("web") };
         let body = Body::Summary { first: 7, of: vec![sums; rows] };
         let mut line = String::new();
         write_line(&mut line, SeqSpan { first: 7, seq: 9 }, Wall(1), &body);
         Record::parse(line.as_bytes()).is_ok()
     };
     for (rows, count, expected) in [
-        (SUMS_MAX, 1, true),
-        (SUMS_MAX + 1, 1, false),
-        (2, SUMMED_MAX / 2, true),
-        (2, SUMMED_MAX / 2 + 1, false),
+        (SUMMARY_TARGETS_MAX, 1, true),
+        (SUMMARY_TARGETS_MAX + 1, 1, false),
+        (2, SUMMARY_RESULTS_MAX / 2, true),
+        (2, SUMMARY_RESULTS_MAX / 2 + 1, false),
     ] {
         assert_eq!(is_accepted(rows, count), expected, "{rows} {count}");
     }

@@ -20,7 +20,7 @@ pub const PATTERNS_MAX: usize = 16;
 /// Maximum length of a pattern or of the data in a `send` step.
 pub const TEXT_BYTES_MAX: usize = 4096;
 /// Maximum number of received bytes to buffer while waiting for a match.
-pub const KEPT_BYTES_MAX: usize = 64 * 1024;
+pub const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
 /// A sequence of steps. With an empty script, a probe succeeds as soon as it connects.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -6,7 +6,7 @@
 //! older bar means re-encoding the series, which is rare because results arrive almost in time
 //! order.
 
-use super::{Counts, Share, bucket_of, middle_of};
+use super::{Ratio, ResultAccumulator, bucket_midpoint, bucket_of};
 use crate::base::keyword::words;
 use crate::model::Wall;
 
@@ -74,8 +74,8 @@ pub struct Probes {
 }
 
 impl Probes {
-    pub fn answered(self) -> Share {
-        Share((self.probes - self.lost).into(), self.probes.into())
+    pub fn answered(self) -> Ratio {
+        Ratio((self.probes - self.lost).into(), self.probes.into())
     }
 
     pub fn add(&mut self, other: Probes) {
@@ -244,7 +244,7 @@ impl Latencies {
     }
 }
 
-impl Counts for Charts {
+impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
         let lost = u32::from(answered_us.is_none());
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
@@ -274,7 +274,7 @@ impl Charts {
         let medians = Bars { newest: latencies.median(), ..latencies.medians.clone() };
         medians
             .until(series, now)
-            .map(|[bucket]| if bucket > 0 { middle_of(bucket as u16) } else { 0 })
+            .map(|[bucket]| if bucket > 0 { bucket_midpoint(bucket as u16) } else { 0 })
             .collect()
     }
 

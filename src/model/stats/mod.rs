@@ -41,7 +41,7 @@ pub fn bucket_of(us: u64) -> u16 {
 }
 
 /// Returns the midpoint of a bucket in microseconds.
-pub fn middle_of(bucket: u16) -> u64 {
+pub fn bucket_midpoint(bucket: u16) -> u64 {
     let shift = (u32::from(bucket) >> SUB_BITS).saturating_sub(1);
     let low = (u64::from(bucket) - (u64::from(shift) << SUB_BITS)) << shift;
     low + ((1 << shift) >> 1)
@@ -86,7 +86,7 @@ impl Histogram {
     /// Returns the midpoint and count of each non-empty bucket, in ascending order.
     pub fn counts(&self) -> impl Iterator<Item = (u64, u64)> {
         let all = (self.first..).zip(&self.buckets).filter(|(_, count)| **count > 0);
-        all.map(|(bucket, count)| (middle_of(bucket), *count))
+        all.map(|(bucket, count)| (bucket_midpoint(bucket), *count))
     }
 
     pub fn count(&self) -> u64 {
@@ -120,18 +120,18 @@ impl Histogram {
 }
 
 /// A probe's latency in microseconds, or `None` if it failed. Takes four bytes.
-pub type Brief = Option<NonZeroU32>;
+pub type CompactLatency = Option<NonZeroU32>;
 
 /// Latency quantiles and the failure ratio of recent results, computed as in reports.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct Latest {
+pub struct RecentStats {
     pub p50_us: Option<u64>,
     pub p95_us: Option<u64>,
-    pub failed: Share,
+    pub failed: Ratio,
 }
 
-impl Latest {
-    pub fn of<'r>(results: impl IntoIterator<Item = &'r Brief>) -> Latest {
+impl RecentStats {
+    pub fn from_results<'r>(results: impl IntoIterator<Item = &'r CompactLatency>) -> RecentStats {
         let mut latencies = Histogram::default();
         let mut failures = 0;
         let mut total = 0;
@@ -142,13 +142,13 @@ impl Latest {
             }
             total += 1;
         }
-        let failed = Share(failures, total);
-        Latest { p50_us: latencies.quantile(0.50), p95_us: latencies.quantile(0.95), failed }
+        let failed = Ratio(failures, total);
+        RecentStats { p50_us: latencies.quantile(0.50), p95_us: latencies.quantile(0.95), failed }
     }
 }
 
 /// An accumulator for the probe results of one row.
-pub trait Counts: Default {
+pub trait ResultAccumulator: Default {
     /// Records a probe that started at `at`, which must not be after `now`. `answered_us` is its
     /// latency, or `None` if it failed. `is_estimate` is set if the latency was reconstructed from
     /// a summary.
@@ -160,15 +160,15 @@ pub trait Counts: Default {
 
 /// A ratio, stored as `(part, total)`. Conversions round down, so only a full ratio shows as 100%.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Share(pub u64, pub u64);
+pub struct Ratio(pub u64, pub u64);
 
-impl Sum for Share {
-    fn sum<I: Iterator<Item = Share>>(all: I) -> Share {
-        all.fold(Share::default(), |sum, one| Share(sum.0 + one.0, sum.1 + one.1))
+impl Sum for Ratio {
+    fn sum<I: Iterator<Item = Ratio>>(all: I) -> Ratio {
+        all.fold(Ratio::default(), |sum, one| Ratio(sum.0 + one.0, sum.1 + one.1))
     }
 }
 
-impl Share {
+impl Ratio {
     /// Returns the ratio in hundredths of a percent, or `None` if the total is zero.
     pub fn hundredths(self) -> Option<u64> {
         self.scaled(10_000)
@@ -186,7 +186,7 @@ impl Share {
 
     /// Formats the ratio as a short percentage such as `0.3%` or `12%`, or returns `None` if the
     /// total is zero. The result is `0%` or `100%` only if that is exact.
-    pub fn brief(self) -> Option<String> {
+    pub fn short_percent(self) -> Option<String> {
         if self.1 == 0 {
             return None;
         }

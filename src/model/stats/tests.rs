@@ -16,13 +16,13 @@ fn bucket_middles_are_within_a_64th_of_each_value() {
         let bucket = bucket_of(us);
         assert!(bucket >= before, "{us}");
         before = bucket;
-        let off = middle_of(bucket).abs_diff(us) as f64;
-        assert!(off <= us as f64 / 64.0, "{us} became {}", middle_of(bucket));
+        let off = bucket_midpoint(bucket).abs_diff(us) as f64;
+        assert!(off <= us as f64 / 64.0, "{us} became {}", bucket_midpoint(bucket));
         us += 1 + us / 97;
     }
     assert_eq!(bucket_of(u64::MAX), 58 * 32 + 63);
     for exact in 0..64 {
-        assert_eq!(middle_of(bucket_of(exact)), exact);
+        assert_eq!(bucket_midpoint(bucket_of(exact)), exact);
     }
 }
 
@@ -60,15 +60,16 @@ fn merging_histograms_equals_adding_all_their_values() {
 fn the_latest_results_have_percentiles_and_failures() {
     let us = |us: &[u32]| us.iter().copied().map(Some).collect::<Vec<_>>();
     for (results, p50_us, p95_us, failed) in [
-        (vec![], None, None, Share(0, 0)),
-        (vec![None, None], None, None, Share(2, 2)),
-        (vec![None, Some(7)], Some(7), Some(7), Share(1, 2)),
-        (us(&[30, 10, 50, 20]), Some(20), Some(50), Share(0, 4)),
-        (us(&(1..=40).rev().collect::<Vec<_>>()), Some(20), Some(38), Share(0, 40)),
+        (vec![], None, None, Ratio(0, 0)),
+        (vec![None, None], None, None, Ratio(2, 2)),
+        (vec![None, Some(7)], Some(7), Some(7), Ratio(1, 2)),
+        (us(&[30, 10, 50, 20]), Some(20), Some(50), Ratio(0, 4)),
+        (us(&(1..=40).rev().collect::<Vec<_>>()), Some(20), Some(38), Ratio(0, 40)),
     ] {
-        let latest =
-            Latest::of(&results.iter().map(|us| NonZeroU32::new((*us)?)).collect::<Vec<_>>());
-        assert_eq!(latest, Latest { p50_us, p95_us, failed }, "{results:?}");
+        let latest = RecentStats::from_results(
+            &results.iter().map(|us| NonZeroU32::new((*us)?)).collect::<Vec<_>>(),
+        );
+        assert_eq!(latest, RecentStats { p50_us, p95_us, failed }, "{results:?}");
     }
 }
 
@@ -82,7 +83,7 @@ fn only_a_whole_is_100_percent() {
         (7, 100, "0.07 Some(700)"),
         (0, 5, "0 Some(0)"),
     ] {
-        let share = Share(part, whole);
+        let share = Ratio(part, whole);
         assert_eq!(format!("{} {:?}", share.fraction(), share.hundredths()), text);
     }
     assert_eq!(percent(9_905), "99.05");
@@ -99,6 +100,6 @@ fn brief_percentages_are_never_0_of_some_or_100_of_less() {
         (9_999, 10_000, Some("99%")),
         (5, 5, Some("100%")),
     ] {
-        assert_eq!(Share(part, whole).brief().as_deref(), expected);
+        assert_eq!(Ratio(part, whole).short_percent().as_deref(), expected);
     }
 }

@@ -8,8 +8,8 @@ mod webhook_formats;
 use std::path::Path;
 
 use crate::base::error::Context;
-use crate::model::alert::{AlertRule, Form, Notification, Way};
-use crate::net::http::{self, Failed, Refusals, Retry};
+use crate::model::alert::{AlertRule, DeliveryMethod, Notification, PayloadFormat};
+use crate::net::http::{self, DeliveryError, PermanentStatuses, Retry};
 use crate::net::resolve::Resolver;
 use crate::sys::files;
 
@@ -26,24 +26,24 @@ pub fn deliver(
     rule: &AlertRule,
     message: &Notification,
     dir: &Path,
-) -> Result<(), Failed> {
+) -> Result<(), DeliveryError> {
     let (url, body) = match &rule.way {
-        Way::Run(argv) => return Ok(command::run(argv, message, rule.timeout, dir)?),
-        Way::Webhook { url, body } => (url.clone(), body),
-        Way::WebhookFile { file, body } => {
+        DeliveryMethod::Run(argv) => return Ok(command::run(argv, message, rule.timeout, dir)?),
+        DeliveryMethod::Webhook { url, body } => (url.clone(), body),
+        DeliveryMethod::WebhookFile { file, body } => {
             let url = files::read_url(&dir.join(file))?;
             body.check(&url).context(|| format!("webhook file {file}"))?;
             (url, body)
         }
     };
     let mut refused = Ok(());
-    for post in webhook_formats::posts(message, &url, body) {
+    for post in webhook_formats::build_requests(message, &url, body) {
         let headers = [("Content-Type", post.content_type)];
         let bytes = post.body.as_bytes();
         let refusals = refusals(body);
         match http::post(resolver, &post.url, &headers, bytes, rule.timeout, refusals) {
             // One rejected event must not block the remaining ones.
-            Err(failed) if matches!(failed.next, Retry::Less | Retry::SomethingElse) => {
+            Err(failed) if matches!(failed.retry, Retry::Shorter | Retry::SkipMessage) => {
                 refused = Err(failed);
             }
             other => other?,
@@ -54,13 +54,13 @@ pub fn deliver(
 
 /// Returns the status codes with which a service rejects a request permanently. Other receivers may
 /// return the same codes temporarily, for example while restarting behind a proxy.
-fn refusals(form: &Form) -> Refusals {
+fn refusals(form: &PayloadFormat) -> PermanentStatuses {
     match form {
         // Discord restricts clients that repeat invalid requests (see "Rate Limits").
-        Form::Discord => Refusals { content: &[400], everything: &[404] },
+        PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404] },
         // See the retry rules in PagerDuty's "Events API v2".
-        Form::PagerDuty => Refusals { content: &[400], everything: &[] },
-        _ => Refusals::default(),
+        PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[] },
+        _ => PermanentStatuses::default(),
     }
 }
 

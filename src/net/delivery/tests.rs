@@ -1,17 +1,17 @@
 //! Tests for delivery to programs and webhooks.
 
 use super::*;
-use crate::model::alert::{Form, On};
+use crate::model::alert::{EventKind, PayloadFormat};
 use crate::net::delivery::examples::example;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::time::Duration;
 
-fn delivered(way: Way) -> Result<(), Failed> {
+fn delivered(way: DeliveryMethod) -> Result<(), DeliveryError> {
     let rule = AlertRule {
         comment: None,
         name: "ops".parse().unwrap(),
-        on: On::ALL.to_vec(),
+        on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
         way,
         timeout: Duration::from_secs(20),
@@ -29,7 +29,7 @@ fn a_program_is_run() {
         ("exit 7", Err("run /bin/sh: exit status: 7".to_string())),
     ] {
         let argv = ["/bin/sh", "-c", script].map(str::to_string);
-        let got = delivered(Way::Run(argv.into()));
+        let got = delivered(DeliveryMethod::Run(argv.into()));
         assert_eq!(got.map_err(|failed| failed.error.to_string()), expected);
     }
 }
@@ -37,9 +37,9 @@ fn a_program_is_run() {
 #[test]
 fn a_webhook_gets_the_message_in_its_form() {
     for (form, path, content_type) in [
-        (Form::Json, "/ops", "application/json"),
-        (Form::Ntfy, "/", "application/json"),
-        (Form::Template("x".to_string()), "/ops", "text/plain; charset=utf-8"),
+        (PayloadFormat::Json, "/ops", "application/json"),
+        (PayloadFormat::Ntfy, "/", "application/json"),
+        (PayloadFormat::Template("x".to_string()), "/ops", "text/plain; charset=utf-8"),
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/ops", listener.local_addr().unwrap());
@@ -51,7 +51,7 @@ fn a_webhook_gets_the_message_in_its_form() {
             head
         });
         let url = url.parse().unwrap();
-        delivered(Way::Webhook { url, body: form }).unwrap();
+        delivered(DeliveryMethod::Webhook { url, body: form }).unwrap();
         let head = server.join().unwrap();
         assert_eq!(head[0], format!("POST {path} HTTP/1.1"));
         assert!(head.contains(&format!("Content-Type: {content_type}")), "{head:?}");

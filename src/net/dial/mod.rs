@@ -2,7 +2,7 @@
 //!
 //! One deadline covers name resolution, all addresses and all retries. If a name has several
 //! addresses, the first one that accepts the connection is used. Addresses outside the caller's
-//! [`Reach`] are never contacted.
+//! [`AddressFilter`] are never contacted.
 
 mod errors;
 mod happy_eyeballs;
@@ -11,22 +11,26 @@ use std::io;
 use std::net::{Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use crate::base::error::plain;
-use crate::base::units::{Family, HostPort, Reach, duration_text};
+use crate::base::error::tidy_os_message;
+use crate::base::units::{AddressFilter, Family, HostPort, format_duration};
 use crate::model::{Failure, FailureKind, Mono};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use errors::ErrorClass;
 use happy_eyeballs::Attempt;
-pub use happy_eyeballs::Lose;
+pub use happy_eyeballs::CloseSurplus;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_net_dial::*;
 
 /// The pause before each retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The result of [`dial`], with its timings.
 #[derive(Debug)]
-pub struct Dialled {
+pub struct DialResult {
     /// The connection, which inherits the deadline that was passed to [`dial`].
     pub outcome: Result<TimedStream, Failure>,
     /// The address that decided the outcome, or `None` if no address was tried.
@@ -47,10 +51,10 @@ pub struct Dialled {
     inconclusive: bool,
 }
 
-impl Dialled {
+impl DialResult {
     /// Returns a result for which no connection was attempted.
-    fn failed(why: FailureKind, text: String) -> Dialled {
-        Dialled {
+    fn failed(why: FailureKind, text: String) -> DialResult {
+        DialResult {
             outcome: Err(Failure { why, text }),
             addr: None,
             slow: None,
@@ -111,30 +115,31 @@ impl Dialled {
 /// failure lists the latter. Surplus connections to other addresses are passed to `close_surplus`.
 pub fn dial(
     resolver: &Resolver,
-    reach: &Reach,
+    reach: &AddressFilter,
     (address, family): (&HostPort, Family),
     deadline: Mono,
     retries: u32,
-    close_surplus: Lose,
-) -> Dialled {
+    close_surplus: CloseSurplus,
+) -> DialResult {
     let start = clock::mono();
     let mut addrs = match resolver.resolve(address, deadline) {
         Ok(addrs) => addrs,
-        Err(Failure { why, text }) => return Dialled::failed(why, text),
+        Err(Failure { why, text }) => return DialResult::failed(why, text),
     };
-    addrs.retain(|addr| family.has(addr.ip()));
+    addrs.retain(|addr| family.includes(addr.ip()));
     if addrs.is_empty() {
         let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
-        return Dialled::failed(FailureKind::Dns, text);
+        return DialResult::failed(FailureKind::Dns, text);
     }
 
-    let mut dialled = Dialled::failed(FailureKind::Local, String::new());
+    let mut dialled = DialResult::failed(FailureKind::Local, String::new());
     if address.literal().is_none() {
         dialled.dns = Some(clock::mono().since(start));
     }
 
-    let refusals: Vec<String> = addrs.iter().filter_map(|addr| reach.refusal(addr.ip())).collect();
-    addrs.retain(|addr| reach.refusal(addr.ip()).is_none());
+    let refusals: Vec<String> =
+        addrs.iter().filter_map(|addr| reach.denial_reason(addr.ip())).collect();
+    addrs.retain(|addr| reach.denial_reason(addr.ip()).is_none());
     if addrs.is_empty() {
         let text = format!("connect to {address}: {}", refusals.join(", "));
         dialled.outcome = Err(Failure { why: FailureKind::Local, text });
@@ -153,7 +158,7 @@ pub fn dial(
         dialled.record_attempt(attempt, address, deadline, deadline.since(start));
         if dialled.outcome.is_ok() {
             if addrs.len() > 1 {
-                resolver.note_answer(address, addr);
+                resolver.prefer_address(address, addr);
             }
             return dialled;
         }
@@ -175,17 +180,17 @@ pub fn dial(
 
 /// Connects to any address of a host, without retries or restrictions. Surplus connections are
 /// dropped.
-pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dialled {
-    dial(resolver, &Reach::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
+pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> DialResult {
+    dial(resolver, &AddressFilter::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
 
 /// Tries each address once and updates the counters in `dialled`. Returns the deciding attempt, or
 /// `None` if the deadline has already passed.
 fn try_addresses(
-    dialled: &mut Dialled,
+    dialled: &mut DialResult,
     addrs: &[SocketAddr],
     deadline: Mono,
-    close_surplus: Lose,
+    close_surplus: CloseSurplus,
 ) -> Option<Attempt> {
     let start = clock::mono();
     let remaining = deadline.since(start);
@@ -269,11 +274,11 @@ fn connect_failure(
         format!("{address} ({})", addr.ip())
     };
     let class = ErrorClass::of(error);
-    let system_text = plain(&error.to_string());
+    let system_text = tidy_os_message(&error.to_string());
     let cause = match (class, error.kind()) {
         (ErrorClass::Timeout, _) => {
             let whole_ms = (timeout.as_secs_f64() * 1000.0).round() as u64;
-            format!("timed out after {}", duration_text(Duration::from_millis(whole_ms)))
+            format!("timed out after {}", format_duration(Duration::from_millis(whole_ms)))
         }
         (ErrorClass::Refused, _) => "refused".to_string(),
         // The system's text for these errors would send the reader in the wrong direction.
@@ -292,7 +297,7 @@ fn connect_failure(
 }
 
 /// Returns the failure kind of an error on an established connection.
-pub fn why_of(error: &io::Error) -> FailureKind {
+pub fn failure_kind_of(error: &io::Error) -> FailureKind {
     use io::ErrorKind::*;
     match error.kind() {
         // A read that times out fails with `EAGAIN` on Unix.

@@ -9,13 +9,13 @@ fn resolver(addrs: &'static [&'static str]) -> Resolver {
 
 fn discard(_: TcpStream, _: SocketAddr, _: Duration) {}
 
-fn dial_any(resolver: &Resolver, address: &HostPort, deadline: Mono, retries: u32) -> Dialled {
+fn dial_any(resolver: &Resolver, address: &HostPort, deadline: Mono, retries: u32) -> DialResult {
     let any = (address, Family::Any);
-    dial(resolver, &Reach::default(), any, deadline, retries, discard)
+    dial(resolver, &AddressFilter::default(), any, deadline, retries, discard)
 }
 
-fn denying(networks: &[&str]) -> Reach {
-    Reach::parse([].into_iter(), networks.iter().copied()).unwrap()
+fn denying(networks: &[&str]) -> AddressFilter {
+    AddressFilter::parse([].into_iter(), networks.iter().copied()).unwrap()
 }
 
 fn soon() -> Mono {
@@ -48,9 +48,9 @@ fn an_error_counts_against_the_target_unless_it_is_certainly_local() {
         ("EADDRNOTAVAIL", 99, FailureKind::Local, FailureKind::Local, "no free local port"),
     ] {
         let error = io::Error::from_raw_os_error(code);
-        assert_eq!(why_of(&error), if_open, "{name} on an established connection");
+        assert_eq!(failure_kind_of(&error), if_open, "{name} on an established connection");
 
-        let mut dialled = Dialled::failed(FailureKind::Local, String::new());
+        let mut dialled = DialResult::failed(FailureKind::Local, String::new());
         let attempt = Attempt { addr, took: Duration::ZERO, result: Err(error) };
         dialled.record_attempt(attempt, &address, soon(), Duration::ZERO);
         assert_eq!(dialled.outcome.as_ref().unwrap_err().why, if_open, "{name}");
@@ -113,7 +113,7 @@ fn it_connects_only_to_addresses_of_the_chosen_family() {
     let port = listener.local_addr().unwrap().port();
     let address: HostPort = format!("both.example:{port}").parse().unwrap();
     let of = |resolver: &Resolver, family| {
-        dial(resolver, &Reach::default(), (&address, family), soon(), 0, discard)
+        dial(resolver, &AddressFilter::default(), (&address, family), soon(), 0, discard)
     };
     let dialled = of(&both, Family::V4);
     assert!(dialled.outcome.is_ok());

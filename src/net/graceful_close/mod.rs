@@ -5,7 +5,7 @@
 //! out what to send before closing.
 //!
 //! This module does no I/O. The caller reports everything that it sends and receives, and then
-//! follows the steps from [`GracefulClose::go_on`].
+//! follows the steps from [`GracefulClose::next_step`].
 
 use crate::model::script::preset::{
     POSTGRES_GSS_REQUEST, POSTGRES_READY, POSTGRES_SSL_REQUEST, POSTGRES_VERSION, mysql_login,
@@ -31,9 +31,9 @@ const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
 #[derive(Debug, PartialEq, Eq)]
 pub enum CloseStep {
     /// Send these bytes.
-    Say(Vec<u8>),
+    Send(Vec<u8>),
     /// Read, and report what arrived.
-    Listen,
+    Receive,
     /// Close the connection.
     Close,
 }
@@ -93,7 +93,7 @@ enum Protocol {
 
 impl GracefulClose {
     /// Records bytes received from the server.
-    pub fn heard(&mut self, bytes: &[u8]) {
+    pub fn record_received(&mut self, bytes: &[u8]) {
         match &mut self.protocol {
             Protocol::AwaitingClose | Protocol::Other => {}
             Protocol::MySql(server) => server.record_received(bytes),
@@ -140,7 +140,7 @@ impl GracefulClose {
     }
 
     /// Records bytes sent to the server.
-    pub fn said(&mut self, bytes: &[u8]) {
+    pub fn record_sent(&mut self, bytes: &[u8]) {
         self.has_sent = true;
         match &mut self.protocol {
             Protocol::Lines(lines) if !contains_ignoring_case(bytes, lines.verb) => {
@@ -160,29 +160,29 @@ impl GracefulClose {
     }
 
     /// Gives up on a graceful close, for example because the TLS handshake failed.
-    pub fn fall_silent(&mut self) {
+    pub fn abandon(&mut self) {
         self.protocol = Protocol::Other;
     }
 
     /// Returns whether neither side has sent anything.
-    pub fn is_silent(&self) -> bool {
+    pub fn has_no_traffic(&self) -> bool {
         !self.has_sent && self.received.is_empty() && matches!(self.protocol, Protocol::Undecided)
     }
 
     /// Returns whether closing gracefully may still involve sending something.
-    pub fn may_speak(&self) -> bool {
+    pub fn may_send(&self) -> bool {
         !matches!(self.protocol, Protocol::Banner | Protocol::AwaitingClose | Protocol::Other)
     }
 
     /// Returns whether the goodbye depends on the server's replies, so that it replaces the final
     /// `send` steps of a script.
-    pub fn knows_better(&self) -> bool {
+    pub fn overrides_script_goodbye(&self) -> bool {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
     /// Returns why `request` must not be sent, if the server would count it as an error of this
     /// host.
-    pub fn objection(&self, request: &[u8]) -> Option<&'static str> {
+    pub fn reason_not_to_send(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
                 Some("the server does not offer TLS")
@@ -192,27 +192,27 @@ impl GracefulClose {
     }
 
     /// Advances the graceful close, and returns what the caller has to do next.
-    pub fn go_on(&mut self) -> CloseStep {
+    pub fn next_step(&mut self) -> CloseStep {
         let goodbye = match &self.protocol {
             Protocol::MySql(server) => match server.answer() {
-                MySqlAnswer::Wait => return CloseStep::Listen,
-                MySqlAnswer::Continue(packet) => return CloseStep::Say(packet),
+                MySqlAnswer::Wait => return CloseStep::Receive,
+                MySqlAnswer::Continue(packet) => return CloseStep::Send(packet),
                 MySqlAnswer::Quit => Some(mysql_packet(0, &[1])),
                 MySqlAnswer::Close => None,
             },
-            Protocol::Lines(_) if !is_complete_reply(&self.received) => return CloseStep::Listen,
+            Protocol::Lines(_) if !is_complete_reply(&self.received) => return CloseStep::Receive,
             Protocol::Lines(lines) => Some(lines.goodbye.into()),
             // PostgreSQL logs nothing if a client closes instead of sending a password, but it logs
             // a Terminate message at that point as an error.
             Protocol::Postgres if !self.received.starts_with(POSTGRES_AUTHENTICATED) => None,
-            Protocol::Postgres if !is_postgres_ready(&self.received) => return CloseStep::Listen,
+            Protocol::Postgres if !is_postgres_ready(&self.received) => return CloseStep::Receive,
             Protocol::Postgres => Some(POSTGRES_TERMINATE.to_vec()),
-            Protocol::AwaitingClose => return CloseStep::Listen,
-            Protocol::Undecided if !self.received.is_empty() => return CloseStep::Listen,
+            Protocol::AwaitingClose => return CloseStep::Receive,
+            Protocol::Undecided if !self.received.is_empty() => return CloseStep::Receive,
             Protocol::Undecided | Protocol::Banner | Protocol::Other => return CloseStep::Close,
         };
         self.protocol = Protocol::Other;
-        goodbye.map_or(CloseStep::Close, CloseStep::Say)
+        goodbye.map_or(CloseStep::Close, CloseStep::Send)
     }
 }
 

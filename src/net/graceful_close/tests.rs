@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::script::escape;
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 /// Who speaks: `<` the server, `>` a script.
 type Said<'t> = (char, &'t [u8]);
@@ -12,19 +12,19 @@ fn closing_messages(said: &[Said<'_>], answers: &[&[u8]]) -> Vec<String> {
     let (mut leave, mut answers) = (GracefulClose::default(), answers.iter());
     for (who, bytes) in said {
         match who {
-            '<' => leave.heard(bytes),
-            _ => leave.said(bytes),
+            '<' => leave.record_received(bytes),
+            _ => leave.record_sent(bytes),
         }
     }
     let mut words = Vec::new();
     loop {
-        match leave.go_on() {
-            CloseStep::Say(bytes) => {
-                leave.said(&bytes);
+        match leave.next_step() {
+            CloseStep::Send(bytes) => {
+                leave.record_sent(&bytes);
                 words.push(escape(&bytes));
             }
-            CloseStep::Listen => match answers.next() {
-                Some(answer) => leave.heard(answer),
+            CloseStep::Receive => match answers.next() {
+                Some(answer) => leave.record_received(answer),
                 None => {
                     words.push("<listens>".to_string());
                     return words;
@@ -87,8 +87,8 @@ fn nothing_more_is_said_to_a_server_that_closes_by_itself() {
         [("EHLO x\r\n", true), ("GET / HTTP/1.1\r\nConnection: close\r\n\r\n", false)]
     {
         let mut leave = GracefulClose::default();
-        leave.said(said.as_bytes());
-        assert_eq!(leave.may_speak(), may_speak, "{said:?}");
+        leave.record_sent(said.as_bytes());
+        assert_eq!(leave.may_send(), may_speak, "{said:?}");
     }
 }
 
@@ -136,9 +136,9 @@ fn a_mysql_server_without_tls_is_not_asked_for_it() {
     for (abilities, expected) in [(0x08, None), (0xf7, Some("the server does not offer TLS"))] {
         let payload = [&b"\x0a5.5.5-10.11\0numb12345678\0\xfe"[..], &[abilities, 33]].concat();
         let mut leave = GracefulClose::default();
-        leave.heard(&mysql_packet(0, &payload));
-        assert_eq!(leave.objection(&mysql_starttls()), expected);
-        assert_eq!(leave.objection(b"QUIT\r\n"), None);
+        leave.record_received(&mysql_packet(0, &payload));
+        assert_eq!(leave.reason_not_to_send(&mysql_starttls()), expected);
+        assert_eq!(leave.reason_not_to_send(b"QUIT\r\n"), None);
     }
 }
 
@@ -150,7 +150,7 @@ fn a_server_that_never_ends_the_login_is_left() {
 
 #[test]
 fn it_does_not_matter_how_bytes_are_split() {
-    let mut dice = Dice::new(7);
+    let mut dice = SeededRng::new(7);
     for _ in 0..2000 {
         let mut bytes = match dice.below(3) {
             0 => GREETING.to_vec(),
@@ -158,8 +158,8 @@ fn it_does_not_matter_how_bytes_are_split() {
             _ => b"SSH-2.0-x\r\n".to_vec(),
         };
         let at = dice.below(bytes.len() as u64) as usize;
-        bytes[at] = dice.throw() as u8;
-        bytes.extend((0..dice.below(20)).map(|_| dice.throw() as u8));
+        bytes[at] = dice.next_u64() as u8;
+        bytes.extend((0..dice.below(20)).map(|_| dice.next_u64() as u8));
         let whole = closing_messages(&[('<', &bytes)], &[]);
         let pieces: Vec<Said<'_>> = bytes.chunks(1).map(|byte| ('<', byte)).collect();
         assert_eq!(closing_messages(&pieces, &[]), whole, "{bytes:?}");

@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use super::reply::Reply;
 use super::request::Request;
-use crate::base::crypto::{base64_decode, same};
+use crate::base::crypto::{base64_decode, constant_time_eq};
 use crate::base::units::HostPort;
 use crate::model::Name;
 use crate::net::listen;
-use crate::sys::cli::{Args, Fail};
+use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files::read_token;
 
 pub const HTTP: &str = "--http ADDR  serve HTTP on this IP:PORT; port 0 picks a free port; a non-loopback address needs \
@@ -42,18 +42,18 @@ pub enum Grant {
 
 impl Access {
     /// Reads the HTTP options from the command line. Returns `None` without `--http`.
-    pub fn read(args: &Args) -> Result<Option<Arc<Access>>, Fail> {
+    pub fn read(args: &Args) -> Result<Option<Arc<Access>>, EarlyExit> {
         let is_public = args.flag("--http-public");
         let token_file = args.get("--http-token-file").map(PathBuf::from);
-        let Some(listen) = args.parsed("--http", listen::address)? else {
+        let Some(listen) = args.parsed("--http", listen::parse_address)? else {
             let stray = ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
             return match stray {
-                Some(option) => Err(Fail::Usage(format!("{option}: requires --http"))),
+                Some(option) => Err(EarlyExit::Usage(format!("{option}: requires --http"))),
                 None => Ok(None),
             };
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
-            return Err(Fail::Usage(format!(
+            return Err(EarlyExit::Usage(format!(
                 "--http {listen}: anyone could read a non-loopback address: use --http-token-file, or --http-public for a status page"
             )));
         }
@@ -64,7 +64,7 @@ impl Access {
 
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
-        if request.is_for_another_site() {
+        if request.is_cross_site_embed() {
             // Browsers attach saved credentials to cross-site requests, so those are ignored.
             if self.is_public {
                 return Ok(Grant::Public);
@@ -97,7 +97,7 @@ impl Access {
     ///
     /// Only a bearer token is accepted. Browsers send Basic credentials automatically, so accepting
     /// them would allow cross-site request forgery.
-    pub fn may_change(&self, request: &Request) -> Result<(), Reply> {
+    pub fn authorize_write(&self, request: &Request) -> Result<(), Reply> {
         let Some(file) = &self.token_file else {
             return Err(Reply::text(403, "changes require --http-token-file"));
         };
@@ -106,10 +106,10 @@ impl Access {
     }
 
     pub fn has_token(&self, request: &Request) -> bool {
-        self.token_file.as_ref().is_some_and(|file| shows(request, file))
+        self.token_file.as_ref().is_some_and(|file| presents_token(request, file))
     }
 
-    pub fn takes_changes(&self) -> bool {
+    pub fn allows_writes(&self) -> bool {
         self.token_file.is_some()
     }
 
@@ -124,12 +124,12 @@ impl Access {
 pub fn login(grant: &Grant) -> Result<Reply, Reply> {
     match grant {
         Grant::Public => Err(unauthorized(BASIC)),
-        _ => Ok(Reply::text(303, "see /").with("Location", "./")),
+        _ => Ok(Reply::text(303, "see /").with_header("Location", "./")),
     }
 }
 
 /// Returns whether `request` presents the token that is stored in `file`.
-pub fn shows(request: &Request, file: &Path) -> bool {
+pub fn presents_token(request: &Request, file: &Path) -> bool {
     let presented = request.header("authorization").and_then(extract_token);
     presented.is_some() && verify_token(file, presented, BASIC).is_ok()
 }
@@ -141,7 +141,8 @@ const BEARER: &str = "Bearer realm=\"tcpmon\"";
 /// Compares the client's token with the one in `file`, and returns a 401 response if they differ.
 fn verify_token(file: &Path, presented: Option<String>, challenge: &str) -> Result<(), Reply> {
     let token = read_token(file).map_err(|error| Reply::failure(503, &error))?;
-    let is_right = presented.is_some_and(|presented| same(presented.as_bytes(), token.as_bytes()));
+    let is_right =
+        presented.is_some_and(|presented| constant_time_eq(presented.as_bytes(), token.as_bytes()));
     if is_right { Ok(()) } else { Err(unauthorized(challenge)) }
 }
 
@@ -150,7 +151,7 @@ fn unauthorized(challenge: &str) -> Reply {
         401,
         "send the token as Authorization: Bearer TOKEN, or as a password for read-only access",
     )
-    .with("WWW-Authenticate", challenge)
+    .with_header("WWW-Authenticate", challenge)
 }
 
 /// Extracts the bearer token from an `Authorization` header (RFC 6750, section 2.1).
@@ -241,12 +242,12 @@ mod tests {
                 Err(reply) => reply.status,
             };
             assert_eq!((status(&private), status(&public)), (seen, seen_public), "{shown}");
-            let may = private.may_change(&request).map_or_else(|reply| reply.status, |()| 0);
+            let may = private.authorize_write(&request).map_or_else(|reply| reply.status, |()| 0);
             assert_eq!(may, changed, "{shown}");
             assert_eq!(private.has_token(&request), seen == 0, "{shown}");
         }
         let open = Access::of_test();
-        assert_eq!(open.may_change(&request("", "localhost")).unwrap_err().status, 403);
+        assert_eq!(open.authorize_write(&request("", "localhost")).unwrap_err().status, 403);
     }
 
     #[test]

@@ -9,4 +9,4 @@ pub mod reply;
 pub mod request;
 pub mod server;
 
-pub use client::{Failed, Refusals, Retry, post};
+pub use client::{DeliveryError, PermanentStatuses, Retry, post};

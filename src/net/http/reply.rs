@@ -46,7 +46,7 @@ impl Reply {
 
     /// Replaces the body with the cause of the error, if any. Use only for fully authorized
     /// clients.
-    pub fn explained(mut self) -> Reply {
+    pub fn with_cause_in_body(mut self) -> Reply {
         if let Some(cause) = &self.cause {
             self.body = format!("{cause}\n").into_bytes();
         }
@@ -58,12 +58,12 @@ impl Reply {
     }
 
     /// Replaces the body and its media type, keeping the status and headers.
-    pub fn saying(self, media_type: &'static str, body: String) -> Reply {
+    pub fn with_body(self, media_type: &'static str, body: String) -> Reply {
         Reply { media_type, body: body.into(), ..self }
     }
 
     /// Adds a header.
-    pub fn with(mut self, name: &'static str, value: impl Into<String>) -> Reply {
+    pub fn with_header(mut self, name: &'static str, value: impl Into<String>) -> Reply {
         self.headers.push((name, value.into()));
         self
     }
@@ -73,7 +73,7 @@ impl Reply {
         let mut head = format!(
             "HTTP/1.1 {} {}\r\nDate: {}\r\nConnection: close\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nContent-Type: {}\r\n",
             self.status,
-            reason(self.status),
+            reason_phrase(self.status),
             http_date(now),
             self.media_type,
         );
@@ -93,7 +93,7 @@ impl Reply {
 }
 
 /// Returns the reason phrase of a common status code (RFC 9110, section 15), or an empty string.
-pub fn reason(status: u16) -> &'static str {
+pub fn reason_phrase(status: u16) -> &'static str {
     match status {
         200 => "OK",
         301 => "Moved Permanently",
@@ -128,7 +128,8 @@ mod tests {
         let text = "HTTP/1.1 200 OK\r\nDate: Sat, 22 Nov 2025 14:00:00 GMT\r\nConnection: close\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nContent-Type: application/json\r\nContent-Length: 2\r\nContent-Security-Policy: default-src 'none'; frame-ancestors 'none'\r\nCross-Origin-Resource-Policy: same-origin\r\n\r\n";
         let reply = Reply::new(JSON, "{}");
         assert_eq!(reply.head(Wall(1_763_820_000_123)), text);
-        let own = reply.with("Content-Security-Policy", "own").with("X", "y").head(Wall(0));
+        let own =
+            reply.with_header("Content-Security-Policy", "own").with_header("X", "y").head(Wall(0));
         assert!(own.ends_with("\r\nContent-Security-Policy: own\r\nX: y\r\n\r\n"));
         assert_eq!(own.matches("Content-Security-Policy").count(), 1);
         assert!(!Reply::new(EVENTS, "").head(Wall(0)).contains("Content-Length"));
@@ -139,7 +140,7 @@ mod tests {
         let failure = Reply::failure(500, &Error::new("open /etc/x: permission denied"));
         let text = |reply: &Reply| String::from_utf8(reply.body.clone()).unwrap();
         assert!(!text(&failure).contains("/etc"), "{}", text(&failure));
-        assert_eq!(text(&failure.explained()), "open /etc/x: permission denied\n");
-        assert_eq!(text(&Reply::text(404, "x").explained()), "x\n");
+        assert_eq!(text(&failure.with_cause_in_body()), "open /etc/x: permission denied\n");
+        assert_eq!(text(&Reply::text(404, "x").with_cause_in_body()), "x\n");
     }
 }

@@ -11,10 +11,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::base::error::{Context, Result, plain};
+use crate::base::error::{Context, Result, tidy_os_message};
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES};
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_net_listen::*;
 
 /// Delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -24,12 +28,12 @@ const WAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Parses a listening address from the command line.
 ///
 /// Host names are rejected, so that a resolver can't influence where the program listens.
-pub fn address(text: &str) -> Result<SocketAddr, String> {
+pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| "expected IP:PORT such as \"127.0.0.1:65432\"".to_string())
 }
 
 /// Returns whether `ip` is assigned to this host.
-pub fn is_own(ip: IpAddr) -> bool {
+pub fn is_local_address(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
@@ -45,7 +49,7 @@ pub fn local_addr(listener: &TcpListener) -> Result<SocketAddr> {
 /// Returns this host's source address for outgoing traffic, in the address family of `any`.
 ///
 /// No packets are sent: connecting a UDP socket only looks up the route.
-pub fn own_address(any: IpAddr) -> Result<IpAddr> {
+pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
     // Documentation addresses (RFC 5737, RFC 3849) are reached through the default route.
     let remote = if any.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let local = UdpSocket::bind((any, 0)).and_then(|socket| {
@@ -57,7 +61,7 @@ pub fn own_address(any: IpAddr) -> Result<IpAddr> {
 
 /// Returns a connected pair of sockets, without opening a listener.
 #[cfg(unix)]
-pub fn pair() -> io::Result<(TcpStream, TcpStream)> {
+pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
     // `TcpStream` can wrap any stream socket.
     let (ours, theirs) = UnixStream::pair()?;
     Ok((OwnedFd::from(ours).into(), OwnedFd::from(theirs).into()))
@@ -65,7 +69,7 @@ pub fn pair() -> io::Result<(TcpStream, TcpStream)> {
 
 /// Returns a connected pair of sockets. Without `socketpair`, this needs a temporary listener.
 #[cfg(not(unix))]
-pub fn pair() -> io::Result<(TcpStream, TcpStream)> {
+pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let ours = TcpStream::connect(listener.local_addr()?)?;
     loop {
@@ -103,7 +107,7 @@ pub fn serve_until<H>(
 {
     let handler = Arc::new(handler);
     loop {
-        pool.wait_for_room();
+        pool.wait_for_capacity();
         let accepted = listener.accept();
         if should_stop.load(Ordering::SeqCst) {
             return;
@@ -117,7 +121,7 @@ pub fn serve_until<H>(
             // The peer disconnected while it was waiting in the backlog.
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) => {
-                let cause = plain(&error.to_string());
+                let cause = tidy_os_message(&error.to_string());
                 log::line(format_args!("accept a connection: {cause}; trying again"));
                 clock::sleep(ACCEPT_RETRY_DELAY);
             }

@@ -70,9 +70,9 @@ fn handlers_have_enough_stack_for_the_deepest_json() {
 
 #[test]
 fn listen_addresses_are_checked_and_named_in_errors() {
-    assert!(address("[::1]:0").is_ok());
+    assert!(parse_address("[::1]:0").is_ok());
     for bad in ["", "localhost:1", "127.0.0.1", ":1", "127.0.0.1:65536"] {
-        assert!(address(bad).unwrap_err().starts_with("expected IP:PORT"));
+        assert!(parse_address(bad).unwrap_err().starts_with("expected IP:PORT"));
     }
     let held = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let addr = local_addr(&held).unwrap();

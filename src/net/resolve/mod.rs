@@ -108,7 +108,7 @@ impl Resolver {
 
     /// Returns whether a probe that started at `since` used outdated addresses, as defined by
     /// [`CachedName::has_moved`]. Waits for a fresh lookup first, but no longer than `until`.
-    pub fn wait_for_move(
+    pub fn wait_for_address_change(
         &self,
         address: &HostPort,
         since: Mono,
@@ -121,7 +121,7 @@ impl Resolver {
     }
 
     /// Records that `addr` accepted a connection, so that it is tried first from now on.
-    pub fn note_answer(&self, address: &HostPort, addr: SocketAddr) {
+    pub fn prefer_address(&self, address: &HostPort, addr: SocketAddr) {
         if let Host::Name(host) = &address.host {
             lock(&self.0.state).entry(host).prefer(addr);
         }

@@ -81,7 +81,8 @@ fn cached_addresses_are_returned_at_once_and_changes_can_be_awaited() {
         let since = clock::mono().after(Duration::from_micros(1));
         say.send(answer).unwrap();
         for (has_failed, expected) in [(true, has_moved), (false, has_gone)] {
-            let found = resolver.wait_for_move(&address(), since, within(10_000), has_failed);
+            let found =
+                resolver.wait_for_address_change(&address(), since, within(10_000), has_failed);
             assert_eq!(found, expected, "{answer}");
         }
     }

@@ -18,14 +18,14 @@ impl<'a> Bytes<'a> {
     }
 
     /// Reads a field that is preceded by its length, which is an integer of `bytes` bytes.
-    pub fn sized(&mut self, bytes: usize) -> Option<&'a [u8]> {
+    pub fn length_prefixed(&mut self, bytes: usize) -> Option<&'a [u8]> {
         let count = self.number(bytes)?;
         self.take(count)
     }
 }
 
 /// Appends the output of `fill`, preceded by its length as an integer of `bytes` bytes.
-pub fn put_sized(out: &mut Vec<u8>, bytes: usize, fill: impl FnOnce(&mut Vec<u8>)) {
+pub fn write_length_prefixed(out: &mut Vec<u8>, bytes: usize, fill: impl FnOnce(&mut Vec<u8>)) {
     let at = out.len();
     out.resize(at + bytes, 0);
     fill(out);
@@ -36,13 +36,13 @@ pub fn put_sized(out: &mut Vec<u8>, bytes: usize, fill: impl FnOnce(&mut Vec<u8>
 /// Encodes a handshake message with its type and length.
 pub fn message(kind: u8, body: &[u8]) -> Vec<u8> {
     let mut out = vec![kind];
-    put_sized(&mut out, 3, |out| out.extend_from_slice(body));
+    write_length_prefixed(&mut out, 3, |out| out.extend_from_slice(body));
     out
 }
 
 /// Frames `content` as a record without encrypting it. `start` is the record's type and version.
-pub fn clear(start: [u8; 3], content: &[u8]) -> Vec<u8> {
+pub fn frame_record(start: [u8; 3], content: &[u8]) -> Vec<u8> {
     let mut record = start.to_vec();
-    put_sized(&mut record, 2, |out| out.extend_from_slice(content));
+    write_length_prefixed(&mut record, 2, |out| out.extend_from_slice(content));
     record
 }

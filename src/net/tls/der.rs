@@ -20,12 +20,12 @@ pub fn next<'a>(rest: &mut Bytes<'a>) -> Option<(u8, &'a [u8])> {
 }
 
 /// Iterates over a sequence of elements, stopping at the first malformed one.
-pub fn parts(text: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
+pub fn elements(text: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     let mut rest = Bytes(text);
     std::iter::from_fn(move || next(&mut rest))
 }
 
 /// Returns the contents of the first element if its tag is `kind`.
-pub fn only(text: &[u8], kind: u8) -> Option<&[u8]> {
-    parts(text).next().filter(|part| part.0 == kind).map(|part| part.1)
+pub fn first_with_tag(text: &[u8], kind: u8) -> Option<&[u8]> {
+    elements(text).next().filter(|part| part.0 == kind).map(|part| part.1)
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::IpAddr;
 
-use super::bytes::{Bytes, put_sized};
+use super::bytes::{Bytes, write_length_prefixed};
 use super::keys::Cipher;
 use super::path::{CertPath, Chain};
 use super::signature::SCHEMES;
@@ -151,14 +151,14 @@ impl Client<'_> {
     /// it, and `cookie` is the extension to echo from a HelloRetryRequest.
     pub fn hello(&self, share: (usize, &[u8]), cookie: &[u8]) -> Vec<u8> {
         let mut out = vec![CLIENT_HELLO];
-        put_sized(&mut out, 3, |out| {
+        write_length_prefixed(&mut out, 3, |out| {
             out.extend([3, 3]);
             out.extend(self.random);
             // Some middleboxes drop a hello without a session ID (appendix D.4).
-            put_sized(out, 1, |out| out.extend(self.session));
+            write_length_prefixed(out, 1, |out| out.extend(self.session));
             write_codes(out, &self.cipher_suites());
             out.extend([1, 0]);
-            put_sized(out, 2, |out| self.write_extensions(out, share, cookie));
+            write_length_prefixed(out, 2, |out| self.write_extensions(out, share, cookie));
         });
         out
     }
@@ -198,13 +198,13 @@ impl Client<'_> {
     fn write_extensions(&self, out: &mut Vec<u8>, (group, share): (usize, &[u8]), cookie: &[u8]) {
         let mut write_extension = |kind: usize, fill: &dyn Fn(&mut Vec<u8>)| {
             out.extend((kind as u16).to_be_bytes());
-            put_sized(out, 2, fill);
+            write_length_prefixed(out, 2, fill);
         };
-        if self.tells_name() {
+        if self.sends_sni() {
             write_extension(SERVER_NAME, &|out| {
-                put_sized(out, 2, |out| {
+                write_length_prefixed(out, 2, |out| {
                     out.push(0);
-                    put_sized(out, 2, |out| out.extend(self.name.as_bytes()));
+                    write_length_prefixed(out, 2, |out| out.extend(self.name.as_bytes()));
                 });
             });
         }
@@ -217,9 +217,9 @@ impl Client<'_> {
             write_extension(COOKIE, &|out| out.extend(cookie));
         }
         write_extension(KEY_SHARE, &|out| {
-            put_sized(out, 2, |out| {
+            write_length_prefixed(out, 2, |out| {
                 out.extend((group as u16).to_be_bytes());
-                put_sized(out, 2, |out| out.extend(share));
+                write_length_prefixed(out, 2, |out| out.extend(share));
             });
         });
         write_extension(EXTENDED_MASTER_SECRET, &|_| {});
@@ -228,7 +228,7 @@ impl Client<'_> {
     }
 
     /// Returns whether the hello includes SNI, which is not sent for IP addresses.
-    pub fn tells_name(&self) -> bool {
+    pub fn sends_sni(&self) -> bool {
         !self.name.is_empty() && self.name.parse::<IpAddr>().is_err()
     }
 
@@ -259,7 +259,9 @@ impl Client<'_> {
 
 /// Appends a list of 16-bit codes, preceded by its length in bytes.
 fn write_codes(out: &mut Vec<u8>, codes: &[u16]) {
-    put_sized(out, 2, |out| out.extend(codes.iter().flat_map(|code| code.to_be_bytes())));
+    write_length_prefixed(out, 2, |out| {
+        out.extend(codes.iter().flat_map(|code| code.to_be_bytes()))
+    });
 }
 
 /// A ServerHello (section 4.1.3) of any TLS version, or a HelloRetryRequest.
@@ -279,15 +281,15 @@ impl<'a> ServerHello<'a> {
         let mut body = Bytes(body);
         let version = body.number(2)?;
         let random = body.take(32)?;
-        body.sized(1)?;
+        body.length_prefixed(1)?;
         let cipher = body.number(2)?;
         body.take(1)?;
         let mut hello = ServerHello { version, random, cipher, ..ServerHello::default() };
         // Before TLS 1.3, the list of extensions is optional.
-        let mut extensions = Bytes(if body.0.is_empty() { &[] } else { body.sized(2)? });
+        let mut extensions = Bytes(if body.0.is_empty() { &[] } else { body.length_prefixed(2)? });
         while !extensions.0.is_empty() {
             let kind = extensions.number(2)?;
-            let content = extensions.sized(2)?;
+            let content = extensions.length_prefixed(2)?;
             match kind {
                 SUPPORTED_VERSIONS => hello.version = Bytes(content).number(2)?,
                 EXTENDED_MASTER_SECRET => hello.is_extended = true,
@@ -314,7 +316,7 @@ impl<'a> ServerHello<'a> {
     /// HelloRetryRequest.
     pub fn share(&self) -> (usize, &[u8]) {
         let mut share = Bytes(self.share);
-        (share.number(2).unwrap_or(X25519), share.sized(2).unwrap_or_default())
+        (share.number(2).unwrap_or(X25519), share.length_prefixed(2).unwrap_or_default())
     }
 
     pub fn version_text(&self) -> Option<&'static str> {

@@ -1,7 +1,7 @@
 //! The TLS 1.3 key schedule (section 7), and record protection for TLS 1.3 (section 5.2) and TLS
 //! 1.2 (RFC 5246, section 6.2.3.3).
 
-use super::bytes::{clear, put_sized};
+use super::bytes::{frame_record, write_length_prefixed};
 use crate::base::crypto::{Hash, gcm_open, gcm_seal, hkdf_expand, hmac, open, seal};
 
 /// A secret with the length of the cipher suite's digest.
@@ -24,8 +24,8 @@ pub fn derive(hash: Hash, secret: &[u8], label: &str, context: &[u8]) -> Secret 
 /// HKDF-Expand-Label.
 fn expand(hash: Hash, secret: &[u8], label: &str, context: &[u8], out: &mut [u8]) {
     let mut info = (out.len() as u16).to_be_bytes().to_vec();
-    put_sized(&mut info, 1, |out| out.extend(format!("tls13 {label}").bytes()));
-    put_sized(&mut info, 1, |out| out.extend(context));
+    write_length_prefixed(&mut info, 1, |out| out.extend(format!("tls13 {label}").bytes()));
+    write_length_prefixed(&mut info, 1, |out| out.extend(context));
     hkdf_expand(hash, secret, &info, out);
 }
 
@@ -95,7 +95,7 @@ impl TrafficKeys {
     }
 
     /// Creates keys for TLS 1.2.
-    pub fn old(cipher: Cipher, key: &[u8], salt: &[u8]) -> TrafficKeys {
+    pub fn for_tls12(cipher: Cipher, key: &[u8], salt: &[u8]) -> TrafficKeys {
         let mut keys =
             TrafficKeys { cipher, secret: Vec::new(), key: [0; 32], iv: [0; 12], count: 0 };
         keys.key[..key.len()].copy_from_slice(key);
@@ -103,7 +103,7 @@ impl TrafficKeys {
         keys
     }
 
-    pub fn are_old(&self) -> bool {
+    pub fn is_tls12(&self) -> bool {
         self.secret.is_empty()
     }
 
@@ -131,7 +131,7 @@ impl TrafficKeys {
 
     pub fn seal(&mut self, kind: u8, content: &[u8]) -> Vec<u8> {
         let (count, nonce) = self.next_nonce();
-        if self.are_old() {
+        if self.is_tls12() {
             let mut text = content.to_vec();
             let tag = self.encrypt(
                 &nonce,
@@ -139,12 +139,12 @@ impl TrafficKeys {
                 &mut text,
             );
             let start = &count[..self.explicit_nonce_len()];
-            return clear([kind, 3, 3], &[start, &text, &tag].concat());
+            return frame_record([kind, 3, 3], &[start, &text, &tag].concat());
         }
         let mut text = [content, &[kind]].concat();
         let [high, low] = ((text.len() + TAG_LEN) as u16).to_be_bytes();
         let tag = self.encrypt(&nonce, &[DATA, 3, 3, high, low], &mut text);
-        clear([DATA, 3, 3], &[&text[..], &tag].concat())
+        frame_record([DATA, 3, 3], &[&text[..], &tag].concat())
     }
 
     /// Decrypts a record into its content type and plaintext. Returns `None` if authentication
@@ -153,7 +153,7 @@ impl TrafficKeys {
         let (count, mut nonce) = self.next_nonce();
         let tag = text.split_off(text.len().checked_sub(TAG_LEN)?);
         let tag = tag.try_into().expect("a tag");
-        if self.are_old() {
+        if self.is_tls12() {
             let mut rest = text.split_off(self.explicit_nonce_len().min(text.len()));
             nonce[12 - text.len()..].copy_from_slice(&text);
             let [kind, major, minor, ..] = *header else { return None };
@@ -172,7 +172,7 @@ impl TrafficKeys {
 
     /// Returns the length of the explicit nonce at the start of each record.
     fn explicit_nonce_len(&self) -> usize {
-        if self.are_old() { 12 - self.cipher.salt_len() } else { 0 }
+        if self.is_tls12() { 12 - self.cipher.salt_len() } else { 0 }
     }
 
     fn encrypt(&self, nonce: &[u8; 12], header: &[u8], text: &mut [u8]) -> [u8; TAG_LEN] {

@@ -33,7 +33,7 @@ pub use session::TlsSession;
 use std::io;
 
 /// Creates an error for a server that violates TLS or speaks another protocol.
-fn bad(text: &str) -> io::Error {
+fn protocol_error(text: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 

@@ -1,6 +1,6 @@
 //! Names in certificates, and matching them against name constraints (RFC 5280, section 4.2.1.10).
 
-use super::der::{SEQUENCE, only};
+use super::der::{SEQUENCE, first_with_tag};
 use super::x509::{DNS_NAME, IP_ADDRESS, X509, attributes};
 use crate::base::crypto::sha256;
 
@@ -90,7 +90,7 @@ pub fn is_below(kind: u8, name: &[u8], tree: &[u8]) -> Option<bool> {
         DIRECTORY_NAME => {
             let normalize = |name| attributes(name).map(|(kind, value)| (kind, normalize(value)));
             let mut name = normalize(name);
-            Some(normalize(only(tree, SEQUENCE)?).all(|part| name.next() == Some(part)))
+            Some(normalize(first_with_tag(tree, SEQUENCE)?).all(|part| name.next() == Some(part)))
         }
         _ => None,
     }

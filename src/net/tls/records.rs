@@ -2,9 +2,9 @@
 
 use std::io::{self, Read};
 
-use super::bad;
 use super::bytes::Bytes;
 use super::keys::{DATA, TrafficKeys};
+use super::protocol_error;
 use super::refusal::Alert;
 
 const HEADER_LEN: usize = 5;
@@ -29,7 +29,7 @@ pub struct RecordLayer {
     /// The current keys, or `None` before encryption starts.
     keys: Option<TrafficKeys>,
     /// In TLS 1.2, the keys that the next ChangeCipherSpec activates.
-    pub awaited: Option<TrafficKeys>,
+    pub pending_keys: Option<TrafficKeys>,
     /// Buffered handshake messages, the last of which may be incomplete.
     messages: Vec<u8>,
     /// The number of bytes received that were not application data.
@@ -57,17 +57,17 @@ impl RecordLayer {
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
                 // TLS 1.3 sends this only for middlebox compatibility.
                 (CHANGE_CIPHER, [1]) => {
-                    if let Some(keys) = self.awaited.take() {
+                    if let Some(keys) = self.pending_keys.take() {
                         self.change_keys(keys)?;
                     }
                 }
                 // Empty records are allowed, to obscure traffic patterns.
                 (DATA, []) => {}
-                _ => return Err(bad("unexpected TLS record")),
+                _ => return Err(protocol_error("unexpected TLS record")),
             }
             self.overhead += HEADER_LEN + content.len();
             if self.overhead > MESSAGES_LEN_MAX {
-                return Err(bad("TLS handshake longer than 64 KiB"));
+                return Err(protocol_error("TLS handshake longer than 64 KiB"));
             }
         }
     }
@@ -76,7 +76,7 @@ impl RecordLayer {
     fn message(&mut self) -> Option<Vec<u8>> {
         let mut rest = Bytes(&self.messages);
         rest.take(1)?;
-        rest.sized(3)?;
+        rest.length_prefixed(3)?;
         let rest = self.messages.split_off(self.messages.len() - rest.0.len());
         Some(std::mem::replace(&mut self.messages, rest))
     }
@@ -84,7 +84,11 @@ impl RecordLayer {
     /// Switches to new keys. Fails if a handshake message would span the key change.
     pub fn change_keys(&mut self, keys: TrafficKeys) -> io::Result<()> {
         self.keys = Some(keys);
-        if self.messages.is_empty() { Ok(()) } else { Err(bad("TLS message across a key change")) }
+        if self.messages.is_empty() {
+            Ok(())
+        } else {
+            Err(protocol_error("TLS message across a key change"))
+        }
     }
 
     pub fn update_keys(&mut self) -> io::Result<()> {
@@ -100,10 +104,10 @@ impl RecordLayer {
             [kind @ CHANGE_CIPHER..=DATA, 3, _, high, low] => {
                 (kind, u16::from_be_bytes([high, low]))
             }
-            _ => return Err(bad("the answer is not TLS")),
+            _ => return Err(protocol_error("the answer is not TLS")),
         };
         if usize::from(len) > CONTENT_LEN_MAX {
-            return Err(bad("TLS record too long"));
+            return Err(protocol_error("TLS record too long"));
         }
         if !self.fill(stream, HEADER_LEN + usize::from(len))? {
             return Ok(None);
@@ -111,9 +115,9 @@ impl RecordLayer {
         let content = self.raw.split_off(HEADER_LEN);
         let header = std::mem::take(&mut self.raw);
         match &mut self.keys {
-            Some(keys) if kind != CHANGE_CIPHER || keys.are_old() => {
+            Some(keys) if kind != CHANGE_CIPHER || keys.is_tls12() => {
                 let opened = keys.open(&header, content);
-                opened.map(Some).ok_or_else(|| bad("TLS record can't be decrypted"))
+                opened.map(Some).ok_or_else(|| protocol_error("TLS record can't be decrypted"))
             }
             _ => Ok(Some((kind, content))),
         }

@@ -1,7 +1,7 @@
 //! Decodes public keys and signature algorithms, and verifies certificate and handshake signatures.
 
 use super::bytes::Bytes;
-use super::der::{BITS, SEQUENCE, only, parts};
+use super::der::{BITS, SEQUENCE, elements, first_with_tag};
 use super::x509::X509;
 use crate::base::crypto::{Hash, PublicKey, Scheme};
 
@@ -39,7 +39,7 @@ impl X509<'_> {
     /// Returns whether this certificate's key signed `other`, or `None` if the algorithm is
     /// unsupported.
     pub fn has_issued(&self, other: &X509<'_>) -> Option<bool> {
-        self.has_signed(scheme(other.algorithm)?, other.signed, other.signature)
+        self.verify_signature(scheme(other.algorithm)?, other.signed, other.signature)
     }
 
     /// Returns whether the key is long enough to be secure. Only RSA keys can be too short.
@@ -54,14 +54,19 @@ impl X509<'_> {
     }
 
     /// Verifies a signature with this certificate's key. Returns `None` if the key is unsupported.
-    pub fn has_signed(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> Option<bool> {
-        let key = public_key(self.key).filter(PublicKey::is_known)?;
+    pub fn verify_signature(
+        &self,
+        scheme: Scheme,
+        message: &[u8],
+        signature: &[u8],
+    ) -> Option<bool> {
+        let key = public_key(self.key).filter(PublicKey::is_supported)?;
         let raw = match key {
             PublicKey::P256(_) => ecdsa_from_der(signature, 32),
             PublicKey::P384(_) => ecdsa_from_der(signature, 48),
             _ => Some(signature.to_vec()),
         };
-        Some(raw.is_some_and(|signature| key.has_signed(scheme, message, &signature)))
+        Some(raw.is_some_and(|signature| key.verify(scheme, message, &signature)))
     }
 }
 
@@ -74,7 +79,7 @@ fn sha2_variant(arc: u8, first: u8) -> Option<Hash> {
 
 /// Decodes a signature's `AlgorithmIdentifier`. Returns `None` if the algorithm is unsupported.
 fn scheme(algorithm: &[u8]) -> Option<Scheme> {
-    let mut parts = parts(algorithm);
+    let mut parts = elements(algorithm);
     let id = parts.next()?.1;
     if let Some([last]) = id.strip_prefix(ECDSA) {
         return sha2_variant(*last, 2).map(Scheme::Ecdsa);
@@ -83,11 +88,12 @@ fn scheme(algorithm: &[u8]) -> Option<Scheme> {
         // RSASSA-PSS: the first parameter is the hash, and the third is the salt length.
         Some([10]) => {
             let parameters = parts.next()?.1;
-            let parameter = only(only(parameters, 0xa0)?, SEQUENCE)?;
-            let id = self::parts(parameter).next()?.1.strip_prefix(SHA2)?;
+            let parameter = first_with_tag(first_with_tag(parameters, 0xa0)?, SEQUENCE)?;
+            let id = self::elements(parameter).next()?.1.strip_prefix(SHA2)?;
             let hash = sha2_variant(*id.first()?, 1)?;
-            let salt = self::parts(parameters).find(|(kind, _)| *kind == 0xa2)?.1;
-            let has_standard_salt = self::parts(salt).next()?.1 == [hash.digest(b"").len() as u8];
+            let salt = self::elements(parameters).find(|(kind, _)| *kind == 0xa2)?.1;
+            let has_standard_salt =
+                self::elements(salt).next()?.1 == [hash.digest(b"").len() as u8];
             has_standard_salt.then_some(Scheme::Pss(hash))
         }
         Some([last]) => sha2_variant(*last, 11).map(Scheme::Pkcs1),
@@ -98,14 +104,14 @@ fn scheme(algorithm: &[u8]) -> Option<Scheme> {
 fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
     let mut rest = Bytes(key);
     let algorithm = super::der::next(&mut rest)?.1;
-    let key = only(rest.0, BITS)?.strip_prefix(&[0])?;
-    let ids: Vec<&[u8]> = parts(algorithm).map(|(_, id)| id).take(2).collect();
+    let key = first_with_tag(rest.0, BITS)?.strip_prefix(&[0])?;
+    let ids: Vec<&[u8]> = elements(algorithm).map(|(_, id)| id).take(2).collect();
     match ids[..] {
         [ON_CURVE, P256] => Some(PublicKey::P256(key)),
         [ON_CURVE, P384] => Some(PublicKey::P384(key)),
         [ED25519] => Some(PublicKey::Ed25519(key)),
         [id, ..] if matches!(id.strip_prefix(RSA), Some([1 | 10])) => {
-            let mut numbers = parts(only(key, SEQUENCE)?);
+            let mut numbers = elements(first_with_tag(key, SEQUENCE)?);
             Some(PublicKey::Rsa(numbers.next()?.1, numbers.next()?.1))
         }
         _ => None,
@@ -115,7 +121,7 @@ fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
 /// Converts a DER-encoded ECDSA signature to `r` followed by `s`, each `len` bytes long.
 fn ecdsa_from_der(signature: &[u8], len: usize) -> Option<Vec<u8>> {
     let mut raw = Vec::new();
-    for (_, number) in parts(only(signature, SEQUENCE)?).take(2) {
+    for (_, number) in elements(first_with_tag(signature, SEQUENCE)?).take(2) {
         let zeros = number.iter().take_while(|byte| **byte == 0).count();
         let digits = &number[zeros..];
         raw.resize(raw.len() + len.checked_sub(digits.len())?, 0);

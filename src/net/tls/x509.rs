@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::bytes::Bytes;
-use super::der::{BITS, BOOLEAN, SEQUENCE, UTC_TIME, next, only, parts};
+use super::der::{BITS, BOOLEAN, SEQUENCE, UTC_TIME, elements, first_with_tag, next};
 use crate::base::units::parse_utc;
 use crate::model::Wall;
 
@@ -46,24 +46,25 @@ pub struct Extension<'a> {
 
 impl<'a> X509<'a> {
     pub fn read(whole: &'a [u8]) -> Option<X509<'a>> {
-        let content = only(whole, SEQUENCE)?;
+        let content = first_with_tag(whole, SEQUENCE)?;
         let mut rest = Bytes(content);
         let body = next(&mut rest)?.1;
         let signed = &content[..content.len() - rest.0.len()];
         let algorithm = next(&mut rest)?.1;
-        let signature = only(rest.0, BITS)?.strip_prefix(&[0])?;
-        let mut parts = parts(body);
+        let signature = first_with_tag(rest.0, BITS)?.strip_prefix(&[0])?;
+        let mut parts = elements(body);
         // Skip the optional version and the serial number.
         let (kind, _) = parts.next()?;
         let inner = parts.nth(usize::from(kind == VERSION))?.1;
         let issuer = parts.next()?.1;
-        let mut valid = self::parts(parts.next()?.1).map_while(time);
+        let mut valid = self::elements(parts.next()?.1).map_while(time);
         let from = valid.next()?;
         let until = valid.next()?;
         let subject = parts.next()?.1;
         let key = parts.next()?.1;
         let extensions = parts.find(|(kind, _)| *kind == EXTENSIONS);
-        let extensions = extensions.and_then(|(_, list)| only(list, SEQUENCE)).unwrap_or_default();
+        let extensions =
+            extensions.and_then(|(_, list)| first_with_tag(list, SEQUENCE)).unwrap_or_default();
         // Only the inner algorithm identifier is signed, so the outer one must match it.
         let algorithm = if inner == algorithm { algorithm } else { &[] };
         Some(X509 {
@@ -82,8 +83,8 @@ impl<'a> X509<'a> {
     }
 
     pub fn extensions(&self) -> impl Iterator<Item = Extension<'a>> {
-        parts(self.extensions).map_while(|(_, extension)| {
-            let mut parts = parts(extension);
+        elements(self.extensions).map_while(|(_, extension)| {
+            let mut parts = elements(extension);
             let id = parts.next()?.1;
             let mut next = parts.next()?;
             let is_critical = next.0 == BOOLEAN && next.1 != [0];
@@ -100,8 +101,9 @@ impl<'a> X509<'a> {
 
     /// Returns the subject alternative names with their tags.
     pub fn names(&self) -> impl Iterator<Item = (u8, &'a [u8])> {
-        let list = self.extension(ALTERNATIVE_NAMES).and_then(|value| only(value, SEQUENCE));
-        parts(list.unwrap_or_default())
+        let list =
+            self.extension(ALTERNATIVE_NAMES).and_then(|value| first_with_tag(value, SEQUENCE));
+        elements(list.unwrap_or_default())
     }
 
     /// Returns whether the certificate is valid for `host`, which is a DNS name or an IP address.
@@ -143,9 +145,9 @@ fn time((kind, digits): (u8, &[u8])) -> Option<Wall> {
 
 /// Iterates over a distinguished name's attributes, as an OID and a tagged value.
 pub fn attributes(name: &[u8]) -> impl Iterator<Item = (&[u8], (u8, &[u8]))> {
-    let attributes = parts(name).flat_map(|(_, set)| parts(set));
+    let attributes = elements(name).flat_map(|(_, set)| elements(set));
     attributes.filter_map(|(_, attribute)| {
-        let mut parts = parts(attribute);
+        let mut parts = elements(attribute);
         Some((parts.next()?.1, parts.next()?))
     })
 }

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use crate::base::units::Distance;
+use crate::base::units::AddressScope;
 use crate::model::Mono;
 
 /// So many hosts do not fail together by chance.
@@ -30,9 +30,9 @@ pub fn host_no(host: &impl Hash) -> u64 {
 #[derive(Debug, Clone)]
 pub struct Silence<K> {
     pub target: K,
-    /// See [`host_no`].
+    /// See [`host_id`].
     pub host: u64,
-    pub distance: Distance,
+    pub distance: AddressScope,
     pub began: Mono,
 }
 
@@ -100,7 +100,7 @@ impl<K, T> Default for Network<K, T> {
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
     /// Something at this distance answered a probe that began then, or sent a message.
-    pub fn answered(&mut self, distance: Distance, began: Mono, now: Mono) {
+    pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for way in &mut self.ways[..=distance as usize] {
             // The probe may have begun before the network failed.
@@ -160,8 +160,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
 
     /// Decides whether the targets or the network were silent, if nobody is left who could answer. `may_answer` says
     /// whether somebody is, at this distance or farther away.
-    pub fn settle(&mut self, may_answer: impl Fn(Distance) -> bool, now: Mono) {
-        for distance in Distance::ALL {
+    pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
+        for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
             let all = self.waiting.iter().filter(|waiting| waits(waiting));
             let Some(first) = all.clone().map(|waiting| waiting.silence.began).min() else {

@@ -2,7 +2,7 @@
 //! second.
 
 use super::*;
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 const S: u64 = 1_000_000;
 
@@ -11,9 +11,9 @@ const S: u64 = 1_000_000;
 /// `+` and `x` again, `o` for a failure of the network, `?` while that is open.
 fn played(rows: &[&str]) -> Vec<String> {
     let distance = |row: usize| match rows[row].as_bytes()[0] {
-        b'a'..=b'm' => Distance::Private,
-        b'z' => Distance::Own,
-        _ => Distance::Public,
+        b'a'..=b'm' => AddressScope::Private,
+        b'z' => AddressScope::Own,
+        _ => AddressScope::Public,
     };
     let mut network: Network<usize, (usize, usize)> = Network::default();
     let mut out: Vec<Vec<u8>> =
@@ -38,7 +38,7 @@ fn played(rows: &[&str]) -> Vec<String> {
                 _ => continue,
             }
             let may_answer =
-                |from: Distance| (0..rows.len()).any(|row| heard[row] && distance(row) >= from);
+                |from: AddressScope| (0..rows.len()).any(|row| heard[row] && distance(row) >= from);
             network.settle(may_answer, began);
             for ((target, second), worked) in network.decided() {
                 out[target][second] = if worked { b'x' } else { b'o' };
@@ -108,7 +108,7 @@ fn a_failure_is_the_networks_if_nothing_answers_on_three_hosts_or_more() {
 fn each_failure_is_put_down_to_what_failed() {
     let (mut own, mut theirs) = (0, 0);
     for seed in 0..2_000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let seconds = 60;
         let mut outage = |is_there: bool| {
             let from = if is_there { 5 + dice.below(40) } else { 99 };

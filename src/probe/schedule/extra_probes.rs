@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use super::{Job, Schedule};
-use crate::base::units::Distance;
+use crate::base::units::AddressScope;
 use crate::model::Mono;
 
 /// The number of targets on other hosts that are probed when a target does not respond.
 const WITNESSES: usize = 3;
 /// The time within which those probes should start.
-pub(super) const OTHERS_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
 /// Minimum time between two such probes, however many targets are unresponsive.
 const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
@@ -21,13 +21,13 @@ impl Schedule {
     /// the target is no evidence about the network.
     ///
     /// `find_distance` is only called for a new target, and for one that was unresponsive.
-    pub fn note(
+    pub fn record_response(
         &mut self,
         job: &Job,
         has_responded: bool,
-        find_distance: impl FnOnce() -> Distance,
-    ) -> Option<Distance> {
-        let slot = self.slots[job.place].as_mut()?;
+        find_distance: impl FnOnce() -> AddressScope,
+    ) -> Option<AddressScope> {
+        let slot = self.slots[job.slot].as_mut()?;
         let previous = slot.distance?;
         let was_responsive = std::mem::replace(&mut slot.is_responsive, has_responded);
         let distance = if was_responsive && !job.is_first { previous } else { find_distance() };
@@ -39,12 +39,12 @@ impl Schedule {
 
     /// Returns whether any target at `distance` or beyond responded to its last probe, or has not
     /// been probed yet.
-    pub fn may_answer(&self, distance: Distance) -> bool {
+    pub fn has_responsive_target(&self, distance: AddressScope) -> bool {
         self.responsive[distance as usize..].iter().any(|count| *count > 0)
     }
 
     /// Brings a target's next probe forward to `at`, if the connection budget of its port allows.
-    pub fn again(&mut self, index: usize, at: Mono) {
+    pub fn bring_forward(&mut self, index: usize, at: Mono) {
         let Some(slot) = &mut self.slots[index] else {
             return;
         };
@@ -59,16 +59,16 @@ impl Schedule {
 
     /// Brings forward probes of hosts other than the job's, unless they are due soon anyway. If one
     /// of them responds, the job's failure was not caused by the agent's network.
-    pub fn ask_others(&mut self, job: &Job, now: Mono) {
-        let soon = now.after(OTHERS_WITHIN);
-        let indices = (job.place + 1..self.slots.len()).chain(0..job.place);
+    pub fn probe_other_hosts(&mut self, job: &Job, now: Mono) {
+        let soon = now.after(WITNESSES_WITHIN);
+        let indices = (job.slot + 1..self.slots.len()).chain(0..job.slot);
         let witnesses: Vec<usize> =
             indices.filter(|index| self.is_witness(*index, job)).take(WITNESSES).collect();
         for index in witnesses {
             let at = self.others_at.max(now);
             let due = self.slots[index].as_ref().and_then(|slot| slot.due);
             if at < soon && due.is_some_and(|due| due > soon) {
-                self.again(index, at);
+                self.bring_forward(index, at);
                 self.others_at = at.after(WITNESS_SPACING);
             }
         }

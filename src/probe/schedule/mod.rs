@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::crypto::sha256;
-use crate::base::units::Distance;
+use crate::base::units::AddressScope;
 use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
 use crate::model::{INTERVAL_MAX, Mono, Name, Target, Want, micros};
@@ -29,7 +29,7 @@ pub(crate) use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
 
 /// Maximum time until the first probe of a new target, however long its interval.
-pub const FIRST_WITHIN: Duration = Duration::from_secs(10);
+pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
 /// First probes are spread over [`FIRST_APART`] per new target, but at least over this time.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
@@ -50,7 +50,7 @@ pub struct Job {
     /// The number of retries, limited by the connection budget of the target's port.
     pub retries: u32,
     /// The index of the target's slot in the schedule.
-    pub place: usize,
+    pub slot: usize,
     phase: Mono,
 }
 
@@ -67,7 +67,7 @@ struct Slot {
     was_ok: bool,
     /// The network distance to the target, or `None` if a response is no evidence that the network
     /// works.
-    distance: Option<Distance>,
+    distance: Option<AddressScope>,
     /// Whether the last probe got any response. True before the first probe.
     is_responsive: bool,
     /// The number of rechecks still to be made.
@@ -94,7 +94,7 @@ pub struct Schedule {
     /// The earliest time for the next probe that is brought forward for an unresponsive target.
     others_at: Mono,
     /// The number of responsive targets, by distance.
-    responsive: [usize; Distance::ALL.len()],
+    responsive: [usize; AddressScope::ALL.len()],
     ports: Ports,
     /// Events waiting to be recorded: started and ended targets, skipped ticks and interval changes.
     events: Vec<Body>,
@@ -131,7 +131,7 @@ impl Schedule {
 
         // Ends come first, so that a renamed target ends before it starts under its new name.
         self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
-        let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_WITHIN);
+        let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
         for (slot, target) in free_slots.zip(added) {
             self.events.push(began_event(&target, target.interval, resumed));
@@ -191,12 +191,12 @@ impl Schedule {
     }
 
     /// Takes the events that have to be recorded.
-    pub fn events(&mut self) -> Vec<Body> {
+    pub fn take_events(&mut self) -> Vec<Body> {
         std::mem::take(&mut self.events)
     }
 
     /// Takes the next probe, if one is due. Ticks that are too late are skipped, for the given reason.
-    pub fn take(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
+    pub fn take_due(&mut self, now: Mono, reason: SkipReason) -> Option<Job> {
         while self.next_at().is_some_and(|due| due <= now) {
             let Reverse((due, index)) = self.due.pop()?;
             let slot = match &mut self.slots[index] {
@@ -218,7 +218,7 @@ impl Schedule {
                     started: now,
                     is_first: std::mem::take(&mut slot.is_first),
                     retries: slot.allowed_retries(&self.ports, now),
-                    place: index,
+                    slot: index,
                     phase: slot.phase,
                 });
             }
@@ -227,8 +227,8 @@ impl Schedule {
     }
 
     /// Returns whether the job's target is still scheduled with the same settings.
-    pub fn wanted(&self, job: &Job) -> bool {
-        let Some(slot) = &self.slots[job.place] else {
+    pub fn is_current(&self, job: &Job) -> bool {
+        let Some(slot) = &self.slots[job.slot] else {
             return false;
         };
         // A target that was removed and added again has a different phase.
@@ -244,7 +244,7 @@ impl Schedule {
         tries: u32,
         now: Mono,
     ) -> bool {
-        let Some(slot) = &mut self.slots[job.place] else {
+        let Some(slot) = &mut self.slots[job.slot] else {
             return false;
         };
         let Some(port) = slot.port else {
@@ -275,7 +275,7 @@ impl Schedule {
 
     /// Ends a job, and schedules the target's next tick or a recheck before it.
     pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
-        let index = job.place;
+        let index = job.slot;
         let Some(slot) = &mut self.slots[index] else {
             return;
         };
@@ -301,8 +301,8 @@ impl Schedule {
     }
 
     /// Ends a job that this host could not carry out. Its tick counts as skipped.
-    pub fn missed(&mut self, job: &Job, now: Mono) {
-        self.skip(job.place, job.due, now, SkipReason::Host);
+    pub fn record_missed(&mut self, job: &Job, now: Mono) {
+        self.skip(job.slot, job.due, now, SkipReason::Host);
     }
 
     fn set_due(&mut self, index: usize, due: Mono) {
@@ -344,7 +344,7 @@ impl Slot {
             is_first: true,
             was_ok: true,
             // The first result corrects this.
-            distance: proves_network.then_some(Distance::Public),
+            distance: proves_network.then_some(AddressScope::Public),
             is_responsive: true,
             rechecks: 0,
             port,

@@ -1,6 +1,6 @@
 //! Table-driven tests of the probe grid, late starts, rechecks and changes to the target list.
 
-use super::extra_probes::OTHERS_WITHIN;
+use super::extra_probes::WITNESSES_WITHIN;
 use super::*;
 use crate::model::{ProbeSettings, Recheck};
 
@@ -16,7 +16,7 @@ fn target(name: &str, interval_ms: u64) -> Target {
 fn schedule(targets: Vec<Target>) -> Schedule {
     let mut schedule = Schedule::default();
     schedule.replace(targets, false, Mono(0));
-    schedule.events();
+    schedule.take_events();
     schedule
 }
 
@@ -37,12 +37,12 @@ fn slot<'s>(schedule: &'s Schedule, name: &str) -> &'s Slot {
 /// Starts the next probe when it is due.
 fn take(schedule: &mut Schedule) -> Job {
     let due = schedule.next_at().unwrap();
-    schedule.take(due, SkipReason::Workers).unwrap()
+    schedule.take_due(due, SkipReason::Workers).unwrap()
 }
 
 /// How many ticks were skipped, and why.
 fn skipped(schedule: &mut Schedule) -> Option<(u64, SkipReason)> {
-    match &schedule.events()[..] {
+    match &schedule.take_events()[..] {
         [] => None,
         [Body::Skip { count, why, .. }] => Some((*count, *why)),
         events => panic!("{events:?}"),
@@ -121,11 +121,11 @@ fn ticks_missed_during_a_long_probe_are_skipped_and_counted() {
 fn a_probe_that_is_too_late_waits_for_the_next_tick() {
     let mut schedule = on_grid(vec![target("web", 1000)]);
     let due = schedule.next_at().unwrap().0;
-    assert_eq!(schedule.take(Mono(due - 1), SkipReason::Workers), None);
-    assert_eq!(schedule.take(Mono(due + 3700 * MS), SkipReason::Stall), None);
+    assert_eq!(schedule.take_due(Mono(due - 1), SkipReason::Workers), None);
+    assert_eq!(schedule.take_due(Mono(due + 3700 * MS), SkipReason::Stall), None);
     assert_eq!(skipped(&mut schedule), Some((4, SkipReason::Stall)));
     assert_eq!(schedule.next_at(), Some(Mono(due + 4 * S)));
-    assert!(schedule.take(Mono(due + 4 * S + 400 * MS), SkipReason::Workers).is_some());
+    assert!(schedule.take_due(Mono(due + 4 * S + 400 * MS), SkipReason::Workers).is_some());
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn unchanged_targets_keep_their_grid_and_changed_ones_restart() {
     list[0].recheck.times = 2;
     list[1].retries = 1;
     schedule.replace(list, false, Mono(5 * S));
-    let events = schedule.events().into_iter().map(|event| match event {
+    let events = schedule.take_events().into_iter().map(|event| match event {
         Body::Began { target, .. } => format!("+{target}"),
         Body::Ended { target, .. } => format!("-{target}"),
         event => panic!("{event:?}"),
@@ -151,20 +151,20 @@ fn unchanged_targets_keep_their_grid_and_changed_ones_restart() {
 fn a_running_probe_counts_only_if_its_target_is_unchanged() {
     let mut schedule = schedule(vec![target("a", 1000)]);
     let job = take(&mut schedule);
-    assert!(schedule.wanted(&job));
+    assert!(schedule.is_current(&job));
     let mut other = target("a", 1000);
     other.retries = 1;
     schedule.replace(vec![other], false, Mono(1));
-    assert!(!schedule.wanted(&job));
-    assert!(!schedule.wanted(&job) && take(&mut schedule).target != job.target);
-    assert!(!schedule.wanted(&job));
+    assert!(!schedule.is_current(&job));
+    assert!(!schedule.is_current(&job) && take(&mut schedule).target != job.target);
+    assert!(!schedule.is_current(&job));
     // The target was removed and added again: only its new probe counts.
     schedule.replace(Vec::new(), false, Mono(2));
     schedule.replace(vec![target("a", 1000)], false, Mono(3));
     let own = take(&mut schedule);
-    assert!(!schedule.wanted(&job) && schedule.wanted(&own));
+    assert!(!schedule.is_current(&job) && schedule.is_current(&own));
     schedule.replace(Vec::new(), false, Mono(4));
-    assert!(!schedule.wanted(&job) && schedule.count() == 0);
+    assert!(!schedule.is_current(&job) && schedule.count() == 0);
     assert_eq!(schedule.next_at(), None);
 }
 
@@ -211,7 +211,7 @@ fn the_phase_of_a_name_never_changes() {
 fn a_probe_that_the_host_cannot_make_counts_as_skipped() {
     let mut schedule = on_grid(vec![target("web", 1000)]);
     let job = take(&mut schedule);
-    schedule.missed(&job, job.due);
+    schedule.record_missed(&job, job.due);
     assert_eq!(skipped(&mut schedule), Some((1, SkipReason::Host)));
     assert_eq!(take(&mut schedule).due.0, job.due.0 + S);
 }
@@ -232,12 +232,12 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     let (at, place) = (Mono(100 * S), 0);
     let slot = schedule.slots[place].as_ref().unwrap();
     let (target, phase) = (Arc::clone(&slot.target), slot.phase);
-    let job = Job { target, due: at, started: at, is_first: false, retries: 0, place, phase };
+    let job = Job { target, due: at, started: at, is_first: false, retries: 0, slot: place, phase };
     // However many targets fail, there is a pause between two such probes.
     for (asked, expected) in [(1, &["1a", "1b", "2a"][..]), (2, &["1a", "1b", "2a"])] {
-        schedule.ask_others(&job, at);
+        schedule.probe_other_hosts(&job, at);
         let mut soon: Vec<_> = schedule.slots.iter().flatten().collect();
-        soon.retain(|slot| slot.due < Some(at.after(OTHERS_WITHIN)));
+        soon.retain(|slot| slot.due < Some(at.after(WITNESSES_WITHIN)));
         let soon: Vec<_> = soon.iter().map(|slot| slot.target.name.as_str()).collect();
         assert_eq!(soon, expected, "{asked}");
     }
@@ -251,7 +251,7 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     let mut ticks = Vec::new();
     while ticks.len() < 20 {
         let due = schedule.next_at().unwrap();
-        if let Some(job) = schedule.take(due, SkipReason::Workers) {
+        if let Some(job) = schedule.take_due(due, SkipReason::Workers) {
             schedule.finish(&job, true, job.due);
             ticks.push((due.0 / S, job.target.name.clone()));
         }
@@ -269,7 +269,7 @@ fn limited(targets: &[Target], away_s: u64, has_limit: bool) -> (Vec<String>, us
     let (mut connected, mut most) = (Vec::<Mono>::new(), 0);
     let mut out = vec![String::new(); targets.len()];
     while let Some(at) = schedule.next_at().filter(|at| at.0 < 600 * S) {
-        let Some(job) = schedule.take(at, SkipReason::Workers) else { continue };
+        let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
         let is_away = (60 * S..(60 + away_s) * S).contains(&at.0);
         let mut tries = 0;
         let accepted = loop {
@@ -285,12 +285,12 @@ fn limited(targets: &[Target], away_s: u64, has_limit: bool) -> (Vec<String>, us
                 break accepted;
             }
         };
-        out[job.place].push(if accepted { '+' } else { 'x' });
+        out[job.slot].push(if accepted { '+' } else { 'x' });
         let outcome = if accepted { ConnectOutcome::Accepted } else { ConnectOutcome::Refused };
         schedule.record_connect(&job, outcome, tries, at);
         schedule.finish(&job, accepted, at);
     }
-    let told = schedule.events().into_iter().filter_map(|event| match event {
+    let told = schedule.take_events().into_iter().filter_map(|event| match event {
         Body::Began { interval, .. } => Some(interval.as_secs()),
         _ => None,
     });
@@ -361,18 +361,18 @@ fn probe_port(targets: &[Target], mut accepts: impl FnMut(Mono) -> bool) -> Vec<
     let mut last_probes = vec![Mono(0); targets.len()];
     let mut results = Vec::new();
     while let Some(at) = schedule.next_at().filter(|at| at.0 < 600 * S) {
-        let Some(job) = schedule.take(at, SkipReason::Workers) else { continue };
-        let gap = at.since(std::mem::replace(&mut last_probes[job.place], at));
-        assert!(gap < intervals[job.place] * 3, "{} is stale at {at:?}", job.target.name);
+        let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
+        let gap = at.since(std::mem::replace(&mut last_probes[job.slot], at));
+        assert!(gap < intervals[job.slot] * 3, "{} is stale at {at:?}", job.target.name);
 
         let accepted_try = (1..=job.retries + 1).find(|_| accepts(at));
         let is_ok = accepted_try.is_some();
         let outcome = if is_ok { ConnectOutcome::Accepted } else { ConnectOutcome::Refused };
         schedule.record_connect(&job, outcome, accepted_try.unwrap_or(job.retries + 1), at);
         schedule.finish(&job, is_ok, at);
-        for event in schedule.events() {
+        for event in schedule.take_events() {
             if let Body::Began { interval, .. } = event {
-                intervals[job.place] = interval;
+                intervals[job.slot] = interval;
             }
         }
         results.push((at, is_ok));

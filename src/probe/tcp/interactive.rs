@@ -6,8 +6,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use super::open_connection::{self, OpenConnection};
-use crate::base::error::plain;
-use crate::base::units::{Family, HostPort, Reach};
+use crate::base::error::tidy_os_message;
+use crate::base::units::{AddressFilter, Family, HostPort};
 use crate::model::{Failure, FailureKind, Mono};
 use crate::net::connection::Connection;
 use crate::net::dial::dial;
@@ -15,8 +15,8 @@ use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 
 #[derive(Debug)]
-pub struct Call {
-    pub line: Connection,
+pub struct InteractiveConnection {
+    pub connection: Connection,
     /// The server's address and the connect time; `None` for a Unix socket.
     pub peer: Option<(SocketAddr, Duration)>,
     /// An address that was tried first and did not respond quickly.
@@ -25,17 +25,22 @@ pub struct Call {
     pub paused: Duration,
 }
 
-impl Call {
+impl InteractiveConnection {
     /// Makes one attempt to connect before `until`.
     ///
     /// # Errors
     ///
     /// The kind is [`FailureKind::Dns`] if the host has no address, [`FailureKind::Timeout`],
     /// [`FailureKind::Local`] if this host is out of resources, or otherwise [`FailureKind::Refused`].
-    pub fn connect(address: &HostPort, family: Family, until: Mono) -> Result<Call, Failure> {
+    pub fn connect(
+        address: &HostPort,
+        family: Family,
+        until: Mono,
+    ) -> Result<InteractiveConnection, Failure> {
         let resolver = Resolver::default();
-        let reach = Reach::default();
-        let dialled = dial(&resolver, &reach, (address, family), until, 0, open_connection::lose);
+        let reach = AddressFilter::default();
+        let dialled =
+            dial(&resolver, &reach, (address, family), until, 0, open_connection::close_unused);
         let stream = dialled.outcome.map_err(|failure| {
             let why = match failure.why {
                 FailureKind::Timeout => FailureKind::Timeout,
@@ -46,32 +51,44 @@ impl Call {
             Failure { why, ..failure }
         })?;
         let peer = dialled.addr.map(|addr| (addr, dialled.connect.unwrap_or_default()));
-        Ok(Call { line: Connection::new(stream), peer, slow: dialled.slow, paused: dialled.paused })
+        Ok(InteractiveConnection {
+            connection: Connection::new(stream),
+            peer,
+            slow: dialled.slow,
+            paused: dialled.paused,
+        })
     }
 
     /// Connects to a Unix socket before `until`.
-    pub fn connect_local(path: &str, until: Mono) -> Result<Call, Failure> {
+    pub fn connect_local(path: &str, until: Mono) -> Result<InteractiveConnection, Failure> {
         let stream = local::connect(path, until).map_err(|error| {
             let why = match error.kind() {
                 io::ErrorKind::TimedOut => FailureKind::Timeout,
                 io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported => FailureKind::Local,
                 _ => FailureKind::Refused,
             };
-            let cause = plain(&error.to_string());
+            let cause = tidy_os_message(&error.to_string());
             Failure { why, text: format!("connect to {path}: {cause}") }
         })?;
         let line = Connection::new(TimedStream::new(stream, until));
-        Ok(Call { line, peer: None, slow: None, paused: Duration::ZERO })
+        Ok(InteractiveConnection {
+            connection: line,
+            peer: None,
+            slow: None,
+            paused: Duration::ZERO,
+        })
     }
 
     /// Ends the session within `timeout`, and closes the connection.
-    pub fn leave_within(mut self, timeout: Duration) {
+    pub fn close_within(mut self, timeout: Duration) {
         match self.peer {
             Some((addr, connect)) => {
-                OpenConnection::new(self.line, addr, connect).as_stranger().leave_within(timeout);
+                OpenConnection::new(self.connection, addr, connect)
+                    .allow_greeting()
+                    .close_within(timeout);
             }
             // The connection ends even if the shutdown fails.
-            None => drop(self.line.end()),
+            None => drop(self.connection.shutdown()),
         }
     }
 }

@@ -11,16 +11,16 @@ pub mod script_runner;
 use std::io;
 use std::time::Duration;
 
-pub use crate::net::connection::{Connection, broken};
-pub use interactive::Call;
+pub use crate::net::connection::{Connection, io_failure};
+pub use interactive::InteractiveConnection;
 pub use open_connection::OpenConnection;
 
 use super::{ProbeRequest, start_sample};
-use crate::base::units::Reach;
+use crate::base::units::AddressFilter;
 use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls};
 use crate::model::{Failure, FailureKind, Mono, Sample, Target, Want, micros};
-use crate::net::connection::judge_tls;
-use crate::net::dial::{dial, why_of};
+use crate::net::connection::evaluate_tls;
+use crate::net::dial::{dial, failure_kind_of};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
 use crate::net::tls::Offer;
@@ -34,12 +34,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Runs a scheduled probe, and closes its connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     let ProbeRequest { resolver, reach, target, retries, due, is_first } = request;
-    let (mut sample, connection) = tcp(resolver, reach, target, retries, due)?;
+    let (mut sample, connection) = probe_tcp(resolver, reach, target, retries, due)?;
     if let Some(mut connection) = connection {
         if is_first {
-            connection = connection.as_stranger();
+            connection = connection.allow_greeting();
         }
-        sample.phases.close = Some(micros(connection.leave(target.interval)));
+        sample.phases.close = Some(micros(connection.close(target.interval)));
     }
     Ok(sample)
 }
@@ -54,15 +54,15 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 ///
 /// Fails only if this host is out of file descriptors or memory. A target that is down is a
 /// successful probe with a failed [`Sample`].
-pub fn tcp(
+pub fn probe_tcp(
     resolver: &Resolver,
-    reach: &Reach,
+    reach: &AddressFilter,
     target: &Target,
     retries: u32,
     due: Mono,
 ) -> Result<(Sample, Option<OpenConnection>), String> {
     let started = clock::mono();
-    let (sample, open) = once(resolver, reach, target, retries, due)?;
+    let (sample, open) = probe_once(resolver, reach, target, retries, due)?;
     if sample.tries == 0 {
         return Ok((sample, open));
     }
@@ -71,25 +71,25 @@ pub fn tcp(
     let has_failed = !sample.ok() || open.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
-    if !resolver.wait_for_move(&target.address, started, until, has_failed) {
+    if !resolver.wait_for_address_change(&target.address, started, until, has_failed) {
         return Ok((sample, open));
     }
 
     if let Some(open) = open {
-        open.as_stranger().leave(target.interval);
+        open.allow_greeting().close(target.interval);
     }
-    let (second, open) = once(resolver, reach, target, retries, clock::mono())?;
+    let (second, open) = probe_once(resolver, reach, target, retries, clock::mono())?;
     Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, open))
 }
 
-/// Like [`tcp`], but uses the resolver's current addresses, and returns within the target's
+/// Like [`probe_tcp`], but uses the resolver's current addresses, and returns within the target's
 /// timeout.
 ///
 /// If the server rejects the ciphers that this client implements, a second connection offers all
 /// ciphers. This distinguishes a server that works for other clients from one that is broken.
-pub fn once(
+pub fn probe_once(
     resolver: &Resolver,
-    reach: &Reach,
+    reach: &AddressFilter,
     target: &Target,
     retries: u32,
     due: Mono,
@@ -105,7 +105,7 @@ pub fn once(
     }
 
     // The server has ended this connection, so it needs no graceful close.
-    if open.take_if(|open| open.line.is_offer_refused).is_none() {
+    if open.take_if(|open| open.connection.is_offer_refused).is_none() {
         return Ok((sample, open));
     }
     let (second, open) = probe.attempt(0, Offer::Full)?;
@@ -124,7 +124,7 @@ pub fn once(
 /// The parameters shared by all connections of one probe.
 struct Probe<'a> {
     resolver: &'a Resolver,
-    reach: &'a Reach,
+    reach: &'a AddressFilter,
     target: &'a Target,
     due: Mono,
     /// The start of the probe, from which the target's timeout is measured.
@@ -151,7 +151,7 @@ impl Probe<'_> {
             endpoint,
             connect_deadline,
             retries,
-            open_connection::lose,
+            open_connection::close_unused,
         );
         if dialled.exhausted {
             if let Err(failure) = &dialled.outcome {
@@ -249,19 +249,25 @@ fn run_script(
     loop {
         match runner.next(clock::mono())? {
             RunnerStep::Done => break,
-            RunnerStep::Send(_) if connection.leave.knows_better() && runner.is_leaving() => break,
+            RunnerStep::Send(_)
+                if connection.graceful_close.overrides_script_goodbye()
+                    && runner.has_only_sends_left() =>
+            {
+                break;
+            }
             RunnerStep::Send(bytes) => send(connection, &mut runner, bytes)?,
             RunnerStep::Tls(step) => {
                 let began = clock::mono();
                 let wants_proof = step.cert == CertRule::Trusted;
-                let (details, handshake) = connection.begin(&tls_host(target, step), wants_proof);
+                let (details, handshake) =
+                    connection.start_tls(&tls_host(target, step), wants_proof);
                 established = clock::mono();
                 sample.phases.tls = Some(micros(established.since(began)));
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
                 let is_last = runner.next(established) == Ok(RunnerStep::Done);
-                judge_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
+                evaluate_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
             }
             RunnerStep::Read { until } => {
                 connection.stream.deadline = until;
@@ -292,7 +298,7 @@ fn send(
     runner: &mut ScriptRunner<'_>,
     bytes: &[u8],
 ) -> Result<(), Failure> {
-    if let Some(text) = connection.leave.objection(bytes) {
+    if let Some(text) = connection.graceful_close.reason_not_to_send(bytes) {
         return Err(Failure { why: FailureKind::Mismatch, text: text.to_string() });
     }
     let sent = connection.send(bytes);
@@ -303,35 +309,35 @@ fn send(
 
     // A server that refuses a client may close immediately. Its last message is more informative
     // than the resulting send error.
-    match connection.hear() {
+    match connection.receive() {
         Ok(last) if !last.is_empty() => {
-            runner.heard(&last);
+            runner.record_received(&last);
             Ok(())
         }
-        Err(error) if error.kind() == io::ErrorKind::Unsupported => Err(broken("read", &error)),
-        _ => Err(broken("send", &send_error)),
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => Err(io_failure("read", &error)),
+        _ => Err(io_failure("send", &send_error)),
     }
 }
 
 /// Reads once and passes the outcome to the runner. Returns whether any data arrived.
 fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result<bool, Failure> {
-    match connection.hear() {
+    match connection.receive() {
         Ok(bytes) if bytes.is_empty() => {
-            runner.closed();
+            runner.record_closed();
             Ok(false)
         }
         Ok(bytes) => {
-            runner.heard(&bytes);
+            runner.record_received(&bytes);
             Ok(true)
         }
         // The runner reports timeouts, since it knows what was expected.
-        Err(error) if why_of(&error) == FailureKind::Timeout => Ok(false),
+        Err(error) if failure_kind_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
-            runner.closed();
+            runner.record_closed();
             // An unexpected reply is more informative than the error that ended the connection.
             match runner.next(clock::mono()) {
                 Err(failure) if failure.why == FailureKind::Mismatch => Err(failure),
-                _ => Err(broken("read", &error)),
+                _ => Err(io_failure("read", &error)),
             }
         }
     }
@@ -363,10 +369,15 @@ mod tests {
             let mut rest = Vec::new();
             stream.read_to_end(&mut rest).map(|_| rest.len())
         });
-        let (sample, visit) =
-            tcp(&Resolver::default(), &Reach::default(), &target, target.retries, clock::mono())
-                .unwrap();
-        visit.unwrap().leave(target.interval);
+        let (sample, visit) = probe_tcp(
+            &Resolver::default(),
+            &AddressFilter::default(),
+            &target,
+            target.retries,
+            clock::mono(),
+        )
+        .unwrap();
+        visit.unwrap().close(target.interval);
         assert!(sample.ok());
         assert_eq!(sample.tries, 1);
         assert_eq!(sample.addr, None);
@@ -393,7 +404,8 @@ mod tests {
             target.address = format!("web.example:{port}").parse().unwrap();
             resolver.resolve(&target.address, clock::mono().after(target.timeout)).unwrap();
             let due = clock::mono();
-            let (sample, _) = tcp(&resolver, &Reach::default(), &target, 0, due).unwrap();
+            let (sample, _) =
+                probe_tcp(&resolver, &AddressFilter::default(), &target, 0, due).unwrap();
             assert_eq!(sample.failure.map(|failure| failure.why), why, "{before} {now:?}");
         }
     }
@@ -435,7 +447,13 @@ mod tests {
         ] {
             let sample = std::thread::scope(|scope| {
                 let probe = scope.spawn(|| {
-                    once(&Resolver::default(), &Reach::default(), &target, 0, clock::mono())
+                    probe_once(
+                        &Resolver::default(),
+                        &AddressFilter::default(),
+                        &target,
+                        0,
+                        clock::mono(),
+                    )
                 });
                 for is_full in offers {
                     assert_eq!(answer_hello(&listener, has_certificate), *is_full);
@@ -460,7 +478,7 @@ mod tests {
         });
         let request = ProbeRequest {
             resolver: &Resolver::default(),
-            reach: &Reach::default(),
+            reach: &AddressFilter::default(),
             target: &target,
             retries: 0,
             due: clock::mono(),
@@ -478,9 +496,14 @@ mod tests {
         let mut target = target(listener.local_addr().unwrap().port());
         target.retries = 1;
         drop(listener);
-        let (sample, visit) =
-            tcp(&Resolver::default(), &Reach::default(), &target, target.retries, clock::mono())
-                .unwrap();
+        let (sample, visit) = probe_tcp(
+            &Resolver::default(),
+            &AddressFilter::default(),
+            &target,
+            target.retries,
+            clock::mono(),
+        )
+        .unwrap();
         assert_eq!(sample.failure.unwrap().why, FailureKind::Refused);
         assert!(visit.is_none());
         // The time does not include the pause between the two tries.

@@ -2,7 +2,7 @@
 //!
 //! The agent ends the session as [`GracefulClose`](crate::net::graceful_close::GracefulClose)
 //! directs, shuts down its side, and waits for the server to close too. If that takes longer than
-//! [`MOMENT`], a background thread takes over so that no probe is delayed.
+//! [`CLOSE_WAIT`], a background thread takes over so that no probe is delayed.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -17,11 +17,11 @@ use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
 /// How long a probe's own thread waits for the close, unless a quarter of the interval is shorter.
-pub const MOMENT: Duration = Duration::from_millis(100);
+pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing. Some servers look up the client's name before they greet it.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of connections that close in the background, in total and per server. Further ones
-/// are dropped after [`MOMENT`].
+/// are dropped after [`CLOSE_WAIT`].
 const BACKGROUND_MAX: usize = 256;
 const BACKGROUND_PER_SERVER_MAX: usize = 32;
 /// How long to wait for the greeting of an unknown server, in addition to twice the connect time.
@@ -41,7 +41,7 @@ static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 /// A connection that a probe has finished with and that still has to be closed.
 #[derive(Debug)]
 pub struct OpenConnection {
-    pub line: Connection,
+    pub connection: Connection,
     addr: SocketAddr,
     connect_time: Duration,
     /// How long to wait for a greeting; `None` if none is expected.
@@ -60,9 +60,9 @@ enum CloseStage {
 }
 
 /// Closes a connection that lost the race against another address of the same host.
-pub(crate) fn lose(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
+pub(crate) fn close_unused(stream: TcpStream, addr: SocketAddr, connect_time: Duration) {
     let line = Connection::new(TimedStream::new(stream, clock::mono()));
-    OpenConnection::new(line, addr, connect_time).as_stranger().leave(4 * MOMENT);
+    OpenConnection::new(line, addr, connect_time).allow_greeting().close(4 * CLOSE_WAIT);
 }
 
 impl OpenConnection {
@@ -72,11 +72,18 @@ impl OpenConnection {
         connect_time: Duration,
     ) -> OpenConnection {
         let stage = CloseStage::Goodbye;
-        OpenConnection { line, addr, connect_time, greeting_deadline: None, stage, drained: 0 }
+        OpenConnection {
+            connection: line,
+            addr,
+            connect_time,
+            greeting_deadline: None,
+            stage,
+            drained: 0,
+        }
     }
 
     /// Marks this as possibly the first connection to the server, which then gets time to greet.
-    pub fn as_stranger(mut self) -> OpenConnection {
+    pub fn allow_greeting(mut self) -> OpenConnection {
         let wait = if GREETING_PORTS.contains(&self.addr.port()) {
             CLOSE_TIMEOUT
         } else {
@@ -87,12 +94,14 @@ impl OpenConnection {
     }
 
     /// Closes the connection, in the background if necessary. Returns how long the caller was blocked.
-    pub fn leave(mut self, interval: Duration) -> Duration {
+    pub fn close(mut self, interval: Duration) -> Duration {
         let began = clock::mono();
-        if self.line.leave.is_silent() && lock(&GREETERS).binary_search(&self.addr).is_ok() {
+        if self.connection.graceful_close.has_no_traffic()
+            && lock(&GREETERS).binary_search(&self.addr).is_ok()
+        {
             self.greeting_deadline = Some(began.after(CLOSE_TIMEOUT));
         }
-        if !self.advance(began.after(MOMENT.min(interval / 4)), CloseStage::Drain) {
+        if !self.advance(began.after(CLOSE_WAIT.min(interval / 4)), CloseStage::Drain) {
             self.close_in_background(began.after(CLOSE_TIMEOUT));
         }
         clock::mono().since(began)
@@ -100,16 +109,17 @@ impl OpenConnection {
 
     /// Closes the connection without a background thread, for a program that is about to exit. Ending
     /// the session may take `timeout`, and the server then has a short time to close.
-    pub fn leave_within(mut self, timeout: Duration) {
+    pub fn close_within(mut self, timeout: Duration) {
         if self.advance(clock::mono().after(timeout), CloseStage::Goodbye) {
-            self.advance(clock::mono().after(MOMENT), CloseStage::Drain);
+            self.advance(clock::mono().after(CLOSE_WAIT), CloseStage::Drain);
         }
     }
 
     fn close_in_background(mut self, deadline: Mono) {
         let addr = self.addr;
         // Half of the threads are reserved for connections that still have something to send.
-        let may_send = self.stage == CloseStage::Goodbye && self.line.leave.may_speak();
+        let may_send =
+            self.stage == CloseStage::Goodbye && self.connection.graceful_close.may_send();
         let limit = if may_send { BACKGROUND_MAX } else { BACKGROUND_MAX / 2 };
 
         let mut closing = lock(&BACKGROUND);
@@ -145,7 +155,7 @@ impl OpenConnection {
     }
 
     fn step(&mut self, deadline: Mono) -> io::Result<()> {
-        let Connection { stream, leave, .. } = &mut self.line;
+        let Connection { stream, graceful_close: leave, .. } = &mut self.connection;
         stream.deadline = deadline;
         if self.stage == CloseStage::Drain {
             return self.discard_input();
@@ -153,28 +163,28 @@ impl OpenConnection {
 
         let mut awaits_greeting = false;
         if let Some(greeting_deadline) = self.greeting_deadline {
-            if leave.is_silent() && clock::mono() < greeting_deadline {
+            if leave.has_no_traffic() && clock::mono() < greeting_deadline {
                 awaits_greeting = true;
                 stream.deadline = deadline.min(greeting_deadline);
             }
         }
-        match leave.go_on() {
-            CloseStep::Say(bytes) => {
+        match leave.next_step() {
+            CloseStep::Send(bytes) => {
                 // The deadline may have passed by now, but this is the only chance to send these bytes.
-                stream.deadline = clock::mono().after(MOMENT);
-                self.line.send(&bytes)
+                stream.deadline = clock::mono().after(CLOSE_WAIT);
+                self.connection.send(&bytes)
             }
             CloseStep::Close if !awaits_greeting => {
                 self.stage = CloseStage::Drain;
-                self.line.end()
+                self.connection.shutdown()
             }
-            CloseStep::Listen | CloseStep::Close => self.discard_input(),
+            CloseStep::Receive | CloseStep::Close => self.discard_input(),
         }
     }
 
     /// Reads once. The connection counts as closed at the end of the input, or after too much of it.
     fn discard_input(&mut self) -> io::Result<()> {
-        let count = self.line.hear()?.len();
+        let count = self.connection.receive()?.len();
         self.drained += count;
         if count == 0 || self.drained >= DRAIN_BYTES_MAX {
             self.stage = CloseStage::Closed;
@@ -184,7 +194,7 @@ impl OpenConnection {
 
     /// Records for later connections whether this server sends a greeting.
     fn update_greeters(&self) {
-        let is_greeted = self.line.leave.is_greeted;
+        let is_greeted = self.connection.graceful_close.is_greeted;
         let has_waited = self.greeting_deadline.is_some_and(|deadline| clock::mono() >= deadline);
         let mut greeters = lock(&GREETERS);
         match greeters.binary_search(&self.addr) {
@@ -219,7 +229,7 @@ mod tests {
         let addr = server.local_addr().unwrap();
         let stream = TcpStream::connect(addr).unwrap();
         let mut line = Connection::new(TimedStream::new(stream, clock::mono()));
-        line.leave.heard(b"SSH-2.0-OpenSSH_10.0\r\n");
+        line.graceful_close.record_received(b"SSH-2.0-OpenSSH_10.0\r\n");
         let mut visit = OpenConnection::new(line, addr, Duration::ZERO);
         visit.advance(clock::mono(), CloseStage::Drain);
         drop(visit);

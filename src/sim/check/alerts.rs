@@ -40,7 +40,7 @@ pub struct Notified {
 impl Notified {
     /// The state that the receiver knows. Before any message, that is `up`.
     pub fn state(&self, subject: &Subject) -> &str {
-        self.states.get(subject).map_or("up", |state| state.word(subject))
+        self.states.get(subject).map_or("up", |state| state.display_name(subject))
     }
 
     /// Notes that a message was tried, and checks it if it arrives.

@@ -77,7 +77,7 @@ impl Fleet {
             }
             let root = dir.join("history");
             let mut counts = vec![Counts::default(); self.agents.len()];
-            for name in files::names_in(&root).map_err(|e| e.to_string())? {
+            for name in files::list_dir(&root).map_err(|e| e.to_string())? {
                 if name == HOSTILE_ID.to_string() {
                     continue;
                 }
@@ -106,7 +106,7 @@ impl Fleet {
         let span = record::span(line).map_err(|damage| damage.to_string())?;
         let record = Record::parse(line).map_err(|damage| damage.to_string())?;
         let owner = self.truth.owner.get(&epoch).copied();
-        if let Some(why) = record.body.gap_why() {
+        if let Some(why) = record.body.gap_reason() {
             let Some(a) = owner else {
                 return Ok(());
             };

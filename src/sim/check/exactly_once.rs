@@ -52,7 +52,7 @@ impl Counts {
             Ok(Record { body: Body::Result(sample), .. }) => {
                 *self.times.entry(key(sample)).or_default() += 1;
             }
-            Ok(record) if record.body.gap_why().is_some() => self.told += record.span().count(),
+            Ok(record) if record.body.gap_reason().is_some() => self.told += record.span().count(),
             _ => {}
         }
     }

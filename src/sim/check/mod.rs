@@ -49,7 +49,7 @@ use crate::model::{ContentHash, Epoch, Mono, Name, Sample, Wall};
 use crate::net::link::protocol::{self, EpochRange, Message};
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::journal::{Base, DamagedLines};
+use crate::sys::journal::{DamagedLines, SegmentHeader};
 
 /// What did not hold, and the log of what happened before.
 #[derive(Debug)]
@@ -221,7 +221,7 @@ impl Truth {
                 let line = String::from_utf8_lossy(line);
                 format!("sent: {damage}: {line}")
             })?;
-            if let Some(why) = record.body.gap_why() {
+            if let Some(why) = record.body.gap_reason() {
                 let record::SeqSpan { first, seq } = record.span();
                 // During a run, an agent knows what it has sent, unless it was put back. So each
                 // manager gets all of a summary or nothing.
@@ -476,7 +476,7 @@ impl Truth {
     pub fn manager_lost_file(&mut self, m: usize, data: &Path, file: &Path) {
         let manager = &mut self.managers[m];
         let name = file.file_name().and_then(|name| name.to_str());
-        let run = name.and_then(Base::parse_name);
+        let run = name.and_then(SegmentHeader::parse_name);
         manager.robbed_of.extend(run.map(|(_, epoch, _)| epoch));
         manager.rolled_back = true;
         let ends = manager.robbed_at.get_or_insert_default();

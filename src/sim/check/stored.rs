@@ -13,7 +13,7 @@ use crate::sys::files;
 pub fn stored_last(data: &Path) -> Result<BTreeMap<Epoch, u64>, String> {
     let root = data.join("history");
     let mut last = BTreeMap::new();
-    for name in files::names_in(&root).map_err(|e| e.to_string())? {
+    for name in files::list_dir(&root).map_err(|e| e.to_string())? {
         let dir = root.join(name);
         for segments in replay::epochs(&dir).map_err(|e| e.to_string())? {
             let found = replay::last_number(&dir, &segments).map_err(|e| e.to_string())?;

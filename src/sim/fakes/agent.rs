@@ -71,7 +71,7 @@ impl SimAgent {
 
     /// Returns whether writes to the spool are failing.
     pub fn is_refused(&self) -> bool {
-        self.agent.recorder.spool.trouble().is_some()
+        self.agent.recorder.spool.disk_error().is_some()
     }
 
     /// Returns the size of the spool in bytes.
@@ -81,7 +81,7 @@ impl SimAgent {
 
     /// Returns the content of the active configuration, if any.
     pub fn config(&self) -> Option<crate::model::ContentHash> {
-        lock(&self.agent.settings).revision.as_ref().map(|r| r.hash)
+        lock(&self.agent.config).revision.as_ref().map(|r| r.hash)
     }
 
     /// Returns the number of targets being probed.
@@ -106,12 +106,12 @@ impl SimAgent {
 
     /// Runs the work that is due, using `probe` to simulate each probe. Returns the recorded
     /// results.
-    pub fn turn(&mut self, mut probe: impl FnMut(&Target) -> Finding) -> Vec<Sample> {
+    pub fn step(&mut self, mut probe: impl FnMut(&Target) -> Finding) -> Vec<Sample> {
         let (now, mut recorded) = (clock::mono(), Vec::new());
         self.probes.sort_by_key(|probe| probe.0);
         while self.probes.first().is_some_and(|probe| probe.0 <= now) {
             let (_, job, sample) = self.probes.remove(0);
-            self.agent.prober.done(&job, sample.clone());
+            self.agent.prober.handle_result(&job, sample.clone());
             // Not if the target was removed meanwhile.
             let states =
                 self.agent.recorder.states(std::slice::from_ref(&sample.target), u64::MAX).1;
@@ -135,7 +135,7 @@ impl SimAgent {
     }
 
     /// Responds to a manager's `hello`, or returns the reason for rejecting it.
-    pub fn greet(&self, hello: &Hello) -> Result<(Hello, SimSession), String> {
+    pub fn accept(&self, hello: &Hello) -> Result<(Hello, SimSession), String> {
         let ours = self.hello();
         let admitted = session::admit(&self.agent, hello, None, None);
         let session = admitted.map_err(|refusal| refusal.text)?;
@@ -174,8 +174,8 @@ pub struct SimSession {
 
 impl SimSession {
     /// Handles a line from the manager. An error ends the session.
-    pub fn hear(&mut self, line: &[u8]) -> Result<(), String> {
-        self.session.line(line)
+    pub fn receive(&mut self, line: &[u8]) -> Result<(), String> {
+        self.session.handle_line(line)
     }
 
     /// Returns the agent's current status and the lines of its current run, or `None` until the
@@ -196,12 +196,12 @@ impl SimSession {
 
     /// Returns whether the agent has closed the session.
     pub fn is_over(&self) -> bool {
-        self.session.over()
+        self.session.has_ended()
     }
 
     /// Returns the next time at which the session may have output to send.
     pub fn next_at(&self) -> Mono {
-        if self.session.agent.bell.heard() == self.bell {
+        if self.session.agent.notifier.generation() == self.bell {
             self.sender.wake_at()
         } else {
             clock::mono()
@@ -209,8 +209,8 @@ impl SimSession {
     }
 
     /// Returns the next output to send, which is empty if nothing is pending.
-    pub fn say(&mut self) -> Vec<u8> {
-        let heard = self.session.agent.bell.heard();
+    pub fn next_output(&mut self) -> Vec<u8> {
+        let heard = self.session.agent.notifier.generation();
         let mut out = Vec::new();
         self.sender.fill(&mut out);
         if out.is_empty() {

@@ -15,23 +15,23 @@ struct Clock {
     wall_at_zero: i64,
     /// The current host's boot count and last boot time.
     boot: (u64, Mono),
-    dice: Dice,
+    dice: SeededRng,
     /// The lines logged since the last call of [`logged`].
     log: Vec<String>,
 }
 
 /// Pseudo-random numbers (SplitMix64, Steele, Lea and Flood 2014).
 #[derive(Debug, Clone, Default)]
-pub struct Dice(u64);
+pub struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     /// Creates a generator whose output is determined by the seed.
-    pub fn new(seed: u64) -> Dice {
-        Dice(seed)
+    pub fn new(seed: u64) -> SeededRng {
+        SeededRng(seed)
     }
 
     /// 64 random bits.
-    pub fn throw(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -40,7 +40,7 @@ impl Dice {
 
     /// Returns a number below `bound`, which must be nonzero.
     pub fn below(&mut self, bound: u64) -> u64 {
-        self.throw() % bound
+        self.next_u64() % bound
     }
 
     /// True with a chance of one in `times`.
@@ -74,7 +74,7 @@ fn with<T>(what: impl FnOnce(&mut Clock) -> T) -> Option<T> {
 
 /// Gives this thread a simulated clock, which stands still until it is set.
 pub fn start(seed: u64) -> Simulated {
-    let clock = Clock { dice: Dice::new(seed), ..Clock::default() };
+    let clock = Clock { dice: SeededRng::new(seed), ..Clock::default() };
     CLOCK.with(|cell| *cell.borrow_mut() = Some(clock));
     Simulated(())
 }
@@ -121,7 +121,7 @@ pub(super) fn wall() -> Option<Wall> {
 }
 
 pub(super) fn random() -> Option<u64> {
-    with(|clock| clock.dice.throw())
+    with(|clock| clock.dice.next_u64())
 }
 
 /// Adds a line to the simulated log. Returns false if this thread has none.

@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
-pub use real::{FileFacts, FileMode};
+pub use real::{FileMetadata, FileMode};
 
 use crate::sys::clock;
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 #[path = "../../sys/files/disk.rs"]
 mod real;
@@ -257,9 +257,15 @@ impl Disk {
         self.changes.push(change);
     }
 
-    fn look(&mut self, path: &Path) -> io::Result<FileFacts> {
+    fn look(&mut self, path: &Path) -> io::Result<FileMetadata> {
         if self.dirs.contains(path) {
-            return Ok(FileFacts { modified: None, bytes: 0, is_dir: true, device: 0, inode: 0 });
+            return Ok(FileMetadata {
+                modified: None,
+                bytes: 0,
+                is_dir: true,
+                device: 0,
+                inode: 0,
+            });
         }
         Ok(lock(self.node(path)?).look())
     }
@@ -355,7 +361,7 @@ impl Disk {
 
     /// Simulates a power cut on the host at `root`. A random prefix of each directory's unsynced
     /// changes and of each file's unsynced bytes survives. The last surviving bytes may be zeros.
-    pub fn cut_power(&mut self, root: &Path, dice: &mut Dice) {
+    pub fn cut_power(&mut self, root: &Path, dice: &mut SeededRng) {
         let (here, elsewhere) = std::mem::take(&mut self.changes)
             .into_iter()
             .partition::<Vec<_>, _>(|change| change.dir().is_some_and(|d| d.starts_with(root)));
@@ -464,8 +470,8 @@ fn apply(names: &mut BTreeMap<PathBuf, Node>, change: &Change) {
 }
 
 impl Content {
-    fn look(&self) -> FileFacts {
-        FileFacts {
+    fn look(&self) -> FileMetadata {
+        FileMetadata {
             modified: Some(SystemTime::UNIX_EPOCH + self.modified),
             bytes: self.bytes.len() as u64,
             is_dir: false,
@@ -474,7 +480,7 @@ impl Content {
         }
     }
 
-    fn cut_power(&mut self, dice: &mut Dice) {
+    fn cut_power(&mut self, dice: &mut SeededRng) {
         let end = self.lost_from.unwrap_or(self.bytes.len());
         let unsynced = end.saturating_sub(self.synced) as u64;
         let kept = self.synced + dice.below(unsynced + 1) as usize;
@@ -651,13 +657,13 @@ pub fn sync_file(path: &Path) -> io::Result<()> {
     on(|disk| disk.open(path)?.sync(), || real::sync_file(path))
 }
 
-pub fn look(path: &Path) -> io::Result<FileFacts> {
-    on(|disk| disk.look(path), || real::look(path))
+pub fn metadata(path: &Path) -> io::Result<FileMetadata> {
+    on(|disk| disk.look(path), || real::metadata(path))
 }
 
-pub fn look_at_open(file: &File) -> io::Result<FileFacts> {
+pub fn file_metadata(file: &File) -> io::Result<FileMetadata> {
     match file {
-        File::Real(file) => real::look_at_open(file),
+        File::Real(file) => real::file_metadata(file),
         File::Simulated(file) => Ok(lock(&file.node).look()),
     }
 }

@@ -58,13 +58,14 @@ impl SimLink {
     /// Returns the next timer deadline.
     pub fn next_at(&self) -> Mono {
         let now = clock::mono();
-        let say = if self.link.bell.heard() == self.bell { self.keepalive_at } else { now };
+        let say =
+            if self.link.notifier.generation() == self.bell { self.keepalive_at } else { now };
         self.intake.next_at().min(say)
     }
 
     /// Returns the next output to send, which is empty if nothing is pending.
     pub fn say(&mut self) -> String {
-        let generation = self.link.bell.heard();
+        let generation = self.link.notifier.generation();
         let out = self.link.take_outgoing(&mut self.keepalive_at);
         if out.is_empty() {
             self.bell = generation;

@@ -21,7 +21,7 @@ use crate::manager::history::trends::Trends;
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
-use crate::manager::silences::Ask;
+use crate::manager::silences::SilenceRequest;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::web;
@@ -147,7 +147,7 @@ impl SimManager {
     pub fn shown(&self, paths: &[String]) -> (Vec<Outage>, Vec<String>) {
         let trends = Trends::of(&self.core);
         let window = Span { from: Wall(0), until: self.now() };
-        let outages = trends.sums().past.outages(window, |_| true);
+        let outages = trends.lock_data().past.outages(window, |_| true);
         (
             outages,
             paths.iter().map(|path| web::simulated::look(&self.core, &trends, path)).collect(),
@@ -168,7 +168,7 @@ impl SimManager {
     }
 
     /// Executes a silence command, if possible.
-    pub fn mute(&self, ask: &Ask) {
+    pub fn mute(&self, ask: &SilenceRequest) {
         _ = self.core.mute(ask, "");
     }
 
@@ -186,8 +186,11 @@ impl SimManager {
 
     /// Returns the next deadline.
     pub fn next_at(&self) -> Mono {
-        let judge =
-            if self.core.bell.heard() == self.bell { self.judge_at } else { self.judge_not_before };
+        let judge = if self.core.notifier.generation() == self.bell {
+            self.judge_at
+        } else {
+            self.judge_not_before
+        };
         let synced = self.syncs.iter().map(|(at, _)| *at).min();
         let new = self.core.syncers.has_jobs().then_some(Mono(0));
         let next = judge.min(self.keep_at).min(self.deliver_at.max(self.saved_at));
@@ -198,24 +201,26 @@ impl SimManager {
     pub fn turn(&mut self, mut deliver: impl FnMut(&Notification) -> Result<(), String>) {
         let now = clock::mono();
         self.end_syncs(now);
-        let heard = self.core.bell.heard();
+        let heard = self.core.notifier.generation();
         if now >= self.judge_at || (heard != self.bell && now >= self.judge_not_before) {
             self.bell = heard;
-            self.core.judge_once(&mut self.rounds);
-            self.judge_not_before = now.after(rounds::GAP);
-            self.judge_at = now.after(self.rounds.rest(self.core.now()).max(rounds::GAP));
+            self.core.evaluate_once(&mut self.rounds);
+            self.judge_not_before = now.after(rounds::MIN_ROUND_INTERVAL);
+            self.judge_at = now.after(
+                self.rounds.time_until_next(self.core.now()).max(rounds::MIN_ROUND_INTERVAL),
+            );
             self.deliver_at = now;
         }
         if now >= self.keep_at {
             self.keep_at = now.after(KEEP_EVERY);
             self.round += 1;
-            self.core.keep_once(self.round);
+            self.core.run_housekeeping(self.round);
         }
         if now >= self.deliver_at.max(self.saved_at) {
             disk::took();
             let next = self.core.deliver_all(&mut deliver);
             self.saved_at = now.after(disk::took());
-            self.deliver_at = next.max(now.after(rounds::GAP));
+            self.deliver_at = next.max(now.after(rounds::MIN_ROUND_INTERVAL));
         }
     }
 
@@ -241,7 +246,7 @@ impl SimManager {
 
     /// Returns whether the last delivery to any receiver failed.
     pub fn fails_to_notify(&self) -> bool {
-        self.core.receivers.all().iter().any(|receiver| receiver.kept.failing.is_some())
+        self.core.receivers.all().iter().any(|receiver| receiver.state.failing.is_some())
     }
 
     /// Returns the board's view of each row.
@@ -280,7 +285,7 @@ impl SimManager {
         };
         let (state, shown) = (link.state(), link.shown());
         if !shown.connected {
-            return Some(format!("not connected: {}", shown.text));
+            return Some(format!("not connected: {}", shown.last_error));
         }
         if configures && shown.pending {
             return Some(format!("not configured: {:?}", shown.rejected));

@@ -4,7 +4,7 @@ use super::*;
 use crate::base::error::Error;
 use crate::manager::board::Board;
 use crate::manager::shared::ManagerOptions;
-use crate::model::alert::{AlertEvent, Change, Form, On, Way};
+use crate::model::alert::{AlertEvent, Change, DeliveryMethod, EventKind, PayloadFormat};
 use crate::net::http::Retry;
 use crate::sys::files::simulated as disk;
 
@@ -33,9 +33,9 @@ fn rule(name: &str, url: &str) -> AlertRule {
     AlertRule {
         comment: None,
         name: name.parse().unwrap(),
-        on: On::ALL.to_vec(),
+        on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
-        way: Way::Webhook { url: url.parse().unwrap(), body: Form::Json },
+        way: DeliveryMethod::Webhook { url: url.parse().unwrap(), body: PayloadFormat::Json },
         timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
@@ -54,7 +54,7 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     let (_time, _disk) = (clock::simulated::start(1), disk::start());
     let manager = manager();
     let running =
-        Running::start(&manager, rule("ops", "http://127.0.0.1:9/"), Part::default()).unwrap();
+        Running::start(&manager, rule("ops", "http://127.0.0.1:9/"), Selection::default()).unwrap();
     manager.notice("something new".to_string());
     lock(&running.receiver).move_times(0);
     // The first turn writes the receiver's file. The manager may be killed after it.
@@ -77,7 +77,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
     let waits =
         Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event] };
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
-    files::keep_surely(&manager.data().join("alerts/chat.json"), &kept).unwrap();
+    files::save_with_spare(&manager.data().join("alerts/chat.json"), &kept).unwrap();
     let refused =
         ["alert chat reaches nobody: gone: all messages are rejected; configure a new URL"];
     for (url, expected) in [
@@ -91,12 +91,15 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
         receivers.set_rules(&manager, &Fleet { alerts, ..Fleet::default() }).unwrap();
         for _ in 0..5 {
             board.receivers = receivers.facts();
-            receivers.observe(&name, &Look { board: &board, now: manager.now() });
+            receivers.observe(&name, &BoardView { board: &board, now: manager.now() });
             for running in receivers.running().into_values() {
                 let mut send = |rule: &AlertRule, message: &Notification| {
-                    let Way::Webhook { url, .. } = &rule.way else { unreachable!() };
+                    let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
                     if url.target.ends_with("gone") {
-                        return Err(Failed { error: Error::new("gone"), next: Retry::Nothing });
+                        return Err(DeliveryError {
+                            error: Error::new("gone"),
+                            retry: Retry::Never,
+                        });
                     }
                     let is_other = rule.name.as_str() == "ops";
                     told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));

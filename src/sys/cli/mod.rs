@@ -11,7 +11,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::base::error::{Error, plain};
+use crate::base::error::{Error, tidy_os_message};
 use crate::base::text;
 use crate::sys::log;
 
@@ -85,7 +85,7 @@ impl Program {
 
 /// The reason why a program exits early.
 #[derive(Debug)]
-pub enum Fail {
+pub enum EarlyExit {
     /// A usage error, which exits with code 2.
     Usage(String),
     /// A runtime failure, which exits with code 1.
@@ -95,16 +95,16 @@ pub enum Fail {
     Printed(String, ExitCode),
 }
 
-impl From<Error> for Fail {
-    fn from(error: Error) -> Fail {
-        Fail::Failed(error)
+impl From<Error> for EarlyExit {
+    fn from(error: Error) -> EarlyExit {
+        EarlyExit::Failed(error)
     }
 }
 
 /// Plain string errors, such as those from [`Args::parsed`], are usage errors.
-impl From<String> for Fail {
-    fn from(text: String) -> Fail {
-        Fail::Usage(text)
+impl From<String> for EarlyExit {
+    fn from(text: String) -> EarlyExit {
+        EarlyExit::Usage(text)
     }
 }
 
@@ -136,7 +136,7 @@ impl Args {
     ///
     /// `translate` maps each file argument to the path that the other process must use, and `data`
     /// replaces the value of `--data`.
-    pub fn from_elsewhere(&self, data: &Path, translate: impl Fn(&Path) -> PathBuf) -> Vec<String> {
+    pub fn relocate(&self, data: &Path, translate: impl Fn(&Path) -> PathBuf) -> Vec<String> {
         let mut words = Vec::new();
         if !self.program.command().is_empty() {
             words.push(self.program.command().to_string());
@@ -159,7 +159,7 @@ impl Args {
     }
 
     /// Returns the positional arguments.
-    pub fn free(&self) -> &[String] {
+    pub fn positionals(&self) -> &[String] {
         &self.free
     }
 
@@ -177,29 +177,29 @@ impl Args {
         let Some(value) = self.get(name) else {
             return Ok(None);
         };
-        parse(value).map(Some).map_err(|expected| wrong(name, &expected, value))
+        parse(value).map(Some).map_err(|expected| invalid_value_error(name, &expected, value))
     }
 
     /// Like [`Args::parsed`], but falls back to the default stated in the help text.
     pub fn value<T>(&self, name: &str, f: impl Fn(&str) -> Result<T, String>) -> Result<T, String> {
         let default = || self.program.options().find(|opt| opt.name == name)?.default();
         let value = self.get(name).or_else(default).unwrap_or_default();
-        f(value).map_err(|expected| wrong(name, &expected, value))
+        f(value).map_err(|expected| invalid_value_error(name, &expected, value))
     }
 }
 
 /// Formats the error for an invalid option value.
-pub fn wrong(name: &str, expected: &str, found: &str) -> String {
-    format!("{name}: {expected}, found \"{}\"", text::cut(found, FOUND_LEN_MAX))
+pub fn invalid_value_error(name: &str, expected: &str, found: &str) -> String {
+    format!("{name}: {expected}, found \"{}\"", text::truncate(found, FOUND_LEN_MAX))
 }
 
 /// Parses `args`, which must not include the program name.
 ///
 /// # Errors
 ///
-/// Returns [`Fail::Usage`] for the first invalid argument, and [`Fail::Printed`] if the help or
+/// Returns [`EarlyExit::Usage`] for the first invalid argument, and [`EarlyExit::Printed`] if the help or
 /// version was requested.
-pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Fail> {
+pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, EarlyExit> {
     let words = args.into_iter().map(into_utf8).collect::<Result<_, _>>()?;
     let mut parsed = Args { program, words, given: Vec::new(), free: Vec::new() };
     let mut args = parsed.words.clone().into_iter();
@@ -215,8 +215,10 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Fai
         }
         match arg.as_str() {
             "--" => options_ended = true,
-            "--help" | "-h" => return Err(Fail::Printed(help(program), ExitCode::SUCCESS)),
-            "--version" | "-V" => return Err(Fail::Printed(version(program), ExitCode::SUCCESS)),
+            "--help" | "-h" => return Err(EarlyExit::Printed(help(program), ExitCode::SUCCESS)),
+            "--version" | "-V" => {
+                return Err(EarlyExit::Printed(version(program), ExitCode::SUCCESS));
+            }
             _ => parse_option(&arg, &mut args, &mut parsed)?,
         }
     }
@@ -266,7 +268,7 @@ fn next_value(opt: &Opt, rest: &mut impl Iterator<Item = String>) -> Result<Stri
 }
 
 fn unknown_option_error(program: &Program, name: &str) -> String {
-    match text::nearest(name, program.options().map(|opt| opt.name)) {
+    match text::closest_match(name, program.options().map(|opt| opt.name)) {
         Some(option) => format!("unknown option {name}: did you mean {option}?"),
         None => format!("unknown option {name}"),
     }
@@ -322,12 +324,12 @@ pub fn print(text: &str) {
 }
 
 /// Exits the process if writing the output failed. A broken pipe exits with code 0.
-pub fn written(outcome: io::Result<()>) {
+pub fn exit_on_write_error(outcome: io::Result<()>) {
     match outcome {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            log::line(format_args!("write the output: {}", plain(&error.to_string())));
+            log::line(format_args!("write the output: {}", tidy_os_message(&error.to_string())));
             std::process::exit(1);
         }
     }
@@ -340,16 +342,16 @@ pub fn written(outcome: io::Result<()>) {
 pub fn run(
     program: &'static Program,
     args: Vec<OsString>,
-    body: impl FnOnce(Args) -> Result<ExitCode, Fail>,
+    body: impl FnOnce(Args) -> Result<ExitCode, EarlyExit>,
 ) -> ExitCode {
     let (text, code) = match parse(program, args).and_then(body) {
         Ok(code) => return code,
-        Err(Fail::Printed(text, code)) => {
+        Err(EarlyExit::Printed(text, code)) => {
             print(&text);
             return code;
         }
-        Err(Fail::Usage(text)) => (format!("{text}\nsee {} --help", program.name), 2),
-        Err(Fail::Failed(error)) => (error.to_string(), 1),
+        Err(EarlyExit::Usage(text)) => (format!("{text}\nsee {} --help", program.name), 2),
+        Err(EarlyExit::Failed(error)) => (error.to_string(), 1),
     };
     let lines: String =
         text.lines().map(|line| format!("{}: {}\n", program.name, text::escape(line))).collect();

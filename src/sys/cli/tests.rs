@@ -18,7 +18,7 @@ static PROGRAM: Program = Program {
     free_max: 1,
 };
 
-fn parse_words(words: &[&str]) -> Result<Args, Fail> {
+fn parse_words(words: &[&str]) -> Result<Args, EarlyExit> {
     parse(&PROGRAM, words.iter().map(OsString::from).collect())
 }
 
@@ -29,9 +29,9 @@ fn args(words: &[&str]) -> Args {
     }
 }
 
-fn error_of(parsed: Result<Args, Fail>) -> String {
+fn error_of(parsed: Result<Args, EarlyExit>) -> String {
     match parsed {
-        Err(Fail::Usage(text)) => text,
+        Err(EarlyExit::Usage(text)) => text,
         other => panic!("{other:?}"),
     }
 }
@@ -41,10 +41,10 @@ fn options_flags_and_free_arguments_are_parsed() {
     let given = args(&["--listen", "a", "x", "--listen=b=c", "--quiet"]);
     assert_eq!(given.all("--listen").collect::<Vec<_>>(), ["a", "b=c"]);
     assert_eq!(given.get("--listen"), Some("b=c"));
-    assert_eq!(given.free(), ["x"]);
+    assert_eq!(given.positionals(), ["x"]);
     assert!(given.flag("--quiet") && !given.flag("--a-rather-long-option"));
-    assert_eq!(args(&["--", "--quiet"]).free(), ["--quiet"]);
-    assert_eq!(args(&["-"]).free(), ["-"]);
+    assert_eq!(args(&["--", "--quiet"]).positionals(), ["--quiet"]);
+    assert_eq!(args(&["-"]).positionals(), ["-"]);
     assert_eq!(args(&["--listen", "-5"]).get("--listen"), Some("-5"));
     assert_eq!(args(&["--listen="]).get("--listen"), Some(""));
     assert_eq!(args(&["--listen=--x"]).get("--listen"), Some("--x"));
@@ -68,10 +68,7 @@ fn paths_are_whole_for_a_process_elsewhere_and_urls_stay() {
         ("--name=a", "--name=a".to_string()),
     ] {
         let Ok(args) = parse(&PROGRAM, vec![word.into()]) else { panic!("{word}") };
-        assert_eq!(
-            args.from_elsewhere(Path::new("d"), |path| absolute(path).unwrap())[0],
-            expected
-        );
+        assert_eq!(args.relocate(Path::new("d"), |path| absolute(path).unwrap())[0], expected);
     }
 }
 
@@ -115,7 +112,7 @@ fn values_are_parsed_or_quoted_in_the_error() {
         args(&["--listen=x"]).parsed("--listen", how),
         Err("--listen: expected a byte, found \"x\"".to_string())
     );
-    let long = wrong("--x", "expected y", &"é".repeat(100));
+    let long = invalid_value_error("--x", "expected y", &"é".repeat(100));
     assert_eq!(long, format!("--x: expected y, found \"{}\"", "é".repeat(30)));
 }
 
@@ -142,11 +139,11 @@ short
 ";
     for words in [&["--help"][..], &["-h"], &["x", "--quiet", "--help"]] {
         match parse_words(words) {
-            Err(Fail::Printed(text, _)) => assert_eq!(text, expected),
+            Err(EarlyExit::Printed(text, _)) => assert_eq!(text, expected),
             other => panic!("{other:?}"),
         }
     }
-    let Err(Fail::Printed(version, _)) = parse_words(&["-V"]) else {
+    let Err(EarlyExit::Printed(version, _)) = parse_words(&["-V"]) else {
         panic!("no version");
     };
     assert!(version.starts_with("tcpmon-test 0."), "{version}");
@@ -154,7 +151,7 @@ short
 
 #[test]
 fn wrong_usage_exits_with_2_and_a_failure_with_1() {
-    let code = |words: &[&str], body: fn(Args) -> Result<ExitCode, Fail>| {
+    let code = |words: &[&str], body: fn(Args) -> Result<ExitCode, EarlyExit>| {
         let words = words.iter().map(OsString::from).collect();
         format!("{:?}", run(&PROGRAM, words, body))
     };

@@ -34,7 +34,7 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 
 /// Returns the CA files and directories with their modification times. The list is empty if the
 /// host has no trust store.
-pub fn places() -> Vec<(PathBuf, Option<SystemTime>)> {
+pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
     let mut paths = Vec::new();
     if let Some(file) = non_empty_var("SSL_CERT_FILE") {
         paths.push(PathBuf::from(file));
@@ -62,7 +62,10 @@ fn modified(path: &Path) -> Option<SystemTime> {
 /// # Errors
 ///
 /// Fails if a file cannot be opened for another reason, such as running out of file descriptors.
-pub fn authorities(paths: &[PathBuf], wanted: impl Fn(&[u8]) -> bool) -> io::Result<Vec<Vec<u8>>> {
+pub fn load_ca_certificates(
+    paths: &[PathBuf],
+    wanted: impl Fn(&[u8]) -> bool,
+) -> io::Result<Vec<Vec<u8>>> {
     let files = paths.iter().flat_map(|path| match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
         Err(_) => vec![path.clone()],
@@ -111,7 +114,8 @@ mod tests {
         fs::write(more.join("a.0"), pem("BAQE\nBAQE")).unwrap();
         fs::write(more.join("b.0"), pem("Ag==")).unwrap();
         let missing = dir.path().join("missing");
-        let found = authorities(&[file, missing, more], |certificate| certificate != [3]).unwrap();
+        let found =
+            load_ca_certificates(&[file, missing, more], |certificate| certificate != [3]).unwrap();
         assert_eq!(found, [vec![1], vec![2], vec![4; 6]]);
     }
 }

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 
 /// The subset of file metadata that the simulated disk can also provide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FileFacts {
+pub struct FileMetadata {
     pub modified: Option<SystemTime>,
     pub bytes: u64,
     pub is_dir: bool,
@@ -19,7 +19,7 @@ pub struct FileFacts {
     pub inode: u64,
 }
 
-fn from_metadata(metadata: &fs::Metadata) -> FileFacts {
+fn from_metadata(metadata: &fs::Metadata) -> FileMetadata {
     #[cfg(unix)]
     let (device, inode) = {
         use std::os::unix::fs::MetadataExt;
@@ -27,7 +27,7 @@ fn from_metadata(metadata: &fs::Metadata) -> FileFacts {
     };
     #[cfg(not(unix))]
     let (device, inode) = (0, 0);
-    FileFacts {
+    FileMetadata {
         modified: metadata.modified().ok(),
         bytes: metadata.len(),
         is_dir: metadata.is_dir(),
@@ -59,7 +59,7 @@ pub enum FileMode {
     /// Accessible only to the owner (mode 0600 on Unix).
     Owner,
     /// Copied from the file being replaced, or determined by the umask if there is none.
-    AsBefore,
+    Preserve,
 }
 
 /// Creates a new file that is going to replace `old`. Permissions are set before any data is
@@ -72,7 +72,7 @@ pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     }
     let file = options.open(path)?;
     let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
-    if let (FileMode::AsBefore, Some(previous)) = (mode, previous) {
+    if let (FileMode::Preserve, Some(previous)) = (mode, previous) {
         #[cfg(unix)]
         copy_ownership(&file, &previous)?;
         file.set_permissions(previous.permissions())?;
@@ -108,12 +108,12 @@ pub fn sync_file(path: &Path) -> io::Result<()> {
 }
 
 /// Returns the metadata of a file, following symlinks.
-pub fn look(path: &Path) -> io::Result<FileFacts> {
+pub fn metadata(path: &Path) -> io::Result<FileMetadata> {
     fs::metadata(path).map(|metadata| from_metadata(&metadata))
 }
 
 /// Returns the metadata of an open file, even if it has since been renamed or replaced.
-pub fn look_at_open(file: &File) -> io::Result<FileFacts> {
+pub fn file_metadata(file: &File) -> io::Result<FileMetadata> {
     file.metadata().map(|metadata| from_metadata(&metadata))
 }
 

@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
-use crate::base::units::size_text;
+use crate::base::units::format_size;
 use crate::model::key::Identity;
 use crate::model::{Name, Wall};
 use crate::sys::clock;
@@ -42,33 +42,33 @@ const EDIT_LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const EDIT_LOCK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const HOST_NAME_BYTES_MAX: usize = 4096;
 
-pub use disk::FileFacts as Stamp;
-pub use lock::{CONTROL, DirLock, is_locked, is_on, lock, try_lock};
-pub use mount_watch::{check_own, stay};
-pub use procfs::{boot_id, files_max, up_ms, write_process};
-pub use reserved::{keep_surely, load_surely};
-pub use run_as_owner::{Deed, Owner, begin, is_trusted, typed};
-pub use secret::{Holder, KeyFile, read_keys, secret, write_keys};
+pub use disk::FileMetadata as Stamp;
+pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
+pub use mount_watch::{check_dir_identity, watch_data_dir};
+pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
+pub use reserved::{load_with_spare, save_with_spare};
+pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
+pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
 pub use temp_dir::TempDir;
 pub use token::{read_token, read_url};
 
 /// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.
 pub fn read_bounded(path: &Path, max: usize) -> Result<Vec<u8>> {
-    let bytes = read_start(path, max)?;
+    let bytes = read_prefix(path, max)?;
     if bytes.len() > max {
         let path = path.display();
-        let limit = size_text(max as u64);
+        let limit = format_size(max as u64);
         return Err(Error::new(format!("read {path}: larger than {limit}")));
     }
     Ok(bytes)
 }
 
 /// Reads up to `max + 1` bytes of a file, so that the caller can tell whether it exceeds `max`.
-pub fn read_start(path: &Path, max: usize) -> Result<Vec<u8>> {
+pub fn read_prefix(path: &Path, max: usize) -> Result<Vec<u8>> {
     let operation = || format!("read {}", path.display());
     let file = disk::open(path).context(operation)?;
     let limit = (max as u64).saturating_add(1);
-    let size = disk::look_at_open(&file).map_or(0, |metadata| metadata.bytes.min(limit));
+    let size = disk::file_metadata(&file).map_or(0, |metadata| metadata.bytes.min(limit));
     // The extra byte lets `read_to_end` detect the end of the file without reallocating.
     let mut bytes = Vec::with_capacity(size as usize + 1);
     file.take(limit).read_to_end(&mut bytes).context(operation)?;
@@ -83,7 +83,7 @@ pub fn read_start(path: &Path, max: usize) -> Result<Vec<u8>> {
 /// # Errors
 ///
 /// Fails if the file cannot be read. Its content may still be valid, so it is left in place.
-pub fn read_own<T>(
+pub fn read_state_file<T>(
     path: &Path,
     max: usize,
     description: &str,
@@ -92,7 +92,7 @@ pub fn read_own<T>(
     if stamp(path).is_none() {
         return Ok(None);
     }
-    let bytes = read_start(path, max)?;
+    let bytes = read_prefix(path, max)?;
     let parsed = if bytes.len() <= max { parse(&bytes) } else { None };
     if parsed.is_none() {
         let aside = set_aside(path)?;
@@ -105,7 +105,7 @@ pub fn read_own<T>(
 }
 
 /// Reads a value from a JSON file. Returns `None` if the file does not exist.
-pub fn load<T: Field>(path: &Path) -> Result<Option<T>> {
+pub fn load_json<T: Field>(path: &Path) -> Result<Option<T>> {
     if stamp(path).is_none() {
         return Ok(None);
     }
@@ -117,37 +117,39 @@ pub fn load<T: Field>(path: &Path) -> Result<Option<T>> {
 
 /// Reads a value from a JSON state file. Returns `None` if the file is missing or corrupt; a
 /// corrupt file is renamed and logged, with `description` naming the expected content.
-pub fn load_own<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
-    read_own(path, FILE_BYTES_MAX, description, |bytes| T::read(&json::parse(bytes).ok()?).ok())
+pub fn load_state<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+    read_state_file(path, FILE_BYTES_MAX, description, |bytes| {
+        T::read(&json::parse(bytes).ok()?).ok()
+    })
 }
 
 /// Atomically replaces a file with `value`, serialized as one line of JSON.
-pub fn keep(path: &Path, value: &impl Field) -> Result<()> {
+pub fn save_json(path: &Path, value: &impl Field) -> Result<()> {
     replace(path, (value.json() + "\n").as_bytes())
 }
 
 /// Formats a path for messages, expanding `.` to the current directory.
-pub fn shown(path: &Path) -> String {
+pub fn display_path(path: &Path) -> String {
     let expanded = if path == Path::new(".") { std::env::current_dir().ok() } else { None };
     expanded.as_deref().unwrap_or(path).display().to_string()
 }
 
 pub fn is_dir(path: &Path) -> bool {
-    disk::look(path).is_ok_and(|metadata| metadata.is_dir)
+    disk::metadata(path).is_ok_and(|metadata| metadata.is_dir)
 }
 
 /// Returns whether `path` exists. A path that cannot be inspected is assumed to exist.
 pub fn exists(path: &Path) -> bool {
-    !disk::look(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    !disk::metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 /// Returns whether this process can open the file for writing.
-pub fn may_change(path: &Path) -> bool {
+pub fn is_writable(path: &Path) -> bool {
     fs::OpenOptions::new().append(true).open(path).is_ok()
 }
 
 /// Returns whether `path` is an executable file.
-pub fn is_program(path: &Path) -> bool {
+pub fn is_executable(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && has_execute_bit(&metadata))
 }
 
@@ -174,7 +176,7 @@ pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
 ///
 /// Returns `false` if the file has changed, so concurrent edits cannot overwrite each other. A
 /// missing file counts as empty. An existing file keeps its permissions.
-pub fn save(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
+pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
     let real = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
     let name = real.file_name().unwrap_or_default().to_string_lossy();
 
@@ -192,13 +194,13 @@ pub fn save(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
 
     let is_unchanged = (!exists(path) && before.is_empty())
         || read_bounded(path, before.len()).is_ok_and(|current| current == before);
-    let saved = if is_unchanged { replace_as(path, after, FileMode::AsBefore) } else { Ok(()) };
+    let saved = if is_unchanged { replace_as(path, after, FileMode::Preserve) } else { Ok(()) };
     let _ = remove(&lock);
     saved.map(|()| is_unchanged)
 }
 
 /// Writes a file without fsync, for data that does not need to survive a power cut.
-pub fn jot(path: &Path, bytes: &[u8]) -> Result<()> {
+pub fn write_unsynced(path: &Path, bytes: &[u8]) -> Result<()> {
     disk::create(path)
         .and_then(|mut file| file.write_all(bytes))
         .context(|| format!("write {}", path.display()))
@@ -250,7 +252,7 @@ fn temp_path_for(path: &Path) -> io::Result<PathBuf> {
 /// Removes the temporary files of interrupted replacements, ignoring errors. No other process may
 /// be writing to the directory.
 pub fn remove_leftovers(dir: &Path) {
-    for name in names_in(dir).unwrap_or_default() {
+    for name in list_dir(dir).unwrap_or_default() {
         if name.starts_with('.') && name.ends_with(".tmp") {
             let _ = remove(&dir.join(name));
         }
@@ -264,7 +266,7 @@ fn sync_parent(path: &Path) -> io::Result<()> {
 
 /// Returns the storage quota for `dir` in bytes: `allowed`, capped at three quarters of the disk's
 /// total size. The quota does not depend on how much of the disk is free.
-pub fn room_in(dir: &Path, allowed: u64) -> u64 {
+pub fn disk_quota(dir: &Path, allowed: u64) -> u64 {
     disk::size(dir).map_or(allowed, |size| allowed.min(size / 4 * 3))
 }
 
@@ -292,13 +294,13 @@ pub fn ensure_dir(path: &Path) -> Result<()> {
 
 /// Creates the data directory if necessary and locks it. Logs a warning if other users can access
 /// it.
-pub fn take_dir(dir: &Path) -> Result<DirLock> {
+pub fn open_data_dir(dir: &Path) -> Result<DirLock> {
     ensure_dir(dir)
         .map_err(|error| Error::new(format!("{error}; choose another directory with --data")))?;
     let lock = lock(dir)?;
     let metadata = fs::metadata(dir).ok();
     if let Some(mode) = metadata.and_then(|metadata| secret::open_to_others(dir, &metadata)) {
-        let dir = shown(dir);
+        let dir = display_path(dir);
         log::line(format_args!(
             "data directory {dir}: accessible to other users (mode {mode:o}): chmod 700 {dir}"
         ));
@@ -331,14 +333,14 @@ pub fn remove(path: &Path) -> Result<()> {
 
 /// Returns a file's modification time, or `None` if it is unavailable.
 pub fn modified(path: &Path) -> Option<Wall> {
-    let stamp = disk::look(path).ok()?.modified?;
+    let stamp = disk::metadata(path).ok()?.modified?;
     let since = stamp.duration_since(SystemTime::UNIX_EPOCH).ok()?;
     u64::try_from(since.as_millis()).ok().map(Wall)
 }
 
 /// Lists the entries of a directory, treating a missing directory as empty. Names that are not
 /// UTF-8 are skipped, because tcpmon never creates them.
-pub fn names_in(dir: &Path) -> Result<Vec<String>> {
+pub fn list_dir(dir: &Path) -> Result<Vec<String>> {
     match disk::names(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         names => names.context(|| format!("read {}", dir.display())),
@@ -361,18 +363,18 @@ pub fn host_name(fallback: &str) -> Name {
 ///
 /// If the file is corrupt, it is restored from `id.copy`. If it is missing, a new identity is
 /// generated even if the copy exists: deleting `id` is how users give a cloned directory its own.
-pub fn own_identity(dir: &Path) -> Result<Identity> {
+pub fn load_or_create_identity(dir: &Path) -> Result<Identity> {
     let path = dir.join("id");
     let copy_path = dir.join("id.copy");
     let mut stored = None;
     let mut stored_copy = None;
     if exists(&path) {
-        stored_copy = read_own(&copy_path, ID_BYTES_MAX, "an id", parse_identity)?;
-        stored = read_own(&path, ID_BYTES_MAX, "an id", parse_identity)?;
+        stored_copy = read_state_file(&copy_path, ID_BYTES_MAX, "an id", parse_identity)?;
+        stored = read_state_file(&path, ID_BYTES_MAX, "an id", parse_identity)?;
     }
     let identity = match stored.as_ref().or(stored_copy.as_ref()) {
         Some(identity) => identity.clone(),
-        None => Identity::new(secret()?),
+        None => Identity::new(random_secret()?),
     };
 
     for (path, stored) in [(copy_path, stored_copy), (path, stored)] {
@@ -392,7 +394,7 @@ fn parse_identity(bytes: &[u8]) -> Option<Identity> {
 /// Returns a file's metadata, or `None` if it is unavailable. Comparing two stamps shows whether
 /// the file was modified or replaced in between.
 pub fn stamp(path: &Path) -> Option<Stamp> {
-    disk::look(path).ok()
+    disk::metadata(path).ok()
 }
 
 /// Returns the data directory of `program` (`agent` or `manager`), without creating it.
@@ -419,7 +421,7 @@ pub fn service_dir(program: &str) -> Option<PathBuf> {
 }
 
 /// Returns the shell command that starts the service under this host's init system.
-pub fn start_service(program: &str) -> String {
+pub fn service_start_command(program: &str) -> String {
     if is_dir("/run/openrc".as_ref()) {
         format!("rc-service tcpmon-{program} start")
     } else {
@@ -428,7 +430,7 @@ pub fn start_service(program: &str) -> String {
 }
 
 /// Returns whether the service's data directory exists but is inaccessible to this user.
-pub fn is_service_closed(program: &str) -> bool {
+pub fn is_service_dir_inaccessible(program: &str) -> bool {
     let dir = format!("/var/lib/tcpmon-{program}");
     fs::read_dir(&dir).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }

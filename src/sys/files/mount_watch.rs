@@ -4,7 +4,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::{DirLock, ID_BYTES_MAX, disk, is_on, parse_identity, read_bounded, shown, try_lock};
+use super::{
+    DirLock, ID_BYTES_MAX, disk, display_path, parse_identity, read_bounded, still_locks, try_lock,
+};
 use crate::base::error::{Error, Result};
 use crate::model::Id;
 use crate::sys::clock;
@@ -18,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The program keeps running while the directory is missing. When the directory returns, the thread
 /// locks it again and calls `on_return`. If a disk with a different identity is mounted over the
 /// directory, the program restarts with the data on that disk.
-pub fn stay(
+pub fn watch_data_dir(
     dir: &Path,
     mut lock: DirLock,
     id: Id,
@@ -29,8 +31,8 @@ pub fn stay(
     threads::start("data", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
-            let found = if is_on(&lock, &dir) { None } else { read_id(&dir) };
-            let name = shown(&dir);
+            let found = if still_locks(&lock, &dir) { None } else { read_id(&dir) };
+            let name = display_path(&dir);
             match found {
                 Some(found) if found == id => {}
                 Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
@@ -57,7 +59,7 @@ pub fn stay(
 
 /// Returns the number of the device that holds `dir`.
 fn device(dir: &Path) -> Option<u64> {
-    disk::look(dir).ok().map(|found| found.device)
+    disk::metadata(dir).ok().map(|found| found.device)
 }
 
 /// Returns the device of the file system on which the directory's own file system is mounted.
@@ -75,11 +77,11 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
 
 /// Fails if `dir` belongs to an identity other than `id`. This happens when the program's disk has
 /// been unmounted, exposing another data directory at the mount point.
-pub fn check_own(dir: &Path, id: Id) -> Result<()> {
+pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     match read_id(dir) {
         Some(found) if found != id => Err(Error::new(format!(
             "data directory {} now belongs to a different instance; check that its disk is mounted",
-            shown(dir)
+            display_path(dir)
         ))),
         _ => Ok(()),
     }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{names_in, read_bounded};
+use super::{list_dir, read_bounded};
 use crate::base::units::parse_seconds;
 use crate::model::metrics::Exposition;
 use crate::model::{Wall, millis};
@@ -14,12 +14,12 @@ const TICKS_PER_S: f64 = 100.0;
 
 /// Writes the build information and the standard Prometheus process metrics. `started` is the
 /// process's start time.
-pub fn write_process(out: &mut Exposition, program: &str, started: Wall) {
+pub fn write_process_metrics(out: &mut Exposition, program: &str, started: Wall) {
     out.family("tcpmon_build_info gauge The program and its version.");
     out.sample(&[("program", program), ("version", env!("CARGO_PKG_VERSION"))], 1.0);
     let stat = read_proc_self("stat");
     let status = read_proc_self("status");
-    let fds = names_in(Path::new("/proc/self/fd")).unwrap_or_default();
+    let fds = list_dir(Path::new("/proc/self/fd")).unwrap_or_default();
     let open = if fds.is_empty() { None } else { Some(fds.len() as f64) };
     let start_s = Some(started.0 as f64 / 1e3);
     let memory_bytes = |key: &str| number(&status, key).map(|kib| kib * 1024.0);
@@ -29,7 +29,7 @@ pub fn write_process(out: &mut Exposition, program: &str, started: Wall) {
         ("process_virtual_memory_bytes gauge Virtual memory.", memory_bytes("VmSize:")),
         ("process_threads gauge Number of threads.", number(&status, "Threads:")),
         ("process_open_fds gauge Open file descriptors.", open),
-        ("process_max_fds gauge Maximum number of open file descriptors.", files_max()),
+        ("process_max_fds gauge Maximum number of open file descriptors.", open_files_limit()),
         ("process_start_time_seconds gauge Start time of the process, in Unix time.", start_s),
     ] {
         if let Some(value) = value {
@@ -39,7 +39,7 @@ pub fn write_process(out: &mut Exposition, program: &str, started: Wall) {
 }
 
 /// Returns this process's limit on open file descriptors, if it is known.
-pub fn files_max() -> Option<f64> {
+pub fn open_files_limit() -> Option<f64> {
     number(&read_proc_self("limits"), "Max open files")
 }
 
@@ -50,7 +50,7 @@ fn read_proc_self(name: &str) -> String {
 }
 
 /// Returns the milliseconds since boot, including time spent suspended, or `None` if unavailable.
-pub fn up_ms() -> Option<u64> {
+pub fn uptime_ms() -> Option<u64> {
     #[cfg(test)]
     if let Some(ms) = crate::sys::clock::simulated::up_ms() {
         return Some(ms);

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use super::{
-    FILE_BYTES_MAX, disk, load_own, placeholder, read_bounded, read_start, replace, stamp,
+    FILE_BYTES_MAX, disk, load_state, placeholder, read_bounded, read_prefix, replace, stamp,
 };
 use crate::base::error::Result;
 use crate::base::json::{self, Field};
@@ -17,11 +17,11 @@ const SPARE_BYTES_MIN: usize = 16 * 1024;
 
 /// Saves a value as JSON, falling back to the spare file if the disk is full. Returns `true` if the
 /// value was written to `path`, and `false` if it was written to the spare.
-pub fn keep_surely(path: &Path, value: &impl Field) -> Result<bool> {
+pub fn save_with_spare(path: &Path, value: &impl Field) -> Result<bool> {
     let text = value.json() + "\n";
     let spare = spare_path(path);
     if let Err(error) = replace(path, text.as_bytes()) {
-        if error.is_of_full_disk() && disk::overwrite(&spare, text.as_bytes()).is_ok() {
+        if error.is_disk_full() && disk::overwrite(&spare, text.as_bytes()).is_ok() {
             return Ok(false);
         }
         return Err(error);
@@ -31,7 +31,7 @@ pub fn keep_surely(path: &Path, value: &impl Field) -> Result<bool> {
     if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
         let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
         let _ = replace(&spare, filler.as_bytes());
-    } else if read_start(&spare, 0).is_ok_and(|first| first != b"\n") {
+    } else if read_prefix(&spare, 0).is_ok_and(|first| first != b"\n") {
         let _ = disk::overwrite(&spare, b"\n");
     }
     Ok(true)
@@ -39,12 +39,12 @@ pub fn keep_surely(path: &Path, value: &impl Field) -> Result<bool> {
 
 /// Loads a value from the spare file if that holds one, and otherwise from `path`. Returns `None`
 /// if the file is missing or corrupt; `description` names the expected content in the log.
-pub fn load_surely<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
+pub fn load_with_spare<T: Field>(path: &Path, description: &str) -> Result<Option<T>> {
     let spare = read_bounded(&spare_path(path), FILE_BYTES_MAX).unwrap_or_default();
     let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();
     match json::parse(line).ok().and_then(|value| T::read(&value).ok()) {
         Some(value) => Ok(Some(value)),
-        None => load_own(path, description),
+        None => load_state(path, description),
     }
 }
 

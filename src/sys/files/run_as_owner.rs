@@ -17,7 +17,7 @@ use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, Command, Stdio, exit};
 
-use crate::base::error::{Context, Error, ErrorKind, Result, plain};
+use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
 use crate::base::text;
 use crate::sys::threads::{self, STACK_BYTES, Thread};
 
@@ -37,16 +37,16 @@ const EXIT_PERMISSION_DENIED: i32 = 4;
 const PART_BYTES_MAX: u64 = 1 << 20;
 
 /// The output of a file operation, or `None` if it found nothing.
-pub type DeedResult = Result<Option<Vec<u8>>>;
+pub type OperationResult = Result<Option<Vec<u8>>>;
 
 /// A named operation on a path and an input. The name lets a child process run the operation.
-pub struct Deed(pub &'static str, pub fn(&Path, &[u8]) -> DeedResult);
+pub struct FileOperation(pub &'static str, pub fn(&Path, &[u8]) -> OperationResult);
 
-impl Deed {
+impl FileOperation {
     /// Runs the operation. If this process is root and another user controls `path`, the operation
     /// runs in a child process as that user.
-    pub fn on(&self, path: &Path, input: &[u8]) -> DeedResult {
-        let Some(owner) = Owner::of(path) else {
+    pub fn run(&self, path: &Path, input: &[u8]) -> OperationResult {
+        let Some(owner) = Owner::controlling(path) else {
             return (self.1)(path, input);
         };
         let mut child = owner.start(&[self.0.into(), path.into()])?;
@@ -74,8 +74,10 @@ impl Deed {
         let mut input = Vec::new();
         // Treat special files as missing, because opening a FIFO would block.
         let is_pipe = path.exists() && !path.is_file() && !path.is_dir();
-        let outcome = match Owner::of(path) {
-            Some(owner) => Err(owner.take_over(&[self.0.into(), owner.rest.display().to_string()])),
+        let outcome = match Owner::controlling(path) {
+            Some(owner) => {
+                Err(owner.continue_as_owner(&[self.0.into(), owner.rest.display().to_string()]))
+            }
             None if is_pipe => Ok(None),
             None => {
                 let read = io::stdin().read_to_end(&mut input);
@@ -106,8 +108,8 @@ pub struct Owner {
 
 impl Owner {
     /// Translates `path` for use by the owner's process, which runs in the owner's directory.
-    pub fn sees(&self, path: &Path) -> PathBuf {
-        let resolved = match Owner::of(path) {
+    pub fn translate_path(&self, path: &Path) -> PathBuf {
+        let resolved = match Owner::controlling(path) {
             Some(other) => other.dir.join(other.rest),
             None => absolute(path).unwrap_or_else(|_| path.to_path_buf()),
         };
@@ -116,7 +118,7 @@ impl Owner {
 
     /// Continues the current command as the owner, with the given arguments. Returns only on
     /// failure.
-    pub fn take_over(&self, args: &[String]) -> Error {
+    pub fn continue_as_owner(&self, args: &[String]) -> Error {
         if has_terminal() {
             let mut child_args = vec![OsString::from(CHILD_MARKER)];
             child_args.extend(std::env::args_os().skip(1));
@@ -133,7 +135,7 @@ impl Owner {
             Err(error) => error,
         };
         let dir = self.dir.display();
-        let cause = plain(&error.to_string());
+        let cause = tidy_os_message(&error.to_string());
         Error::new(format!("act as user {} in {dir}: {cause}", self.uid))
     }
 
@@ -152,8 +154,8 @@ impl Owner {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.spawn().map_err(|error| {
             let uid = self.uid;
-            let cause = plain(&error.to_string());
-            let instead = typed(&format!("sudo -u '#{uid}'"));
+            let cause = tidy_os_message(&error.to_string());
+            let instead = command_line_with(&format!("sudo -u '#{uid}'"));
             Error::new(format!(
                 "start setsid, which isolates this terminal from user {uid}: {cause}; run this instead: {instead}"
             ))
@@ -169,7 +171,7 @@ fn has_terminal() -> bool {
 }
 
 /// Returns this process's command line with `prefix` (such as `sudo`) prepended, for use in a hint.
-pub fn typed(prefix: &str) -> String {
+pub fn command_line_with(prefix: &str) -> String {
     let words: Vec<String> =
         std::env::args_os().filter(|word| word != CHILD_MARKER).map(quote_if_needed).collect();
     format!("{prefix} {}", words.join(" "))
@@ -189,7 +191,7 @@ fn quote_if_needed(word: OsString) -> String {
 ///
 /// If `args` names one of `operations`, this runs it and exits. Otherwise it returns, leaving only
 /// the ordinary arguments in `args`.
-pub fn begin(args: &mut Vec<OsString>, operations: &[Deed]) {
+pub fn handle_delegation(args: &mut Vec<OsString>, operations: &[FileOperation]) {
     if args.first().is_some_and(|word| word == CHILD_MARKER) {
         args.remove(0);
         let _ = threads::start("stdin", STACK_BYTES, || {
@@ -275,7 +277,7 @@ mod unix {
         ///
         /// The path is resolved as the kernel would, up to the first component that another user
         /// can replace.
-        pub fn of(path: &Path) -> Option<Owner> {
+        pub fn controlling(path: &Path) -> Option<Owner> {
             if uid().ok()? != 0 {
                 return None;
             }
@@ -369,7 +371,7 @@ mod non_unix {
     }
 
     impl Owner {
-        pub fn of(_: &Path) -> Option<Owner> {
+        pub fn controlling(_: &Path) -> Option<Owner> {
             None
         }
 

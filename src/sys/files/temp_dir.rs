@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::{ensure_dir, is_locked, is_trusted, modified, names_in};
+use super::{ensure_dir, is_locked, is_trusted, list_dir, modified};
 use crate::base::error::Result;
 use crate::model::Id;
 use crate::sys::clock;
@@ -27,7 +27,7 @@ impl TempDir {
     pub fn new(prefix: &str) -> Result<TempDir> {
         let parent = std::env::temp_dir();
         let cutoff = clock::wall().before(ABANDONED_AFTER);
-        for name in names_in(&parent)?.iter().filter(|name| name.starts_with(prefix)) {
+        for name in list_dir(&parent)?.iter().filter(|name| name.starts_with(prefix)) {
             let dir = parent.join(name);
             // Do not follow a symlink that another user may have planted.
             let is_own = fs::symlink_metadata(&dir).is_ok_and(|metadata| metadata.is_dir())

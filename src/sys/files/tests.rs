@@ -42,7 +42,7 @@ fn lengths_and_times_beyond_32_bits_are_right() {
 fn a_damaged_id_is_restored_from_its_copy() {
     for damaged in ["", "0000000000", "\0\0\0\0", &"0".repeat(ID_BYTES_MAX + 1)] {
         let dir = tempfile::tempdir().unwrap();
-        let own = || own_identity(dir.path()).unwrap().id;
+        let own = || load_or_create_identity(dir.path()).unwrap().id;
         let first = own();
         for name in ["id", "id.copy"] {
             fs::write(dir.path().join(name), damaged).unwrap();
@@ -66,7 +66,7 @@ fn a_file_that_cannot_be_read_stays_where_it_is() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("x");
     fs::create_dir(&path).unwrap();
-    let read = read_own(&path, 5, "anything", |_| Some(()));
+    let read = read_state_file(&path, 5, "anything", |_| Some(()));
     assert!(read.is_err() && path.exists());
 }
 
@@ -115,7 +115,7 @@ fn replacing_keeps_links_and_saving_also_keeps_the_mode() {
     fs::write(&real, b"old").unwrap();
     fs::set_permissions(&real, fs::Permissions::from_mode(0o640)).unwrap();
     symlink("real", &link).unwrap();
-    let change = |path: &Path, text: &[u8]| save(path, b"old", text).map(drop);
+    let change = |path: &Path, text: &[u8]| replace_if_unchanged(path, b"old", text).map(drop);
     for (write, expected) in [(change as fn(&Path, &[u8]) -> _, 0o640), (replace, 0o600)] {
         write(&link, b"new").unwrap();
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
@@ -133,7 +133,7 @@ fn a_file_that_others_have_changed_meanwhile_is_not_saved() {
         [("x", "1", false), ("", "1", true), ("", "2", false), ("12", "2", false), ("1", "2", true)]
     {
         assert_eq!(
-            save(&path, before.as_bytes(), after.as_bytes()),
+            replace_if_unchanged(&path, before.as_bytes(), after.as_bytes()),
             Ok(is_saved),
             "{before} {after}"
         );

@@ -19,7 +19,7 @@ const TOKEN_LEN_MAX: usize = 256;
 /// Fails if the file is unreadable, is accessible to other users or does not contain a valid token.
 pub fn read_token(path: &Path) -> Result<String> {
     let bytes = read_private(path, "token file", 2 * TOKEN_LEN_MAX + 6)?;
-    let token = encoding::word(&bytes);
+    let token = encoding::single_value(&bytes);
     let visible = token.bytes().all(|b| b.is_ascii_graphic());
     if visible && (TOKEN_LEN_MIN..=TOKEN_LEN_MAX).contains(&token.len()) {
         return Ok(token);
@@ -37,7 +37,9 @@ pub fn read_token(path: &Path) -> Result<String> {
 /// Fails like [`read_token`]. The message never includes the URL.
 pub fn read_url(path: &Path) -> Result<HttpUrl> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
-    encoding::word(&bytes).parse::<HttpUrl>().context(|| format!("webhook file {}", path.display()))
+    encoding::single_value(&bytes)
+        .parse::<HttpUrl>()
+        .context(|| format!("webhook file {}", path.display()))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::model::record::{GapReason, SeqSpan};
 use crate::sys::files::disk::{self, File};
 use crate::sys::journal::index::Segment;
-use crate::sys::journal::segment::Base;
+use crate::sys::journal::segment::SegmentHeader;
 
 /// The capacity that the write buffer retains after a write.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
@@ -42,7 +42,7 @@ pub struct SyncJob {
     /// Whether a segment was created since the previous fsync.
     pub has_fresh: bool,
     /// The last sequence number that this job makes durable, and the totals at that point.
-    pub end: Base,
+    pub end: SegmentHeader,
     /// The number of record bytes that this job makes durable.
     unsynced_bytes: usize,
     outcome: OnceLock<Result<()>>,
@@ -69,8 +69,8 @@ impl OpenSegment {
     /// Fails if another program has removed, replaced or resized the file.
     fn check(&self) -> Result<()> {
         let operation = || format!("write {}", self.path.display());
-        let named = disk::look(&self.path).context(operation)?;
-        let own = disk::look_at_open(&self.file).context(operation)?;
+        let named = disk::metadata(&self.path).context(operation)?;
+        let own = disk::file_metadata(&self.file).context(operation)?;
         let is_own = (named.device, named.inode) == (own.device, own.inode);
         if is_own && named.bytes == self.bytes {
             Ok(())
@@ -83,7 +83,7 @@ impl OpenSegment {
     /// data appended since then is removed too.
     fn truncate_to_durable(&self) -> io::Result<()> {
         let not_durable = self.bytes - self.durable_bytes;
-        let left = disk::look_at_open(&self.file)?.bytes.saturating_sub(not_durable);
+        let left = disk::file_metadata(&self.file)?.bytes.saturating_sub(not_durable);
         self.file.set_len(left.min(self.durable_bytes))
     }
 }
@@ -94,11 +94,11 @@ pub struct Appender {
     /// The size at which a new segment is started.
     pub segment_bytes_max: u64,
     /// The position and totals after the last durable record.
-    pub durable: Base,
+    pub durable: SegmentHeader,
     /// The position and totals after the last written record.
-    written: Base,
+    written: SegmentHeader,
     /// The position and totals after the last buffered record.
-    pub taken: Base,
+    pub taken: SegmentHeader,
     /// Buffered lines that have not been written yet.
     lines: String,
     /// Bytes written since the last sync.
@@ -112,7 +112,7 @@ pub struct Appender {
 impl Appender {
     /// Creates an appender that continues after `base`, in segments of about `segment_bytes_max`
     /// bytes.
-    pub fn new(dir: &Path, base: Base, segment_bytes_max: u64) -> Appender {
+    pub fn new(dir: &Path, base: SegmentHeader, segment_bytes_max: u64) -> Appender {
         Appender {
             dir: dir.to_path_buf(),
             segment_bytes_max,

@@ -172,7 +172,7 @@ fn push_from(out: &mut Vec<u8>, span: SeqSpan, line: &[u8], next: u64, now: Wall
             out.push(b'\n');
             return;
         }
-        Some(Record { at, body, .. }) => (at, body.gap_why().unwrap_or(GapReason::Damaged)),
+        Some(Record { at, body, .. }) => (at, body.gap_reason().unwrap_or(GapReason::Damaged)),
         None => (now, GapReason::Damaged),
     };
     let first = span.first.max(next);

@@ -9,12 +9,12 @@ use crate::base::error::{Context, Result};
 use crate::model::record::{self, GapReason, LINE_BYTES_MAX, Record, SeqSpan};
 use crate::model::{Epoch, Id};
 use crate::sys::files::{disk, read_bounded, remove, replace};
-use crate::sys::journal::segment::{Base, Item, Scanner, Totals};
+use crate::sys::journal::segment::{Item, Scanner, SegmentHeader, Totals};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Segment {
     pub path: PathBuf,
-    pub base: Base,
+    pub base: SegmentHeader,
     /// The last sequence number in the segment, or `base.last` if it has no records.
     pub last: u64,
     pub bytes: u64,
@@ -23,9 +23,13 @@ pub struct Segment {
 impl Segment {
     /// Scans the file for its actual last sequence number and totals, which [`Depth::Tails`] only
     /// infers.
-    pub fn end(&self) -> Result<Base> {
+    pub fn end(&self) -> Result<SegmentHeader> {
         let read = read_segment(&self.path, self.base, None, &mut Vec::new())?;
-        Ok(read.map_or(self.base, |(found, totals)| Base { last: found.last, totals, ..self.base }))
+        Ok(read.map_or(self.base, |(found, totals)| SegmentHeader {
+            last: found.last,
+            totals,
+            ..self.base
+        }))
     }
 
     /// Returns the checksum of record `seq`, or of the gap or summary that was received in its
@@ -40,7 +44,7 @@ impl Segment {
                     // A summary created by local compaction has a checksum that no peer knows.
                     return Ok(record::checksum_of(line, seq));
                 }
-                return Ok(Some(record::own_checksum(line)));
+                return Ok(Some(record::extract_checksum(line)));
             }
         }
         Ok(None)
@@ -69,9 +73,9 @@ impl EpochIndex {
     }
 
     /// Returns the header for a new segment that continues this epoch.
-    pub fn tail(&self, agent: Id) -> Base {
-        let base = Base::new(agent, self.epoch, self.order);
-        Base { last: self.last(), totals: self.totals, ..base }
+    pub fn tail(&self, agent: Id) -> SegmentHeader {
+        let base = SegmentHeader::new(agent, self.epoch, self.order);
+        SegmentHeader { last: self.last(), totals: self.totals, ..base }
     }
 }
 
@@ -85,14 +89,14 @@ pub struct Index {
 
 /// A range of records in flight to a manager, which may already have stored any part of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct UnderWay {
+pub struct InFlight {
     /// The last sequence number that the manager has acknowledged.
     pub acknowledged: u64,
     /// The last sequence number sent to the manager.
     pub sent: u64,
 }
 
-impl UnderWay {
+impl InFlight {
     pub(super) fn begins_or_ends_after(self, seq: u64) -> bool {
         [self.acknowledged, self.sent].contains(&seq)
     }
@@ -134,10 +138,10 @@ impl Index {
         for (at, found) in names.iter().enumerate() {
             let next = names.get(at + 1).filter(|n| n.epoch == found.epoch);
             let known = index.epoch(found.epoch);
-            let from_name = Base {
+            let from_name = SegmentHeader {
                 last: found.first - 1,
                 totals: known.map(|e| e.totals).unwrap_or_default(),
-                ..Base::new(Id(0), found.epoch, found.order)
+                ..SegmentHeader::new(Id(0), found.epoch, found.order)
             };
             let until = match depth {
                 Depth::Tails => next.map(|n| n.first - 1),
@@ -174,7 +178,7 @@ impl Index {
 
     /// Fsyncs the epoch's newest segment, whose writer may have been killed before doing so. With
     /// [`SyncTrust::Lost`], or if the fsync fails, the segment is rewritten instead.
-    pub fn secure(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
+    pub fn make_durable(&self, epoch: Epoch, trust: SyncTrust) -> Result<()> {
         let Some(newest) = self.epoch(epoch).and_then(|e| e.segments.last()) else {
             return Ok(());
         };
@@ -206,7 +210,7 @@ impl Index {
     /// new segment repeats the records that were not durable.
     pub fn add(&mut self, segment: Segment) {
         let base = segment.base;
-        let Base { epoch, order, .. } = base;
+        let SegmentHeader { epoch, order, .. } = base;
         let position =
             self.epochs.iter().rposition(|known| known.epoch == epoch).unwrap_or_else(|| {
                 let position = self.epochs.partition_point(|e| (e.order, e.epoch) < (order, epoch));
@@ -224,7 +228,7 @@ impl Index {
     }
 
     /// Updates the end position and size of the epoch's newest segment after an append.
-    pub fn grow(&mut self, end: &Base, bytes: u64) {
+    pub fn grow(&mut self, end: &SegmentHeader, bytes: u64) {
         if let Some(known) = self.epoch_mut(end.epoch) {
             known.totals = end.totals;
             if let Some(segment) = known.segments.last_mut() {
@@ -282,7 +286,7 @@ impl Index {
     }
 
     /// Returns the oldest uncompacted segment, excluding the newest segment of the `live` epoch.
-    pub fn oldest_whole(&self, live: Option<Epoch>) -> Option<&Segment> {
+    pub fn oldest_uncompacted(&self, live: Option<Epoch>) -> Option<&Segment> {
         for epoch in self.epochs() {
             let closed = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
             if let Some(segment) =
@@ -295,22 +299,22 @@ impl Index {
     }
 
     /// Returns whether uncompacted segments account for more than half of the disk usage.
-    pub fn is_mostly_whole(&self) -> bool {
+    pub fn is_mostly_uncompacted(&self) -> bool {
         let whole = self.segments().filter(|segment| !segment.base.thinned);
         whole.map(|segment| segment.bytes).sum::<u64>() > self.bytes() / 2
     }
 
     /// Returns the points inside `segment` at which an overlapping segment starts or ends, as empty
     /// ranges. A summary must not cross them, because a reader may switch segments there.
-    pub fn edges_in(&self, segment: &Segment) -> Vec<UnderWay> {
+    pub fn edges_in(&self, segment: &Segment) -> Vec<InFlight> {
         let all = self.epoch(segment.base.epoch).map_or(&[][..], |epoch| &epoch.segments);
         let edges = all.iter().flat_map(|other| [other.base.last, other.last]);
         let within = edges.filter(|edge| segment.base.last < *edge && *edge < segment.last);
-        within.map(|edge| UnderWay { acknowledged: edge, sent: edge }).collect()
+        within.map(|edge| InFlight { acknowledged: edge, sent: edge }).collect()
     }
 
     /// Marks a segment as compacted. `text` is its new content, or `None` if it was left unchanged.
-    pub fn note_thinned(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
+    pub fn mark_compacted(&mut self, thinned: &Segment, text: Option<&str>) -> Result<()> {
         let Some(segment) = self.segment_at(&thinned.path) else {
             // The segment was deleted during compaction, which may have recreated its file.
             return remove(&thinned.path);
@@ -322,7 +326,7 @@ impl Index {
 
     /// Records that `next` was merged into the file `first`, whose size is now `bytes`, and deletes
     /// `next`. Returns `false` if `first` was deleted in the meantime.
-    pub fn note_joined(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
+    pub fn record_merge(&mut self, first: &Path, next: &Segment, bytes: usize) -> Result<bool> {
         let Some(joined) = self.segment_at(first) else {
             return remove(first).map(|()| false);
         };
@@ -357,7 +361,7 @@ pub struct SegmentName {
 pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
     let found = disk::names(dir).context(|| format!("read {}", dir.display()))?;
     let named = found.into_iter().filter_map(|name| {
-        let (order, epoch, first) = Base::parse_name(&name)?;
+        let (order, epoch, first) = SegmentHeader::parse_name(&name)?;
         Some(SegmentName { name, order, epoch, first })
     });
     let mut names: Vec<SegmentName> = named.collect();
@@ -369,13 +373,13 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
 /// it is assumed to be the last sequence number, and the records are not scanned.
 fn read_segment(
     path: &Path,
-    from_name: Base,
+    from_name: SegmentHeader,
     until: Option<u64>,
     warnings: &mut Vec<String>,
 ) -> Result<Option<(Segment, Totals)>> {
     let first = from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
-    let metadata = disk::look(path).context(|| format!("stat {}", path.display()))?;
+    let metadata = disk::metadata(path).context(|| format!("stat {}", path.display()))?;
     let base = match scanner.base() {
         Some(base) if base.epoch == from_name.epoch && base.last == from_name.last => base,
         _ => {
@@ -411,7 +415,7 @@ fn read_segment(
 
 /// Scans the rest of a segment, and returns its last sequence number and totals. Corrupt records
 /// count as dropped.
-fn scan_to_end(scanner: &mut Scanner, base: &Base) -> Result<(u64, Totals)> {
+fn scan_to_end(scanner: &mut Scanner, base: &SegmentHeader) -> Result<(u64, Totals)> {
     let mut totals = base.totals;
     loop {
         match scanner.item()? {
@@ -429,5 +433,5 @@ pub fn gap_of(span: SeqSpan, line: &[u8]) -> Option<GapReason> {
     if !line.starts_with(prefix.as_bytes()) {
         return None;
     }
-    Record::parse(line).ok()?.body.gap_why()
+    Record::parse(line).ok()?.body.gap_reason()
 }

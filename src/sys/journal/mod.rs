@@ -14,12 +14,12 @@ mod segment;
 mod walk;
 
 pub use append::{Appender, SyncJob};
-pub use compact::{shrink, summary, thin};
+pub use compact::{compact, shrink, summary};
 pub use follow::Follower;
 pub use index::{
-    Depth, EpochIndex, Index, Segment, SegmentName, SyncTrust, UnderWay, gap_of, list_segments,
+    Depth, EpochIndex, InFlight, Index, Segment, SegmentName, SyncTrust, gap_of, list_segments,
 };
-pub use segment::{Base, Item, Scanner, Totals, base_of, gap_line, last_line};
+pub use segment::{Item, Scanner, SegmentHeader, Totals, gap_line, last_line, read_header};
 pub use walk::{DamagedLines, Walked, walk};
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ impl std::ops::AddAssign for Totals {
 
 /// The header line of a segment, which identifies the epoch and describes the preceding records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Base {
+pub struct SegmentHeader {
     pub agent: Id,
     pub epoch: Epoch,
     /// The position of this epoch among the agent's epochs, oldest first.
@@ -64,10 +64,10 @@ pub struct Base {
     pub thinned: bool,
 }
 
-impl Base {
+impl SegmentHeader {
     /// Returns the header of an epoch's first segment.
-    pub fn new(agent: Id, epoch: Epoch, order: u64) -> Base {
-        Base { agent, epoch, order, ..Base::default() }
+    pub fn new(agent: Id, epoch: Epoch, order: u64) -> SegmentHeader {
+        SegmentHeader { agent, epoch, order, ..SegmentHeader::default() }
     }
 
     /// Returns the segment's file name. Names sort by epoch order, then by sequence number.
@@ -92,7 +92,7 @@ impl Base {
                 .field("agent", &self.agent)
                 .u64("order", self.order)
                 .u64("last", self.last)
-                .fields_of(&self.totals);
+                .flatten(&self.totals);
             if self.thinned {
                 o.field("thinned", &true);
             }
@@ -101,10 +101,10 @@ impl Base {
         line
     }
 
-    fn parse(line: &[u8]) -> Option<Base> {
+    fn parse(line: &[u8]) -> Option<SegmentHeader> {
         record::verify(line).ok()?;
         let value = json::parse(line).ok()?;
-        Some(Base {
+        Some(SegmentHeader {
             agent: value.field("agent").ok()?,
             epoch: value.field("base").ok()?,
             order: value.field("order").ok()?,
@@ -116,7 +116,7 @@ impl Base {
 }
 
 /// Reads the header of the segment at `path`. Fails if it is incomplete or corrupt.
-pub fn base_of(path: &Path) -> Result<Base> {
+pub fn read_header(path: &Path) -> Result<SegmentHeader> {
     let mut scanner = Scanner::open(path, 0)?;
     scanner.base().ok_or_else(|| Error::new(format!("read {}: first line damaged", path.display())))
 }
@@ -191,9 +191,9 @@ impl Scanner {
     }
 
     /// Reads the header. Must be called before the first [`Scanner::item`].
-    pub fn base(&mut self) -> Option<Base> {
-        match self.reader.step() {
-            Ok(LineEnd::Whole) => Base::parse(self.reader.line()),
+    pub fn base(&mut self) -> Option<SegmentHeader> {
+        match self.reader.read_line() {
+            Ok(LineEnd::Complete) => SegmentHeader::parse(self.reader.line()),
             _ => None,
         }
     }
@@ -227,10 +227,10 @@ impl Scanner {
     /// Advances to the next intact line that covers unseen sequence numbers.
     fn advance(&mut self) -> Result<Option<SeqSpan>> {
         loop {
-            match self.reader.step() {
-                Ok(LineEnd::Whole) => {}
-                Ok(LineEnd::End) => return Ok(None),
-                Ok(LineEnd::Torn) => {
+            match self.reader.read_line() {
+                Ok(LineEnd::Complete) => {}
+                Ok(LineEnd::Eof) => return Ok(None),
+                Ok(LineEnd::Partial) => {
                     self.torn = true;
                     return Ok(None);
                 }

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use super::*;
 use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, Wall};
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 use crate::sys::files::{self, simulated};
 
 const AGENT: Id = Id(7);
@@ -22,8 +22,8 @@ fn line(seq: u64) -> String {
     line
 }
 
-fn base(epoch: Epoch, order: u64) -> Base {
-    Base::new(AGENT, epoch, order)
+fn base(epoch: Epoch, order: u64) -> SegmentHeader {
+    SegmentHeader::new(AGENT, epoch, order)
 }
 
 fn stored(stored: u64) -> Totals {
@@ -100,7 +100,7 @@ fn files_in(dir: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn base_lines_and_file_names_read_back() {
-    let base = Base {
+    let base = SegmentHeader {
         last: 41,
         totals: Totals { stored: 30, summarised: 1, dropped: 10 },
         ..base(EPOCH, 3)
@@ -108,15 +108,15 @@ fn base_lines_and_file_names_read_back() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join(base.file_name());
     fs::write(&path, base.line()).unwrap();
-    assert_eq!(base_of(&path).unwrap(), base);
-    assert_eq!(Base::parse_name(&base.file_name()), Some((3, EPOCH, 42)));
+    assert_eq!(read_header(&path).unwrap(), base);
+    assert_eq!(SegmentHeader::parse_name(&base.file_name()), Some((3, EPOCH, 42)));
     for bad in [
         "x.jsonl",
         "1-2-3.jsonl",
         "00000001-000000000000000e-0.jsonl",
         "00000001-000000000000000e-1",
     ] {
-        assert_eq!(Base::parse_name(bad), None, "{bad}");
+        assert_eq!(SegmentHeader::parse_name(bad), None, "{bad}");
     }
 }
 
@@ -267,7 +267,7 @@ fn a_segment_that_finds_no_room_leaves_no_file() {
     simulated::with(|disk| disk.leave(dir, 40, true));
     let (index, mut appender) = (empty_index(dir), appender(dir, 1 << 20));
     append(&mut appender, &index, 1).unwrap_err();
-    assert_eq!(files::names_in(dir).unwrap(), [""; 0]);
+    assert_eq!(files::list_dir(dir).unwrap(), [""; 0]);
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn every_record_is_kept_once_whichever_write_or_sync_fails() {
 #[test]
 fn durable_records_survive_a_power_cut() {
     for seed in 0..400 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let (_disk, dir) = failing(dice.below(30));
         let index = empty_index(&dir);
         let mut appender = Appender::new(&dir, base(EPOCH, 1), 400);
@@ -321,7 +321,7 @@ fn durable_records_survive_a_power_cut() {
 #[test]
 fn records_written_during_a_sync_are_kept_once() {
     for seed in 0..2000 {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let (_disk, dir) = failing(dice.below(30));
         let index = empty_index(&dir);
         let mut appender = Appender::new(&dir, base(EPOCH, 1), 400);
@@ -454,7 +454,7 @@ fn new_records_in_a_file_changed_by_others_are_not_durable() {
         // Records that were not durable go to a new file.
         append(&mut appender, &index, 9).unwrap();
         assert_eq!(appender.durable.last, 9, "{what}");
-        let name = Base { last: 5, ..base(EPOCH, 1) }.file_name();
+        let name = SegmentHeader { last: 5, ..base(EPOCH, 1) }.file_name();
         let text = fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!(text.lines().count(), 5, "{what}: {text}");
     }
@@ -485,11 +485,11 @@ fn segments_know_where_others_have_the_same_records() {
     // A sync has failed after number 6.
     for (first, last) in [(1, 12), (7, 38), (39, 50)] {
         let (path, base) = (PathBuf::from(first.to_string()), base(Epoch(0xf), 1));
-        let base = Base { last: first - 1, ..base };
+        let base = SegmentHeader { last: first - 1, ..base };
         index.add(Segment { path, base, last, bytes: 0 });
     }
     let segments = index.epochs().next().unwrap().segments.clone();
-    let edges = |segment| index.edges_in(segment).into_iter().map(|edge: UnderWay| edge.sent);
+    let edges = |segment| index.edges_in(segment).into_iter().map(|edge: InFlight| edge.sent);
     let edges: Vec<Vec<u64>> = segments.iter().map(|segment| edges(segment).collect()).collect();
     assert_eq!(edges, [vec![6], vec![12], vec![]]);
 }
@@ -499,7 +499,7 @@ fn dropping_segments_without_records_leaves_no_files() {
     let dir = tempfile::tempdir().unwrap();
     let index = empty_index(dir.path());
     for last in [0, 5] {
-        let base = Base { last, ..base(EPOCH, 1) };
+        let base = SegmentHeader { last, ..base(EPOCH, 1) };
         let path = dir.path().join(base.file_name());
         fs::write(&path, base.line()).unwrap();
         index.lock().unwrap().add(Segment { path, base, last, bytes: base.line().len() as u64 });

@@ -55,7 +55,7 @@ pub fn walk(
             }
             opened => opened?,
         };
-        scanner.reader = scanner.reader.reading_ahead();
+        scanner.reader = scanner.reader.with_large_buffer();
         loop {
             match scanner.item()? {
                 Item::End => break,

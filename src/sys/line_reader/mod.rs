@@ -17,15 +17,15 @@ pub struct LineReader<R> {
     max: usize,
 }
 
-/// The outcome of [`LineReader::step`].
+/// The outcome of [`LineReader::read_line`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineEnd {
     /// A complete line is available from [`LineReader::line`].
-    Whole,
+    Complete,
     /// The input ended at a line boundary. A file may still grow.
-    End,
+    Eof,
     /// The input ended in the middle of a line.
-    Torn,
+    Partial,
 }
 
 impl<R: Read> LineReader<R> {
@@ -37,7 +37,7 @@ impl<R: Read> LineReader<R> {
     /// Resizes the buffer to the maximum line length, so that a large input takes fewer reads.
     ///
     /// Call this before the first read, because it discards buffered data.
-    pub fn reading_ahead(self) -> LineReader<R> {
+    pub fn with_large_buffer(self) -> LineReader<R> {
         let source = BufReader::with_capacity(self.max, self.source.into_inner());
         LineReader { source, ..self }
     }
@@ -53,7 +53,7 @@ impl<R: Read> LineReader<R> {
     }
 
     /// Returns whether a complete line is buffered, so that the next read won't block.
-    pub fn ready(&self) -> bool {
+    pub fn has_buffered_line(&self) -> bool {
         self.source.buffer().contains(&b'\n')
     }
 
@@ -68,7 +68,7 @@ impl<R: Read> LineReader<R> {
     ///
     /// Fails if the source does, or with `InvalidData` if the line is too long. In that case the
     /// bytes read so far are discarded.
-    pub fn step(&mut self) -> io::Result<LineEnd> {
+    pub fn read_line(&mut self) -> io::Result<LineEnd> {
         if self.line.ends_with(b"\n") || self.line.len() >= self.max {
             self.line.clear();
         }
@@ -76,13 +76,13 @@ impl<R: Read> LineReader<R> {
         let mut source = self.source.by_ref().take(remaining as u64);
         source.read_until(b'\n', &mut self.line)?;
         if self.line.ends_with(b"\n") {
-            Ok(LineEnd::Whole)
+            Ok(LineEnd::Complete)
         } else if self.line.is_empty() {
-            Ok(LineEnd::End)
+            Ok(LineEnd::Eof)
         } else if self.line.len() == self.max {
             Err(io::Error::new(InvalidData, "line too long"))
         } else {
-            Ok(LineEnd::Torn)
+            Ok(LineEnd::Partial)
         }
     }
 }

@@ -29,10 +29,10 @@ fn lines(pieces: &[&str], max: usize) -> Vec<String> {
     let mut reader = LineReader::new(Pieces(pieces), max);
     let mut out = Vec::new();
     loop {
-        match reader.step() {
-            Ok(LineEnd::Whole) => out.push(String::from_utf8_lossy(reader.line()).into_owned()),
-            Ok(LineEnd::End) => return out,
-            Ok(LineEnd::Torn) => {
+        match reader.read_line() {
+            Ok(LineEnd::Complete) => out.push(String::from_utf8_lossy(reader.line()).into_owned()),
+            Ok(LineEnd::Eof) => return out,
+            Ok(LineEnd::Partial) => {
                 out.push("torn".into());
                 return out;
             }

@@ -37,7 +37,7 @@ impl<W: Write> Screen<W> {
     }
 
     /// Forces a full redraw of the next frame, for use after other output to the terminal.
-    pub fn forget(&mut self) {
+    pub fn invalidate(&mut self) {
         self.shown.clear();
     }
 
@@ -128,7 +128,7 @@ mod tests {
         let mut out = Vec::new();
         let mut screen = Screen::enter(&mut out, 0).unwrap();
         screen.draw("one\ntwo").unwrap();
-        screen.forget();
+        screen.invalidate();
         screen.draw("one\ntwo").unwrap();
         assert_eq!(String::from_utf8(out).unwrap(), format!("{HIDE}one\x1b[Etwo{SHOW}").repeat(2));
     }

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tcpmon::model::key::{Key, parse_file};
-use tcpmon::model::record::{Body, GapReason, Record, SEQ_MAX, SkipReason, Sums};
+use tcpmon::model::record::{Body, GapReason, Record, SEQ_MAX, SkipReason, TargetSummary};
 use tcpmon::model::{ContentHash, Epoch, Id, Phases, Revision, Sample, Wall};
 use tcpmon::net::link::protocol::{EpochRange, Hello, Message, Offer, Role, Status, TargetNow};
 
@@ -86,7 +86,7 @@ const TRICKS: [Trick; 9] = [
         record_at(n + 1, at, Body::Clock { boot, up_ms })
     }),
     ("summaries of everything", |_, n| {
-        let sums = Sums {
+        let sums = TargetSummary {
             target: "t0".parse().unwrap(),
             count: 1000,
             from: Wall(AT_MAX - 1000),

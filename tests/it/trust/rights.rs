@@ -3,7 +3,7 @@
 
 use tcpmon::model::key;
 use tcpmon::model::{Id, Mono, Revision};
-use tcpmon::net::link::channel::{self, Channel, Me};
+use tcpmon::net::link::channel::{self, Channel, LocalEndpoint};
 use tcpmon::net::link::protocol::{self, Message, Offer, Role};
 use tcpmon::net::resolve::Resolver;
 
@@ -101,7 +101,7 @@ fn an_agent_rejects_a_configuration_under_a_read_only_key() {
     let keys = std::fs::read(site.path("attic.key")).unwrap();
     let keys = key::parse_file(&keys).unwrap();
     let greet = |number| {
-        let me = Me {
+        let me = LocalEndpoint {
             identity: &manager(number),
             role: Role::Manager,
             name: &"eager".parse().unwrap(),

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use tcpmon::model::{Id, Wall};
-use tcpmon::net::link::channel::{self, Me};
+use tcpmon::net::link::channel::{self, LocalEndpoint};
 use tcpmon::net::link::protocol::{Hello, Message, Role};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times};
@@ -90,13 +90,13 @@ impl Dialled {
 
     /// Greets the next connection as an agent, and says goodbye with this text.
     fn greet(&self, text: &str) {
-        let me = Me {
+        let me = LocalEndpoint {
             identity: &manager(7),
             role: Role::Agent,
             name: &"attic".parse().unwrap(),
             instance: Id(1),
         };
-        let greeted = channel::answer(self.next(), &me, |_| Ok(None), |_, _, _| Ok(()));
+        let greeted = channel::accept_handshake(self.next(), &me, |_| Ok(None), |_, _, _| Ok(()));
         greeted.unwrap().0.refuse(text);
     }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::session::Session;
-use crate::agent::known_managers::Managers;
+use crate::agent::known_managers::KnownManagers;
 use crate::agent::lock;
 use crate::agent::spool::FLUSH_DEFAULT;
 use crate::model::record::GapReason;
@@ -85,9 +85,9 @@ impl Sender {
         for message in std::mem::take(&mut lock(&self.session.shared).outbox) {
             push(out, &message);
         }
-        let in_trouble = agent.recorder.spool.trouble().is_some();
+        let in_trouble = agent.recorder.spool.disk_error().is_some();
         let network = agent.prober.network();
-        let queued = lock(&self.session.shared).asks.pop_front();
+        let queued = lock(&self.session.shared).compare_requests.pop_front();
         let compare = queued.or_else(|| self.network_probe(network.is_open));
         let compare = compare.or_else(|| self.window_probe(now));
         if now >= self.next_keepalive {
@@ -102,7 +102,7 @@ impl Sender {
             self.reported_trouble = in_trouble;
             self.reported_network = network;
             self.reported_stale = has_stale;
-            self.next_keepalive = now.after(Duration::from_secs(protocol::BEAT_EVERY_S));
+            self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
             let status = Status { compare, ..agent.status(self.session.serial) };
             self.announced.extend(status.epochs.iter().map(|r| r.epoch));
             push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
@@ -172,7 +172,7 @@ impl Sender {
         let is_behind = self.is_behind() || !self.has_resumed;
         let refreshed = self.states.refresh(&self.session.agent.recorder, is_behind, now);
         let shared = lock(&self.session.shared);
-        let window = if self.has_resumed { shared.flow.room() } else { 0 };
+        let window = if self.has_resumed { shared.flow.available() } else { 0 };
         let unmarked = shared.flow.unmarked();
         drop(shared);
 
@@ -213,7 +213,7 @@ impl Sender {
     /// Returns whether the spool has records that this session has not sent.
     fn has_unsent_records(&self) -> bool {
         let shared = lock(&self.session.shared);
-        let (ranges, _) = self.session.agent.lacking(self.session.serial);
+        let (ranges, _) = self.session.agent.missing_runs(self.session.serial);
         ranges.iter().any(|range| shared.sent.get(&range.epoch).copied().unwrap_or(0) < range.last)
     }
 
@@ -225,7 +225,7 @@ impl Sender {
         // Managers store runs in the order of arrival. The current run, which is listed last, must
         // therefore wait until all earlier runs have been announced and the manager has reported
         // its position in each.
-        let (lacking, mut current_waits) = self.session.agent.lacking(self.session.serial);
+        let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
             let is_current = Some(range.epoch) == current;
@@ -263,7 +263,7 @@ impl Sender {
         if sent >= range.last {
             return (sent, batch);
         }
-        let (run, after) = lock(&self.session.agent.managers).place_of(range.epoch);
+        let (run, after) = lock(&self.session.agent.managers).origin_of(range.epoch);
         let follower = match self.follower.take() {
             Some(follower) if follower.epoch == run && follower.next == sent + 1 => follower,
             _ => Follower::new(run, sent + 1),
@@ -281,9 +281,9 @@ impl Sender {
     fn record_sent(&self, epoch: Epoch, through: u64) {
         lock(&self.session.shared).sent.insert(epoch, through);
         let serial = self.session.serial;
-        self.session
-            .agent
-            .progress(epoch, |managers: &mut Managers| managers.sent(serial, epoch, through));
+        self.session.agent.update_progress(epoch, |managers: &mut KnownManagers| {
+            managers.record_sent(serial, epoch, through)
+        });
     }
 }
 

@@ -5,18 +5,18 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use crate::agent::known_managers::Managers;
+use crate::agent::known_managers::KnownManagers;
 use crate::agent::recorder;
 use crate::agent::rollbacks::{self, ForkSearch};
 use crate::agent::spool::RunPart;
 use crate::agent::{Agent, lock};
-use crate::base::text::cut;
-use crate::base::units::{Distance, counted};
+use crate::base::text::truncate;
+use crate::base::units::{AddressScope, pluralize};
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::key::{Key, Rights};
 use crate::model::{Epoch, Mono, Revision, TEXT_LEN_MAX};
-use crate::net::link::channel::{ChannelReader, Me};
-use crate::net::link::protocol::flow_control::Flow;
+use crate::net::link::channel::{ChannelReader, LocalEndpoint};
+use crate::net::link::protocol::flow_control::SendWindow;
 use crate::net::link::protocol::handshake::Refusal;
 use crate::net::link::protocol::{
     self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
@@ -43,8 +43,8 @@ pub(crate) struct SessionState {
     /// Ongoing searches for the point at which the manager's records diverge from ours.
     searches: HashMap<Epoch, ForkSearch>,
     /// Records whose checksums to request from the manager, one per keepalive.
-    pub asks: VecDeque<Cursor>,
-    pub flow: Flow,
+    pub compare_requests: VecDeque<Cursor>,
+    pub flow: SendWindow,
     /// The fragments of an offered configuration that have arrived so far.
     offered: String,
     pub ended: bool,
@@ -58,15 +58,15 @@ pub struct Session {
     rights: Rights,
     /// The network distance to the manager, or `None` if it is on this host. Messages from a remote
     /// manager prove that the network works.
-    distance: Option<Distance>,
+    distance: Option<AddressScope>,
     pub(crate) shared: Mutex<SessionState>,
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        lock(&self.agent.managers).left(self.serial);
+        lock(&self.agent.managers).end_session(self.serial);
         if let Some(distance) = self.distance {
-            self.agent.prober.note_manager(distance, false);
+            self.agent.prober.set_manager_connected(distance, false);
         }
     }
 }
@@ -80,13 +80,13 @@ pub fn admit(
     peer: Option<IpAddr>,
 ) -> Result<Arc<Session>, Refusal> {
     let admitted = lock(&agent.managers).admit(manager, key, clock::mono());
-    let serial = admitted.map_err(Refusal::explained)?;
+    let serial = admitted.map_err(Refusal::with_reply)?;
     // Wake the sender of any session that this one replaces, so that it exits.
-    agent.bell.ring();
-    let distance = peer.map(|ip| Distance::of(ip, listen::is_own));
-    let distance = distance.filter(|distance| *distance != Distance::Own);
+    agent.notifier.notify();
+    let distance = peer.map(|ip| AddressScope::classify(ip, listen::is_local_address));
+    let distance = distance.filter(|distance| *distance != AddressScope::Own);
     if let Some(distance) = distance {
-        agent.prober.note_manager(distance, true);
+        agent.prober.set_manager_connected(distance, true);
     }
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
@@ -104,7 +104,7 @@ impl Session {
         loop {
             match reader.wait(Mono(u64::MAX), "manager") {
                 Ok(true) => {
-                    if let Err(reason) = self.line(reader.line()) {
+                    if let Err(reason) = self.handle_line(reader.line()) {
                         return reason;
                     }
                 }
@@ -115,13 +115,13 @@ impl Session {
     }
 
     /// Handles one line from the manager. An error is the reason for ending the session.
-    pub(crate) fn line(&self, line: &[u8]) -> Result<(), String> {
+    pub(crate) fn handle_line(&self, line: &[u8]) -> Result<(), String> {
         // Ignore messages that arrive after the session was replaced.
-        if !lock(&self.agent.managers).heard(self.serial, clock::mono()) {
+        if !lock(&self.agent.managers).record_contact(self.serial, clock::mono()) {
             return Err(self.end_reason("ended"));
         }
         if let Some(distance) = self.distance {
-            self.agent.prober.hear_manager(distance);
+            self.agent.prober.record_manager_message(distance);
         }
         self.handle_message(Message::parse(line)?)
     }
@@ -142,8 +142,8 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Bye { text } => {
-                lock(&self.agent.managers).said_goodbye(self.serial);
-                Err(format!("closed the session: {}", cut(&text, TEXT_LEN_MAX)))
+                lock(&self.agent.managers).handle_bye(self.serial);
+                Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)))
             }
             _ => Err("sent a message that only agents send".to_string()),
         }
@@ -163,7 +163,7 @@ impl Session {
         shared.resumed |= shared.searches.is_empty();
         shared.flow.end_probe(clock::mono());
         drop(shared);
-        self.agent.bell.ring();
+        self.agent.notifier.notify();
         Ok(())
     }
 
@@ -183,13 +183,13 @@ impl Session {
             // The manager knows of records that this process never wrote. Fork here, and then
             // compare the records that the manager has stored.
             self.fork(epoch, part.range.last, true)?;
-            lock(&self.shared).asks.push_back((epoch, cursor.seq).into());
+            lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
             return Ok(());
         }
 
         let managers = lock(&self.agent.managers);
         let acknowledged = managers.acknowledged(self.serial, epoch);
-        let (run, _) = managers.place_of(epoch);
+        let (run, _) = managers.origin_of(epoch);
         drop(managers);
 
         // A cursor of 0 during a search means that the manager's disk has failed. It then stores
@@ -207,16 +207,19 @@ impl Session {
             if let Some(seq) = search.next() {
                 let mut shared = lock(&self.shared);
                 shared.searches.insert(epoch, search);
-                shared.asks.push_back((epoch, seq).into());
+                shared.compare_requests.push_back((epoch, seq).into());
                 return Ok(());
             }
         }
 
-        let seq = if search.is_forked { search.same } else { cursor.seq.min(part.range.last) };
+        let seq =
+            if search.is_forked { search.last_common } else { cursor.seq.min(part.range.last) };
         if search.is_forked {
             self.fork(epoch, seq, is_current)?;
         }
-        self.agent.progress(epoch, |managers| managers.reached(self.serial, epoch, seq));
+        self.agent.update_progress(epoch, |managers| {
+            managers.record_acknowledged(self.serial, epoch, seq)
+        });
         lock(&self.shared).sent.insert(epoch, seq);
         Ok(())
     }
@@ -228,7 +231,7 @@ impl Session {
         let epoch = Epoch(clock::random() ^ self.manager.at.0);
         lock(&self.agent.managers).fork(self.serial, Fork { epoch, of: parent, after })?;
         if is_current {
-            self.agent.recorder.clock(clock::wall(), clock::mono());
+            self.agent.recorder.record_clock(clock::wall(), clock::mono());
         }
         let name = &self.manager.name;
         log::line(format_args!(
@@ -255,9 +258,11 @@ impl Session {
             return Err(format!("acknowledged {seq} of epoch {epoch}, but only {sent} was sent"));
         };
         let seq = seq.min(sent);
-        self.agent.progress(epoch, |managers| managers.reached(self.serial, epoch, seq));
-        if lock(&self.shared).flow.acknowledged(epoch, seq, clock::mono()) {
-            self.agent.bell.ring();
+        self.agent.update_progress(epoch, |managers| {
+            managers.record_acknowledged(self.serial, epoch, seq)
+        });
+        if lock(&self.shared).flow.acknowledge(epoch, seq, clock::mono()) {
+            self.agent.notifier.notify();
         }
         Ok(())
     }
@@ -289,13 +294,13 @@ impl Session {
             return Err("offered a configuration that does not match its hash".to_string());
         }
         if leaves {
-            lock(&self.agent.managers).note_left(self.serial);
+            lock(&self.agent.managers).record_removed_from_fleet(self.serial);
         }
         self.queue_reply(self.agent.configure(&revision, take_over, text))
     }
 
     fn reject(&self, revision: &Revision, problem: &str) -> Result<(), String> {
-        let current = lock(&self.agent.settings).revision.clone();
+        let current = lock(&self.agent.config).revision.clone();
         let problems = vec![problem.to_string()];
         self.queue_reply(Message::Rejected { hash: revision.hash, problems, current })
     }
@@ -308,20 +313,20 @@ impl Session {
         }
         shared.outbox.push_back(message);
         drop(shared);
-        self.agent.bell.ring();
+        self.agent.notifier.notify();
         Ok(())
     }
 
     /// Returns whether the session has ended or been replaced.
-    pub(crate) fn over(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         lock(&self.shared).ended || !lock(&self.agent.managers).is_current(self.serial)
     }
 }
 
 impl Agent {
     /// Returns the identity that this agent presents in a handshake.
-    pub(crate) fn me(&self) -> Me<'_> {
-        Me {
+    pub(crate) fn me(&self) -> LocalEndpoint<'_> {
+        LocalEndpoint {
             identity: &self.identity,
             role: Role::Agent,
             name: &self.name,
@@ -338,7 +343,7 @@ impl Agent {
     /// Returns the runs that the session's manager may be missing records of, oldest first and
     /// always ending with the current run. The flag is set if some were omitted to fit in a
     /// keepalive.
-    pub(crate) fn lacking(&self, serial: u64) -> (Vec<EpochRange>, bool) {
+    pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);
         let managers = lock(&self.managers);
@@ -352,7 +357,7 @@ impl Agent {
     /// Builds the status that is sent with each keepalive.
     pub(crate) fn status(&self, serial: u64) -> Status {
         let spool = &self.recorder.spool;
-        let (epochs, more) = self.lacking(serial);
+        let (epochs, more) = self.missing_runs(serial);
         let mut forks = lock(&self.managers).forks(serial).to_vec();
         forks.retain(|fork| epochs.iter().any(|range| range.epoch == fork.epoch));
         Status {
@@ -360,12 +365,12 @@ impl Agent {
             more,
             forks,
             compare: None,
-            revision: lock(&self.settings).revision.clone(),
-            trouble: spool.trouble().map(|text| cut(&text, TEXT_LEN_MAX).to_string()),
-            offline: self.prober.offline(),
+            revision: lock(&self.config).revision.clone(),
+            trouble: spool.disk_error().map(|text| truncate(&text, TEXT_LEN_MAX).to_string()),
+            offline: self.prober.offline_since(),
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
-            up: Some(recorder::up(clock::mono())),
+            up: Some(recorder::uptime_at(clock::mono())),
             verifies: true,
             version: Some(env!("CARGO_PKG_VERSION").to_string()),
         }
@@ -373,15 +378,15 @@ impl Agent {
 
     /// Applies a complete configuration, and returns the reply for the manager.
     fn configure(&self, revision: &Revision, take_over: bool, text: String) -> Message {
-        let mut settings = lock(&self.settings);
+        let mut settings = lock(&self.config);
         let counter = revision.counter;
         let owner = &revision.owner_name;
         match settings.offer(revision, take_over, text) {
             Ok(targets) => {
                 if let Some(targets) = targets {
-                    let count = counted(targets.len(), "target");
-                    self.prober.replace(targets, false);
-                    self.say(format_args!(
+                    let count = pluralize(targets.len(), "target");
+                    self.prober.replace_targets(targets, false);
+                    self.log_info(format_args!(
                         "configuration {counter} of manager {owner} applied: {count}"
                     ));
                 }
@@ -396,7 +401,9 @@ impl Agent {
                 let reported = problems.iter().take(protocol::PROBLEMS_MAX);
                 Message::Rejected {
                     hash: revision.hash,
-                    problems: reported.map(|text| cut(text, TEXT_LEN_MAX).to_string()).collect(),
+                    problems: reported
+                        .map(|text| truncate(text, TEXT_LEN_MAX).to_string())
+                        .collect(),
                     current: settings.revision.clone(),
                 }
             }
@@ -405,14 +412,14 @@ impl Agent {
 
     /// Applies `update` to the managers' progress in `epoch`, then deletes the records that all
     /// managers have acknowledged.
-    pub(crate) fn progress(&self, epoch: Epoch, update: impl FnOnce(&mut Managers)) {
+    pub(crate) fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
         let mut managers = lock(&self.managers);
         update(&mut managers);
-        let (run, _) = managers.place_of(epoch);
-        let floor = managers.floor(run);
-        let under_way = managers.under_way(run);
+        let (run, _) = managers.origin_of(epoch);
+        let floor = managers.acknowledged_by_all(run);
+        let under_way = managers.in_flight(run);
         drop(managers);
-        self.recorder.spool.note_under_way(run, under_way);
+        self.recorder.spool.set_in_flight(run, under_way);
         if floor > 0 {
             self.recorder.spool.delete_through(run, floor);
         }

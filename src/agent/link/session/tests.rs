@@ -11,9 +11,9 @@ use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, 
 use crate::net::link::protocol::{
     self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
 };
-use crate::sys::clock::simulated::{self as time, Dice};
+use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
-use crate::sys::journal::{Appender, Base};
+use crate::sys::journal::{Appender, SegmentHeader};
 use std::time::Duration;
 
 const MS: u64 = 1000;
@@ -65,7 +65,7 @@ fn hello() -> Hello {
 /// An agent that has just started, and its session with a manager.
 fn connected_agent() -> (SimAgent, SimSession) {
     let agent = SimAgent::start(Path::new("/a"), &"a".parse().unwrap(), 64 << 20).unwrap();
-    let (_, session) = agent.greet(&hello()).unwrap();
+    let (_, session) = agent.accept(&hello()).unwrap();
     (agent, session)
 }
 
@@ -84,7 +84,7 @@ fn configure(session: &mut SimSession, targets: usize) {
         hash: protocol::content_hash(&text),
     };
     for offer in Offer::messages(&revision, false, false, &text) {
-        session.hear(offer.line().as_bytes().trim_ascii_end()).unwrap();
+        session.receive(offer.line().as_bytes().trim_ascii_end()).unwrap();
     }
 }
 
@@ -94,7 +94,7 @@ fn configure(session: &mut SimSession, targets: usize) {
 fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
     let _time = time::start(seed);
     let _disk = disk::start();
-    let mut dice = Dice::new(seed);
+    let mut dice = SeededRng::new(seed);
     let (mut agent, mut session) = connected_agent();
     configure(&mut session, targets);
     let mut down: BTreeMap<Name, bool> = BTreeMap::new();
@@ -108,14 +108,14 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
             let is_down = down.entry(name).or_default();
             *is_down = !*is_down;
         }
-        agent.turn(|target| {
+        agent.step(|target| {
             let is_down = down.get(&target.name).copied().unwrap_or(false);
             (Duration::from_millis(1), is_down.then_some(FailureKind::Refused))
         });
         if ms == 30_000 {
             let cursors = agent.ranges().into_iter().map(|range| (range.epoch, 0).into());
             let resume = Message::Resume(cursors.collect()).line();
-            session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+            session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
         }
         if ms < 30_000 {
             continue;
@@ -124,7 +124,7 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
         // In one step, the link takes one to four writes.
         let mut is_idle = false;
         for _ in 0..=dice.below(4) {
-            let out = session.say();
+            let out = session.next_output();
             is_idle = out.is_empty();
             for line in out.split(|b| *b == b'\n').filter(|line| !line.is_empty()) {
                 known.take(line);
@@ -137,7 +137,7 @@ fn play(seed: u64, targets: usize, late: u64) -> (u32, usize) {
         if let (Some(seq), Some(epoch)) = (due.map(|ack| ack.1).max(), known.epoch) {
             acks.retain(|(_, last)| *last > seq);
             let ack = Message::Ack { epoch, seq }.line();
-            session.hear(ack.as_bytes().trim_ascii_end()).unwrap();
+            session.receive(ack.as_bytes().trim_ascii_end()).unwrap();
         }
         let has_all = is_idle && agent.last() == known.last;
         if has_all {
@@ -157,22 +157,22 @@ fn the_agent_ignores_unknown_runs_in_a_resume_and_gives_a_new_epoch_for_unknown_
     let epoch = agent.ranges()[0].epoch;
     let cursors = vec![(epoch, SEQ_MAX).into(), (Epoch(epoch.0 ^ 1), 5).into()];
     let resume = Message::Resume(cursors).line();
-    session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+    session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
     // It never sent such a number. So the manager knows another past of it, and gets a new epoch.
-    let said = session.say();
+    let said = session.next_output();
     let beat = Message::parse(said.split(|byte| *byte == b'\n').next().unwrap()).unwrap();
     let Message::Beat { status: Some(Status { epochs, forks, .. }), .. } = beat else {
         panic!("{beat:?}");
     };
     assert_eq!(forks, [Fork { epoch: epochs[0].epoch, of: epoch, after: 0 }]);
     let resume = Message::Resume(vec![(epochs[0].epoch, 0).into()]).line();
-    session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+    session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
     // The agent's first records are written only now.
     time::set_mono(Mono(1_000 * MS));
-    agent.turn(|_| unreachable!("there are no targets"));
+    agent.step(|_| unreachable!("there are no targets"));
     let mut known = Known::default();
     loop {
-        let out = session.say();
+        let out = session.next_output();
         if out.is_empty() {
             break;
         }
@@ -185,8 +185,8 @@ fn the_agent_ignores_unknown_runs_in_a_resume_and_gives_a_new_epoch_for_unknown_
 /// Tells the agent what the manager has of a run. Returns the status in the agent's next beat.
 fn resume(session: &mut SimSession, cursor: Cursor) -> Status {
     let resume = Message::Resume(vec![cursor]).line();
-    session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
-    let said = session.say();
+    session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
+    let said = session.next_output();
     let mut messages = said.split(|byte| *byte == b'\n').map(Message::parse);
     let status = messages.find_map(|message| match message {
         Ok(Message::Beat { status, .. }) => status,
@@ -214,7 +214,7 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
     configure(&mut session, 3);
     for ms in (0..30_000).step_by(10) {
         time::set_mono(Mono(ms * MS));
-        agent.turn(|_| (Duration::from_millis(1), None));
+        agent.step(|_| (Duration::from_millis(1), None));
     }
     let EpochRange { epoch, last, .. } = agent.ranges()[0];
     assert!(last > 9, "{last}");
@@ -225,9 +225,9 @@ fn a_run_is_not_divided_while_its_manager_can_not_read_what_it_has() {
     // Its disk has failed. It gets everything until it asks again.
     let cursors = vec![(epoch, 0).into()];
     let again = Message::Resume(cursors).line();
-    session.hear(again.as_bytes().trim_ascii_end()).unwrap();
+    session.receive(again.as_bytes().trim_ascii_end()).unwrap();
     let mut known = Known::default();
-    let said = std::iter::from_fn(|| Some(session.say()).filter(|said| !said.is_empty()));
+    let said = std::iter::from_fn(|| Some(session.next_output()).filter(|said| !said.is_empty()));
     for out in said {
         out.split(|b| *b == b'\n').filter(|l| !l.is_empty()).for_each(|line| known.take(line));
     }
@@ -240,7 +240,7 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
     let id = connected_agent().0.hello().id;
     for run in 2..302 {
         let epoch = Epoch(run);
-        let base = Base::new(id, epoch, run);
+        let base = SegmentHeader::new(id, epoch, run);
         let mut spool = Appender::new(Path::new("/a/spool"), base, 1 << 20);
         let mut line = String::new();
         let record = Record { seq: 1, at: Wall(0), body: Body::Start { version: "1".into() } };
@@ -253,8 +253,9 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
     let (mut resumed, mut sent) = (Vec::new(), Vec::new());
     for second in 0..20 {
         time::set_mono(Mono(second * 1_000 * MS));
-        agent.turn(|_| unreachable!("there are no targets"));
-        let says = std::iter::repeat_with(|| session.say()).take_while(|said| !said.is_empty());
+        agent.step(|_| unreachable!("there are no targets"));
+        let says =
+            std::iter::repeat_with(|| session.next_output()).take_while(|said| !said.is_empty());
         let said: Vec<u8> = says.flatten().collect();
         for line in said.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
             let answer = match (Record::parse(line), Message::parse(line)) {
@@ -271,7 +272,7 @@ fn runs_are_sent_in_order_even_if_a_beat_has_no_room_for_all() {
                 }
                 _ => continue,
             };
-            session.hear(answer.line().as_bytes().trim_ascii_end()).unwrap();
+            session.receive(answer.line().as_bytes().trim_ascii_end()).unwrap();
         }
     }
     let made: Vec<Epoch> = agent.ranges().into_iter().map(|range| range.epoch).collect();
@@ -283,15 +284,15 @@ fn a_repeated_resume_is_ignored_and_an_ack_of_an_unknown_run_fails() {
     let (_time, _disk) = (time::start(1), disk::start());
     let (mut agent, mut session) = connected_agent();
     let hear = |session: &mut SimSession, message: Message| {
-        session.hear(message.line().as_bytes().trim_ascii_end())
+        session.receive(message.line().as_bytes().trim_ascii_end())
     };
     time::set_mono(Mono(1_000 * MS));
-    agent.turn(|_| unreachable!("there are no targets"));
+    agent.step(|_| unreachable!("there are no targets"));
     let epoch = agent.epoch();
     let mut sent = Known::default();
     for _ in 0..3 {
         hear(&mut session, Message::Resume(vec![(epoch, 0).into()])).unwrap();
-        let outputs = std::iter::repeat_with(|| session.say());
+        let outputs = std::iter::repeat_with(|| session.next_output());
         for out in outputs.take_while(|out| !out.is_empty()) {
             let lines = out.split(|b| *b == b'\n').filter(|line| !line.is_empty());
             lines.for_each(|line| sent.take(line));
@@ -317,11 +318,11 @@ fn a_manager_may_have_more_of_an_earlier_run_than_its_agent() {
     let (_time, _disk) = (time::start(1), disk::start());
     let (mut agent, _) = connected_agent();
     time::set_mono(Mono(1_000 * MS));
-    agent.turn(|_| unreachable!("there are no targets"));
+    agent.step(|_| unreachable!("there are no targets"));
     let (earlier, last) = (agent.epoch(), agent.last());
     drop(agent);
     let (agent, mut session) = connected_agent();
-    let mut hear = |message: Message| session.hear(message.line().as_bytes().trim_ascii_end());
+    let mut hear = |message: Message| session.receive(message.line().as_bytes().trim_ascii_end());
     hear(Message::Resume(vec![(earlier, last + 2).into(), (agent.epoch(), 0).into()])).unwrap();
     assert_eq!(hear(Message::Ack { epoch: earlier, seq: last + 2 }), Ok(()));
     let current = agent.epoch();
@@ -342,10 +343,10 @@ fn a_configuration_that_is_too_long_is_rejected() {
     let mut part =
         Offer { revision, take_over: false, more: true, leaves: false, text: " ".repeat(60_000) };
     let line = Message::Config(part.clone()).line();
-    (0..300).for_each(|_| session.hear(line.trim_end().as_bytes()).unwrap());
+    (0..300).for_each(|_| session.receive(line.trim_end().as_bytes()).unwrap());
     part.more = false;
-    session.hear(Message::Config(part).line().trim_end().as_bytes()).unwrap();
-    let said = String::from_utf8(session.say()).unwrap();
+    session.receive(Message::Config(part).line().trim_end().as_bytes()).unwrap();
+    let said = String::from_utf8(session.next_output()).unwrap();
     assert!(said.contains("is larger than 16 MiB"), "{said}");
 }
 
@@ -357,19 +358,19 @@ fn results_keep_arriving_at_a_manager_that_cannot_store_them() {
     let (mut agent, mut session) = connected_agent();
     configure(&mut session, 50);
     let resume = Message::Resume(vec![(agent.epoch(), 0).into()]).line();
-    session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+    session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
 
     let mut known = Known::default();
     for ms in (0..300_000).step_by(100) {
         time::set_mono(Mono(ms * MS));
-        agent.turn(|_| (Duration::from_millis(1), None));
-        let out = session.say();
+        agent.step(|_| (Duration::from_millis(1), None));
+        let out = session.next_output();
         for line in out.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
             known.take(line);
             if let Ok(Message::Beat { status: Some(Status { compare: Some(_), .. }), .. }) =
                 Message::parse(line)
             {
-                session.hear(resume.as_bytes().trim_ascii_end()).unwrap();
+                session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
             }
         }
         assert!(agent.last() - known.last <= 100, "more than 10 s behind after {ms} ms");

@@ -25,7 +25,7 @@ fn an_agent_on_a_disk_of_a_megabyte_keeps_each_outage_of_a_week() {
     rig.pass(Duration::from_secs(20));
     let records = rig.read();
     assert_eq!((failures(&records), total(&records)), (failed, count));
-    assert_eq!(rig.spool.trouble(), None);
+    assert_eq!(rig.spool.disk_error(), None);
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn files_that_are_joined_lose_and_double_nothing() {
 /// The power is cut at any moment while results are summarised and small files joined, and a slow reader
 /// stands in one of these. Returns what is wrong.
 fn lost_when_joined(seed: u64) -> Vec<String> {
-    let (mut dice, mut rig) = (time::Dice::new(seed), Rig::new(LIMIT_MIN));
+    let (mut dice, mut rig) = (time::SeededRng::new(seed), Rig::new(LIMIT_MIN));
     let (mut failed, mut got) = (Vec::new(), Vec::new());
     let mut follower = Follower::new(rig.spool.epoch, 1);
     for part in 0..30 {
@@ -62,7 +62,7 @@ fn lost_when_joined(seed: u64) -> Vec<String> {
     }
     let mut wrong = Vec::new();
     for records in [read(&rig.spool, run, 0), records_in(&got)] {
-        let whys = records.iter().filter_map(|record| record.body.gap_why());
+        let whys = records.iter().filter_map(|record| record.body.gap_reason());
         let holes = whys.filter(|why| *why != GapReason::Summarised).count();
         if holes > 0 || total(&records) != run.last || failures(&records) != failed {
             wrong.push(format!("{holes} holes, {} of {}", total(&records), run.last));

@@ -150,7 +150,7 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
     rig.fill_disk(true);
     rig.push(1);
     rig.pass(50 * MS);
-    let trouble = rig.spool.trouble().unwrap();
+    let trouble = rig.spool.disk_error().unwrap();
     assert!(trouble.starts_with("write /data/spool/00000001-"), "{trouble}");
     let overflow = 1000;
     let room = QUEUE_MAX as u64 - 1;
@@ -160,7 +160,7 @@ fn records_that_overflow_while_the_disk_is_full_become_one_gap() {
     assert_eq!(rig.written(), 10);
     rig.fill_disk(false);
     rig.pass(RETRY_EVERY + SYNC_EVERY);
-    assert_eq!(rig.spool.trouble(), None);
+    assert_eq!(rig.spool.disk_error(), None);
     rig.push(5);
     rig.pass(50 * MS);
     let total = 10 + 1 + room + overflow + 5;
@@ -179,7 +179,7 @@ fn a_full_batch_is_written_before_the_flush_time() {
     let span = SeqSpan { first: 1, seq: 1 };
     record::write_line(&mut line, span, Wall(1), &ended());
     // Later lines are never shorter.
-    let enough = queue::PART_BYTES / line.len() + 1;
+    let enough = queue::BATCH_BYTES / line.len() + 1;
     rig.push(enough as u64 / 2);
     rig.pass(MS);
     assert_eq!(rig.written(), 0);
@@ -193,7 +193,7 @@ fn written_records_are_durable_within_a_second() {
     let rig = Rig::new(64 << 20);
     rig.push(7);
     rig.pass(50 * MS + SYNC_EVERY);
-    disk::with(|disk| disk.cut_power(Path::new(DIR), &mut time::Dice::new(1)));
+    disk::with(|disk| disk.cut_power(Path::new(DIR), &mut time::SeededRng::new(1)));
     assert_eq!(rig.written(), 7);
     let again = open(64 << 20, FLUSH_DEFAULT);
     assert_eq!(again.ranges()[0].last, 7);
@@ -232,7 +232,7 @@ fn while_the_disk_hangs_the_memory_that_is_used_has_a_limit() {
 
 /// Records a result of each of ten targets every second. Returns the numbers of the failures.
 fn probe(rig: &Rig, seconds: std::ops::Range<u64>, failures_in_1000: u64) -> Vec<u64> {
-    let mut dice = time::Dice::new(seconds.start);
+    let mut dice = time::SeededRng::new(seconds.start);
     let names: Vec<Name> = (0..10).map(|t| format!("t{t}").parse().unwrap()).collect();
     let mut failed = Vec::new();
     for second in seconds {
@@ -289,7 +289,7 @@ fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
     let rig = Rig::new(limit);
     let failed = probe(&rig, 0..hours * 3600, 10);
     let records = rig.read();
-    let whys: Vec<GapReason> = records.iter().filter_map(|r| r.body.gap_why()).collect();
+    let whys: Vec<GapReason> = records.iter().filter_map(|r| r.body.gap_reason()).collect();
     assert!(whys.len() > 100 && whys.iter().all(|why| *why == GapReason::Summarised));
     assert_eq!(failures(&records), failed);
     assert_eq!(total(&records), hours * 36_000);
@@ -329,9 +329,9 @@ fn on_a_full_disk_what_is_stored_stays_and_failures_are_kept() {
         let records = rig.read();
         let case = format!("{free} {is_told}");
         let is_small = free < 10_000_000 && is_told;
-        assert_eq!(rig.spool.trouble().is_none(), is_small, "{case}");
+        assert_eq!(rig.spool.disk_error().is_none(), is_small, "{case}");
         assert!(files_of(&rig).starts_with(&stored), "{case}");
-        let whys = records.iter().filter_map(|r| r.body.gap_why());
+        let whys = records.iter().filter_map(|r| r.body.gap_reason());
         let dropped: Vec<GapReason> = whys.filter(|why| *why != GapReason::Summarised).collect();
         assert!(dropped.is_empty(), "{case}: {dropped:?}");
         assert_eq!((failures(&records), total(&records)), (failed, parts * PART_S * 10), "{case}");
@@ -415,7 +415,7 @@ fn a_disk_that_is_full_for_a_while_costs_no_records() {
     let totals = runs.iter().map(|run| total(&read(&rig.spool, *run, 0)));
     assert_eq!(totals.collect::<Vec<_>>(), [1_000, 1_000, 1_000, 1_000, 1_000, 1_600]);
     assert!(runs.iter().all(|run| run.first == 1));
-    assert_eq!(rig.spool.trouble(), None);
+    assert_eq!(rig.spool.disk_error(), None);
 }
 
 #[test]
@@ -424,7 +424,7 @@ fn when_sums_are_not_enough_the_oldest_records_are_dropped() {
     let rig = Rig::new(LIMIT);
     let failed = probe(&rig, 0..28_000, 10);
     let records = rig.read();
-    let why = records[0].body.gap_why();
+    let why = records[0].body.gap_reason();
     assert_eq!(why, Some(GapReason::Deleted));
     let dropped = records[0].seq;
     let kept = failed.into_iter().filter(|seq| *seq > dropped);
@@ -480,7 +480,7 @@ fn short_runs_cost_disk_space_and_have_no_other_limit() {
     assert!(dropped.len() > 10);
     let got = read(&rig.spool, *dropped[0], 0);
     assert_eq!(got.len(), 1);
-    let why = got[0].body.gap_why();
+    let why = got[0].body.gap_reason();
     assert_eq!((got[0].span().count(), why), (2, Some(GapReason::Deleted)));
 }
 
@@ -489,7 +489,7 @@ fn short_runs_cost_disk_space_and_have_no_other_limit() {
 #[test]
 fn whatever_the_disk_does_a_manager_gets_each_number_once() {
     for seed in 0..setting("TCPMON_SPOOLS", 3) {
-        let mut dice = time::Dice::new(seed);
+        let mut dice = time::SeededRng::new(seed);
         let rig = Rig::flushing(LIMIT_MIN, Duration::ZERO);
         let root = Path::new(DIR);
         let epoch = rig.spool.epoch;
@@ -531,7 +531,11 @@ fn whatever_the_disk_does_a_manager_gets_each_number_once() {
         rig.pass(Duration::from_secs(20));
         rig.push(1);
         rig.pass(Duration::from_secs(20));
-        assert_eq!((rig.spool.trouble(), rig.written()), (None, rig.spool.last()), "seed {seed}");
+        assert_eq!(
+            (rig.spool.disk_error(), rig.written()),
+            (None, rig.spool.last()),
+            "seed {seed}"
+        );
         while follower.next <= rig.spool.last() {
             let before = follower.next;
             rig.spool.read(&mut follower, rig.spool.last(), 1 << 20, &mut got).unwrap();
@@ -594,10 +598,10 @@ fn records_that_cannot_be_written_are_still_sent() {
     assert_eq!(rig.spool.dropped(), 3);
     rig.fill_disk(false);
     rig.pass(RETRY_EVERY + SYNC_EVERY);
-    assert_eq!((rig.spool.trouble(), rig.written()), (None, last + 1));
+    assert_eq!((rig.spool.disk_error(), rig.written()), (None, last + 1));
     let records = rig.read();
     assert_eq!(total(&records), last + 1);
-    let why = records.iter().filter_map(|r| r.body.gap_why());
+    let why = records.iter().filter_map(|r| r.body.gap_reason());
     assert_eq!(why.collect::<Vec<_>>(), [GapReason::Deleted, GapReason::Disk]);
 }
 
@@ -613,7 +617,7 @@ fn records_deleted_by_others_become_a_gap_and_the_rest_is_sent() {
     rig.fill_disk(true);
     rig.push(10);
     rig.pass(SYNC_EVERY + RETRY_EVERY);
-    assert!(rig.spool.trouble().is_some());
+    assert!(rig.spool.disk_error().is_some());
     for after in [0, 5] {
         let got = rig.read_after(after);
         let gap = SeqSpan { first: after + 1, seq: 10 };
@@ -646,7 +650,7 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
         restart(&mut rig, 64 << 20);
         let got = read(&rig.spool, rig.spool.ranges()[0], 0);
         assert_eq!(got.iter().map(|r| r.span().count()).sum::<u64>(), 20);
-        let why = got.iter().filter_map(|r| r.body.gap_why());
+        let why = got.iter().filter_map(|r| r.body.gap_reason());
         assert_eq!(why.collect::<Vec<_>>(), expected);
     }
 }

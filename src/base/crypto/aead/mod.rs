@@ -3,7 +3,7 @@
 //! The caller must never reuse a nonce with the same key.
 
 use super::chacha20::ChaCha20;
-use super::hmac::same;
+use super::hmac::constant_time_eq;
 use super::poly1305::Poly1305;
 
 /// Encrypts `text` in place, and returns the tag that authenticates it and the associated data.
@@ -19,7 +19,7 @@ pub fn seal(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], text: &mut [u8]) -> [u
 pub fn open(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], text: &mut [u8], tag: &[u8; 16]) -> bool {
     let mut stream = ChaCha20::new(key, nonce, 0);
     let tag_key = one_time_key(&mut stream);
-    let is_authentic = same(&self::tag(&tag_key, aad, text), tag);
+    let is_authentic = constant_time_eq(&self::tag(&tag_key, aad, text), tag);
     if is_authentic {
         stream.apply(text);
     }

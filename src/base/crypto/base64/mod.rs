@@ -3,7 +3,7 @@
 //! Key files store secrets in base64, so the code is constant-time and uses no table lookups. Only
 //! the length, which the padding reveals anyway, affects its timing.
 
-use super::hmac::same;
+use super::hmac::constant_time_eq;
 
 /// Appends the base64 encoding of `bytes` to `out`.
 pub fn base64_encode(bytes: &[u8], out: &mut Vec<u8>) {
@@ -42,7 +42,7 @@ pub fn base64_decode(text: &[u8], out: &mut Vec<u8>) -> bool {
     }
     let mut reencoded = Vec::with_capacity(text.len());
     base64_encode(&out[start..], &mut reencoded);
-    let is_canonical = same(&reencoded, text);
+    let is_canonical = constant_time_eq(&reencoded, text);
     if !is_canonical {
         out.truncate(start);
     }

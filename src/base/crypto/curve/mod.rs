@@ -3,7 +3,7 @@
 //! Key agreement is constant-time. Verification handles only public data.
 
 use super::field::{Number, PrimeField, bytes, hex, number, reversed, small};
-use super::scalar_mul::{Point, digits, multiples};
+use super::scalar_mul::{Point, digits, double_scalar_multiply};
 
 /// The curve y² = x³ - 3x + b. Secret keys and coordinates have `8 * N` bytes.
 pub struct Curve<const N: usize> {
@@ -36,8 +36,8 @@ impl<const N: usize> Curve<N> {
     /// Creates a curve from its prime, order, coefficient b and base point, in hexadecimal.
     const fn new([prime, order, b, x, y]: [&str; 5]) -> Curve<N> {
         let field = PrimeField::new(hex(prime));
-        let base = [field.inward(hex(x)), field.inward(hex(y)), field.one];
-        Curve { b: field.inward(hex(b)), base, order: PrimeField::new(hex(order)), field }
+        let base = [field.to_montgomery(hex(x)), field.to_montgomery(hex(y)), field.one];
+        Curve { b: field.to_montgomery(hex(b)), base, order: PrimeField::new(hex(order)), field }
     }
 
     /// Computes the public key for a secret key, which may be any random bytes. The result is an
@@ -55,16 +55,16 @@ impl<const N: usize> Curve<N> {
 
     /// Verifies an ECDSA signature of `digest` (FIPS 186-5, section 6.4.2). The signature is `r`
     /// followed by `s`.
-    pub fn has_signed(&self, key: &[u8], digest: &[u8], signature: &[u8]) -> bool {
+    pub fn verify(&self, key: &[u8], digest: &[u8], signature: &[u8]) -> bool {
         let (Some(key), Some([r, s])) = (self.decode_point(key), pair(signature)) else {
             return false;
         };
         let digest = number(&reversed(&digest[..digest.len().min(8 * N)]));
-        let inverse = self.order.inverse(self.order.inward(s));
+        let inverse = self.order.inverse(self.order.to_montgomery(s));
         let scalars = [digest, r].map(|a| self.order.product(a, inverse));
         let [x, _] = self.affine(self.multiples([self.base, key], &digits(scalars), 2));
         // A zero `s` needs no separate check: it makes `x` zero, which cannot equal `r`.
-        r != small(0) && self.order.has(s) && self.order.sum(x, small(0)) == r
+        r != small(0) && self.order.is_reduced(s) && self.order.sum(x, small(0)) == r
     }
 
     #[cfg(test)]
@@ -75,9 +75,9 @@ impl<const N: usize> Curve<N> {
         let order = &self.order;
         let [r, _] = self.affine(self.multiple(&nonce, self.base));
         let [secret, nonce, digest] =
-            [secret, &nonce, digest].map(|value| order.inward(number(&reversed(value))));
-        let sum = order.sum(digest, order.product(order.inward(r), secret));
-        let s = order.outward(order.product(order.inverse(nonce), sum));
+            [secret, &nonce, digest].map(|value| order.to_montgomery(number(&reversed(value))));
+        let sum = order.sum(digest, order.product(order.to_montgomery(r), secret));
+        let s = order.to_standard(order.product(order.inverse(nonce), sum));
         [reversed(&bytes(&r)), reversed(&bytes(&s))].concat()
     }
 
@@ -85,10 +85,11 @@ impl<const N: usize> Curve<N> {
     fn decode_point(&self, key: &[u8]) -> Option<Point<N>> {
         let coordinates = pair(key.strip_prefix(&[4])?)?;
         let field = &self.field;
-        let [x, y] = coordinates.map(|a| field.inward(a));
+        let [x, y] = coordinates.map(|a| field.to_montgomery(a));
         let cube = field.product(field.product(x, x), x);
         let right = field.sum(field.difference(cube, self.triple(x)), self.b);
-        let is_on_curve = coordinates.iter().all(|a| field.has(*a)) && field.product(y, y) == right;
+        let is_on_curve =
+            coordinates.iter().all(|a| field.is_reduced(*a)) && field.product(y, y) == right;
         is_on_curve.then_some([x, y, field.one])
     }
 
@@ -100,7 +101,7 @@ impl<const N: usize> Curve<N> {
 
     fn multiples(&self, points: [Point<N>; 2], digits: &[u8], doublings: usize) -> Point<N> {
         let zero = [small(0), self.field.one, small(0)];
-        multiples(points, digits, doublings, zero, |p, q| self.add(p, q))
+        double_scalar_multiply(points, digits, doublings, zero, |p, q| self.add(p, q))
     }
 
     /// Adds any two points, using algorithm 4 from Renes, Costello and Batina, "Complete addition
@@ -136,7 +137,7 @@ impl<const N: usize> Curve<N> {
     /// Converts a point to affine coordinates, and out of Montgomery form.
     fn affine(&self, [x, y, z]: Point<N>) -> [Number<N>; 2] {
         let inverse = self.field.inverse(z);
-        [x, y].map(|a| self.field.outward(self.field.product(a, inverse)))
+        [x, y].map(|a| self.field.to_standard(self.field.product(a, inverse)))
     }
 }
 

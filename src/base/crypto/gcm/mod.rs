@@ -2,7 +2,7 @@
 //! support ChaCha20-Poly1305.
 
 use super::aes::{Aes, BLOCKS, Block};
-use super::hmac::same;
+use super::hmac::constant_time_eq;
 
 /// A mask of every fifth bit. In an integer product of two masked numbers, the carries stay within
 /// the gaps, which emulates carry-less multiplication.
@@ -20,7 +20,7 @@ pub fn gcm_seal(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8]) -> Bl
 /// `text` unchanged.
 pub fn gcm_open(key: &[u8], nonce: &[u8; 12], aad: &[u8], text: &mut [u8], tag: &Block) -> bool {
     let stream = Keystream::new(key, nonce);
-    let is_authentic = same(&stream.tag(aad, text), tag);
+    let is_authentic = constant_time_eq(&stream.tag(aad, text), tag);
     if is_authentic {
         stream.apply(text);
     }

@@ -168,18 +168,18 @@ fn output_with_sha_384_matches_another_implementation() {
 fn any_different_bit_or_length_is_noticed() {
     for len in [0, 1, 16, 31, 32] {
         let a: Vec<u8> = (0..len).map(|i| i ^ 0xa5).collect();
-        assert!(same(&a, &a.clone()), "{len}");
-        assert!(!same(&a, &[&a[..], &[0]].concat()), "{len}");
+        assert!(constant_time_eq(&a, &a.clone()), "{len}");
+        assert!(!constant_time_eq(&a, &[&a[..], &[0]].concat()), "{len}");
         for bit in 0..a.len() * 8 {
             let mut b = a.clone();
             b[bit / 8] ^= 1 << (bit % 8);
-            assert!(!same(&a, &b), "{len}: bit {bit}");
+            assert!(!constant_time_eq(&a, &b), "{len}: bit {bit}");
         }
     }
 }
 
 #[test]
 fn equal_differences_do_not_cancel_each_other() {
-    assert!(!same(&[0, 0], &[0x80, 0x80]));
-    assert!(!same(&[1, 2], &[2, 1]));
+    assert!(!constant_time_eq(&[0, 0], &[0x80, 0x80]));
+    assert!(!constant_time_eq(&[1, 2], &[2, 1]));
 }

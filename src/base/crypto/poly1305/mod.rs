@@ -24,7 +24,7 @@ impl Poly1305 {
     pub fn new(key: &[u8; 32]) -> Poly1305 {
         let point = block(&key[..BLOCK_LEN]) & 0x0fff_fffc_0fff_fffc_0fff_fffc_0fff_ffff;
         Poly1305 {
-            point: FIELD.inward([point as u64, (point >> 64) as u64, 0, 0]),
+            point: FIELD.to_montgomery([point as u64, (point >> 64) as u64, 0, 0]),
             sum: small(0),
             mask: block(&key[BLOCK_LEN..]),
         }

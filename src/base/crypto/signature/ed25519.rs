@@ -1,7 +1,7 @@
 //! Ed25519 signature verification (RFC 8032, section 5.1).
 
 use super::super::field::{Number, PrimeField, number, small};
-use super::super::scalar_mul::{Point, digits, multiples};
+use super::super::scalar_mul::{Point, digits, double_scalar_multiply};
 use super::super::sha2::Hash;
 
 const FIELD: PrimeField<4> = PrimeField::new([!18, !0, !0, !0 >> 1]);
@@ -9,14 +9,22 @@ const FIELD: PrimeField<4> = PrimeField::new([!18, !0, !0, !0 >> 1]);
 const ORDER: PrimeField<4> =
     PrimeField::new([0x5812_631a_5cf5_d3ed, 0x14de_f9de_a2f7_9cd6, 0, 1 << 60]);
 /// The constant d in the curve equation y² - x² = 1 + d * x² * y².
-const D: Number<4> =
-    FIELD.inward([0x75eb4dca135978a3, 0x00700a4d4141d8ab, 0x8cc740797779e898, 0x52036cee2b6ffe73]);
+const D: Number<4> = FIELD.to_montgomery([
+    0x75eb4dca135978a3,
+    0x00700a4d4141d8ab,
+    0x8cc740797779e898,
+    0x52036cee2b6ffe73,
+]);
 /// A square root of -1.
-const SQRT_MINUS_ONE: Number<4> =
-    FIELD.inward([0xc4ee1b274a0ea0b0, 0x2f431806ad2fe478, 0x2b4d00993dfbd7a7, 0x2b8324804fc1df0b]);
+const SQRT_MINUS_ONE: Number<4> = FIELD.to_montgomery([
+    0xc4ee1b274a0ea0b0,
+    0x2f431806ad2fe478,
+    0x2b4d00993dfbd7a7,
+    0x2b8324804fc1df0b,
+]);
 const ZERO: Point<4> = [small(0), FIELD.one, FIELD.one];
 
-pub fn has_signed(key: &[u8], message: &[u8], signature: &[u8]) -> bool {
+pub fn verify(key: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let (r_bytes, s_bytes) = signature.split_at(signature.len().min(32));
     let base = [&[0x58], &[0x66; 31][..]].concat();
     let [Some(base), Some(public), Some([x, y, _])] = [&base, key, r_bytes].map(point) else {
@@ -25,13 +33,14 @@ pub fn has_signed(key: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let digest = Hash::Sha512.digest(&[r_bytes, key, message].concat());
     let low = number(&digest[..32]);
     let high = number(&digest[32..]);
-    let scalars = [number(s_bytes), ORDER.sum(ORDER.product(low, ORDER.one), ORDER.inward(high))];
+    let scalars =
+        [number(s_bytes), ORDER.sum(ORDER.product(low, ORDER.one), ORDER.to_montgomery(high))];
     let negated_key = [FIELD.difference(small(0), public[0]), public[1], public[2]];
-    let found = multiples([base, negated_key], &digits(scalars), 2, ZERO, add);
+    let found = double_scalar_multiply([base, negated_key], &digits(scalars), 2, ZERO, add);
     // Reject keys of order 1, 2, 4 or 8, for which anyone can forge signatures.
     let is_weak = (0..2).fold(public, |point, _| add(point, point))[0] == small(0);
     let matches_r = [x, y].map(|a| FIELD.product(a, found[2])) == found[..2];
-    s_bytes.len() == 32 && ORDER.has(scalars[0]) && !is_weak && matches_r
+    s_bytes.len() == 32 && ORDER.is_reduced(scalars[0]) && !is_weak && matches_r
 }
 
 /// Decodes a point from its y-coordinate and the lowest bit of x. Returns `None` if it is invalid.
@@ -39,7 +48,7 @@ fn point(bytes: &[u8]) -> Option<Point<4>> {
     let mut bytes: [u8; 32] = bytes.try_into().ok()?;
     let sign = u64::from(bytes[31] >> 7);
     bytes[31] &= 127;
-    let y = FIELD.inward(number(&bytes));
+    let y = FIELD.to_montgomery(number(&bytes));
     let yy = FIELD.product(y, y);
     let below = FIELD.inverse(FIELD.sum(FIELD.product(D, yy), FIELD.one));
     let xx = FIELD.product(FIELD.difference(yy, FIELD.one), below);
@@ -49,8 +58,8 @@ fn point(bytes: &[u8]) -> Option<Point<4>> {
     let x = roots
         .into_iter()
         .flat_map(|x| [x, FIELD.difference(small(0), x)])
-        .find(|x| FIELD.product(*x, *x) == xx && FIELD.outward(*x)[0] & 1 == sign)?;
-    FIELD.has(number(&bytes)).then_some([x, y, FIELD.one])
+        .find(|x| FIELD.product(*x, *x) == xx && FIELD.to_standard(*x)[0] & 1 == sign)?;
+    FIELD.is_reduced(number(&bytes)).then_some([x, y, FIELD.one])
 }
 
 /// Adds any two points. In affine coordinates, x = (x1 * y2 + y1 * x2) / (1 + d * x1 * x2 * y1 *

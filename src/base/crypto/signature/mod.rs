@@ -30,7 +30,7 @@ pub enum Scheme {
 
 impl PublicKey<'_> {
     /// Returns whether the key's size is supported. Only very large RSA keys are not.
-    pub fn is_known(&self) -> bool {
+    pub fn is_supported(&self) -> bool {
         !matches!(self, PublicKey::Rsa(modulus, _) if 8 * modulus.len() > *rsa::MODULUS_BITS.end() + 8)
     }
 
@@ -38,20 +38,18 @@ impl PublicKey<'_> {
     ///
     /// An ECDSA signature must be `r` followed by `s`, each as long as a coordinate, rather than
     /// DER.
-    pub fn has_signed(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
+    pub fn verify(&self, scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
         match (*self, scheme) {
             (PublicKey::Rsa(modulus, exponent), scheme) => {
-                rsa::has_signed([modulus, exponent], scheme, message, signature)
+                rsa::verify([modulus, exponent], scheme, message, signature)
             }
             (PublicKey::P256(key), Scheme::Ecdsa(hash)) => {
-                P256.has_signed(key, &hash.digest(message), signature)
+                P256.verify(key, &hash.digest(message), signature)
             }
             (PublicKey::P384(key), Scheme::Ecdsa(hash)) => {
-                P384.has_signed(key, &hash.digest(message), signature)
+                P384.verify(key, &hash.digest(message), signature)
             }
-            (PublicKey::Ed25519(key), Scheme::Ed25519) => {
-                ed25519::has_signed(key, message, signature)
-            }
+            (PublicKey::Ed25519(key), Scheme::Ed25519) => ed25519::verify(key, message, signature),
             _ => false,
         }
     }

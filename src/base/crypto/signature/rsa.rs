@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 pub const MODULUS_BITS: RangeInclusive<usize> = 1024..=4096;
 
 /// Verifies a signature. `key` is the modulus and exponent. A scheme other than RSA always fails.
-pub fn has_signed(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
+pub fn verify(key: [&[u8]; 2], scheme: Scheme, message: &[u8], signature: &[u8]) -> bool {
     let [modulus, exponent] = key.map(strip_leading_zeros);
     let bits = 8 * modulus.len() - modulus.first().map_or(0, |byte| byte.leading_zeros() as usize);
     let is_odd = |number: &[u8]| number.last().is_some_and(|byte| byte % 2 == 1);
@@ -37,9 +37,9 @@ fn strip_leading_zeros(number: &[u8]) -> &[u8] {
 /// Computes `signature ^ exponent % modulus` as big-endian bytes of the modulus's length.
 fn power<const N: usize>(signature: &[u8], exponent: &[u8], modulus: &[u8]) -> Vec<u8> {
     let field = PrimeField::<N>::new(number(&reversed(modulus)));
-    let signature = field.inward(number(&reversed(signature)));
+    let signature = field.to_montgomery(number(&reversed(signature)));
     let power = field.power(signature, &number::<1>(&reversed(exponent)));
-    reversed(&bytes(&field.outward(power))[..modulus.len()])
+    reversed(&bytes(&field.to_standard(power))[..modulus.len()])
 }
 
 /// Builds the only valid EMSA-PKCS1-v1_5 encoding of `digest` in `len` bytes (section 9.2).

@@ -20,7 +20,7 @@ fn has_signed(case: &str) -> bool {
         "p384" => (PublicKey::P384(&key[0]), Scheme::Ecdsa(hash)),
         _ => (PublicKey::Ed25519(&key[0]), Scheme::Ed25519),
     };
-    key.has_signed(scheme, &message, &signature)
+    key.verify(scheme, &message, &signature)
 }
 
 #[test]

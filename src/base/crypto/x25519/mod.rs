@@ -1,6 +1,6 @@
 //! X25519 Diffie-Hellman key agreement (RFC 7748, section 5), in constant time.
 
-use super::field::{Number, PrimeField, bytes, either, number, small};
+use super::field::{Number, PrimeField, bytes, number, select, small};
 
 const FIELD: PrimeField<4> = PrimeField::new([u64::MAX - 18, u64::MAX, u64::MAX, u64::MAX >> 1]);
 /// The curve constant (A - 2) / 4.
@@ -30,16 +30,16 @@ fn multiply(secret: &[u8; 32], point: Number<4>) -> [u8; 32] {
     scalar[0] &= 248;
     scalar[31] = scalar[31] & 127 | 64;
     let square = |a| FIELD.product(a, a);
-    let x1 = FIELD.inward(point);
-    let a24 = FIELD.inward(A24);
+    let x1 = FIELD.to_montgomery(point);
+    let a24 = FIELD.to_montgomery(A24);
     let mut x2 = FIELD.one;
     let mut z2 = small(0);
     let mut x3 = x1;
     let mut z3 = FIELD.one;
     for at in (0..255).rev() {
         let mask = 0u64.wrapping_sub(u64::from(scalar[at / 8] >> (at % 8) & 1));
-        (x2, x3) = (either(mask, x3, x2), either(mask, x2, x3));
-        (z2, z3) = (either(mask, z3, z2), either(mask, z2, z3));
+        (x2, x3) = (select(mask, x3, x2), select(mask, x2, x3));
+        (z2, z3) = (select(mask, z3, z2), select(mask, z2, z3));
         let a = FIELD.sum(x2, z2);
         let b = FIELD.difference(x2, z2);
         let c = FIELD.sum(x3, z3);
@@ -53,10 +53,10 @@ fn multiply(secret: &[u8; 32], point: Number<4>) -> [u8; 32] {
         z3 = FIELD.product(x1, square(FIELD.difference(da, cb)));
         x2 = FIELD.product(aa, bb);
         z2 = FIELD.product(e, FIELD.sum(aa, FIELD.product(a24, e)));
-        (x2, x3) = (either(mask, x3, x2), either(mask, x2, x3));
-        (z2, z3) = (either(mask, z3, z2), either(mask, z2, z3));
+        (x2, x3) = (select(mask, x3, x2), select(mask, x2, x3));
+        (z2, z3) = (select(mask, z3, z2), select(mask, z2, z3));
     }
-    let shared = bytes(&FIELD.outward(FIELD.product(x2, FIELD.inverse(z2))));
+    let shared = bytes(&FIELD.to_standard(FIELD.product(x2, FIELD.inverse(z2))));
     shared.try_into().expect("32 bytes")
 }
 

@@ -1,12 +1,12 @@
 //! Writes compact, single-line JSON into a `String`, with keys in the order given.
 //!
 //! The output is valid as long as no key is repeated and [`Object::raw`] is given valid JSON. In
-//! strings, only quotes, backslashes and the characters for which [`disturbs`] is true are escaped
+//! strings, only quotes, backslashes and the characters for which [`needs_escaping`] is true are escaped
 //! (RFC 8259, section 7).
 
 use std::fmt::Write;
 
-use crate::base::text::disturbs;
+use crate::base::text::needs_escaping;
 
 /// A writer for the members of a JSON object.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ fn push_char(out: &mut String, char: char) {
         '\r' => out.push_str("\\r"),
         '\t' => out.push_str("\\t"),
         // These characters are all below U+10000, so no surrogate pair is needed.
-        _ if disturbs(char) => push_fmt(out, format_args!("\\u{:04x}", u32::from(char))),
+        _ if needs_escaping(char) => push_fmt(out, format_args!("\\u{:04x}", u32::from(char))),
         _ => out.push(char),
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
-use super::{HOST_LEN_MAX, dns_name};
+use super::{HOST_LEN_MAX, host_to_ascii};
 use crate::base::json::text_fields;
 use crate::base::keyword::words;
 use crate::base::text::QUOTES;
@@ -89,7 +89,7 @@ words! {
 }
 
 impl Family {
-    pub fn has(self, ip: IpAddr) -> bool {
+    pub fn includes(self, ip: IpAddr) -> bool {
         match self {
             Family::Any => true,
             Family::V4 => ip.is_ipv4(),
@@ -116,7 +116,7 @@ impl FromStr for HostPort {
         let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         let host = match in_brackets.map(str::parse::<Ipv6Addr>) {
             Some(Ok(ip)) => Host::Ip(ip.into()),
-            None if is_host(&dns_name(host)) => (&*dns_name(host)).into(),
+            None if is_host(&host_to_ascii(host)) => (&*host_to_ascii(host)).into(),
             None if host.parse::<Ipv6Addr>().is_ok() => {
                 return Err("expected HOST:PORT with an IPv6 address in brackets".into());
             }

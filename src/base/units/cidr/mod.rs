@@ -66,25 +66,28 @@ impl fmt::Display for Cidr {
 
 /// The set of addresses that an agent may connect to. The default allows every address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reach {
+pub struct AddressFilter {
     allow: Vec<Cidr>,
     deny: Vec<Cidr>,
 }
 
-impl Reach {
+impl AddressFilter {
     /// Parses the values of `--allow` and `--deny`. An error names the option and the invalid
     /// value.
     pub fn parse<'a>(
         allow: impl Iterator<Item = &'a str>,
         deny: impl Iterator<Item = &'a str>,
-    ) -> Result<Reach, String> {
-        Ok(Reach { allow: parse_rules("--allow", allow)?, deny: parse_rules("--deny", deny)? })
+    ) -> Result<AddressFilter, String> {
+        Ok(AddressFilter {
+            allow: parse_rules("--allow", allow)?,
+            deny: parse_rules("--deny", deny)?,
+        })
     }
 
     /// Returns the reason why connecting to `ip` is forbidden, or `None` if it is allowed.
     ///
     /// Deny rules take precedence. If there are any allow rules, the address must match one.
-    pub fn refusal(&self, ip: IpAddr) -> Option<String> {
+    pub fn denial_reason(&self, ip: IpAddr) -> Option<String> {
         let ip = ip.to_canonical();
         // Connecting to the unspecified address reaches this host on Linux (see ip(7)) and the
         // BSDs.

@@ -64,8 +64,8 @@ fn invalid_networks_are_rejected() {
     }
 }
 
-fn reach(allow: &[&str], deny: &[&str]) -> Result<Reach, String> {
-    Reach::parse(allow.iter().copied(), deny.iter().copied())
+fn reach(allow: &[&str], deny: &[&str]) -> Result<AddressFilter, String> {
+    AddressFilter::parse(allow.iter().copied(), deny.iter().copied())
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn deny_wins_and_allow_excludes_everything_else() {
     let both = reach(&["10.0.0.0/8", "::1"], &["10.9.0.0/16", "10.9.9.0/24"]).unwrap();
     let denied = reach(&[], &["127.0.0.0/8", "::1"]).unwrap();
     for (reach, address, refusal) in [
-        (&Reach::default(), "10.0.0.7", ""),
-        (&Reach::default(), "0.0.0.0", ""),
+        (&AddressFilter::default(), "10.0.0.7", ""),
+        (&AddressFilter::default(), "0.0.0.0", ""),
         (&both, "10.0.0.7", ""),
         (&both, "::ffff:10.0.0.7", ""),
         (&both, "::1", ""),
@@ -91,11 +91,11 @@ fn deny_wins_and_allow_excludes_everything_else() {
         (&denied, "::ffff:0.0.0.0", "127.0.0.1 is within --deny 127.0.0.0/8"),
         (&denied, "::", "::1 is within --deny ::1/128"),
     ] {
-        let found = reach.refusal(ip(address)).unwrap_or_default();
+        let found = reach.denial_reason(ip(address)).unwrap_or_default();
         assert_eq!(found, refusal, "{address}");
     }
     let zero = reach(&[], &["0.0.0.0/8"]).unwrap();
-    assert!(zero.refusal(ip("0.0.0.0")).is_some());
+    assert!(zero.denial_reason(ip("0.0.0.0")).is_some());
 }
 
 #[test]

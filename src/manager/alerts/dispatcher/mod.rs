@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use super::receiver::{Receiver, ReceiverState};
 use crate::base::error::Result;
-use crate::manager::board::Look;
+use crate::manager::board::BoardView;
 use crate::manager::shared::Shared;
-use crate::model::alert::{AlertRule, Fact, Notification};
-use crate::model::config::{Fleet, Part};
+use crate::model::alert::{AlertRule, Notification, TimedCondition};
+use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::deliver;
-use crate::net::http::Failed;
+use crate::net::http::DeliveryError;
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::notifier::Notifier;
@@ -32,7 +32,7 @@ pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
 struct Running {
     path: PathBuf,
     receiver: Mutex<Receiver>,
-    bell: Notifier,
+    notifier: Notifier,
     /// Whether the receiver was removed. The lock is held while the state file is written.
     stopped: Mutex<bool>,
 }
@@ -46,14 +46,14 @@ impl Receivers {
         for (name, gone) in known.iter().filter(|(name, _)| !is_configured(name.as_str())) {
             lock(&self.0).remove(name);
             *lock(&gone.stopped) = true;
-            gone.bell.ring();
+            gone.notifier.notify();
         }
         let notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
-            let part = fleet.part(&rule.targets);
+            let part = fleet.select(&rule.targets);
             if let Some(running) = known.get(&rule.name) {
                 lock(&running.receiver).set_rule(rule, part);
-                running.bell.ring();
+                running.notifier.notify();
                 continue;
             }
             let running = Running::start(manager, rule.clone(), part)?;
@@ -72,7 +72,7 @@ impl Receivers {
     }
 
     /// Returns the delivery status of each receiver, as [`Receiver::fact`] reports it.
-    pub fn facts(&self) -> BTreeMap<Name, (Option<Fact>, String)> {
+    pub fn facts(&self) -> BTreeMap<Name, (Option<TimedCondition>, String)> {
         let all = self.running().into_iter();
         all.map(|(name, running)| (name, lock(&running.receiver).fact())).collect()
     }
@@ -81,19 +81,19 @@ impl Receivers {
     pub fn move_times(&self, by_ms: i64) {
         for running in self.running().values() {
             lock(&running.receiver).move_times(by_ms);
-            running.bell.ring();
+            running.notifier.notify();
         }
     }
 
     /// Compares every receiver with the current state. Returns when this must be called again even
     /// if nothing changes.
-    pub fn observe(&self, manager: &Name, look: &Look<'_>) -> Option<Wall> {
+    pub fn observe(&self, manager: &Name, look: &BoardView<'_>) -> Option<Wall> {
         let all = self.running();
         let next_at = all.values().filter_map(|running| {
             let mut receiver = lock(&running.receiver);
             receiver.observe(look, manager, look.now, || format!("{:016x}", clock::random()));
             if receiver.next_at(look.now).is_some_and(|at| at <= look.now) {
-                running.bell.ring();
+                running.notifier.notify();
             }
             receiver.waits_until()
         });
@@ -102,10 +102,10 @@ impl Receivers {
 }
 
 impl Running {
-    fn start(manager: &Arc<Shared>, rule: AlertRule, part: Part) -> Result<Arc<Running>> {
+    fn start(manager: &Arc<Shared>, rule: AlertRule, part: Selection) -> Result<Arc<Running>> {
         let name = rule.name.clone();
         let path = manager.data().join("alerts").join(format!("{name}.json"));
-        let kept = files::load_surely(&path, "a receiver's state")?.unwrap_or_default();
+        let kept = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
         let receiver = Mutex::new(Receiver::new(rule, part, kept));
         let running = Arc::new(Running { path, receiver, ..Running::default() });
         let started = Arc::clone(&running);
@@ -120,9 +120,9 @@ impl Running {
             deliver(&manager.resolver, rule, message, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
-            let generation = self.bell.heard();
+            let generation = self.notifier.generation();
             if let Some(until) = self.turn(manager, send) {
-                self.bell.wait(generation, until);
+                self.notifier.wait(generation, until);
             }
         }
     }
@@ -132,11 +132,11 @@ impl Running {
     fn turn(
         &self,
         manager: &Shared,
-        send: impl FnOnce(&AlertRule, &Notification) -> std::result::Result<(), Failed>,
+        send: impl FnOnce(&AlertRule, &Notification) -> std::result::Result<(), DeliveryError>,
     ) -> Option<Mono> {
         let now = manager.now();
         let mut receiver = lock(&self.receiver);
-        if let Some(kept) = receiver.to_save(now) {
+        if let Some(kept) = receiver.take_unsaved_state(now) {
             drop(receiver);
             // Save the board first. If a restart forgot a past outage, its number would be reused
             // and the receiver would be notified of the outage again.
@@ -146,13 +146,13 @@ impl Running {
         }
         let rule = receiver.rule.clone();
         let next_at = receiver.next_at(now);
-        let Some(message) = receiver.due(now) else {
+        let Some(message) = receiver.begin_attempt(now) else {
             let wait = next_at.map_or(IDLE_WAIT_MAX, |at| at.since(now).min(IDLE_WAIT_MAX));
             return Some(clock::mono().after(wait));
         };
         drop(receiver);
         let result = send(&rule, &message);
-        let notice = lock(&self.receiver).tried(result, manager.now());
+        let notice = lock(&self.receiver).record_attempt(result, manager.now());
         if let Some(notice) = notice {
             manager.notice(notice);
         }
@@ -164,13 +164,13 @@ impl Running {
         if *stopped {
             return;
         }
-        let saved = files::keep_surely(&self.path, kept);
+        let saved = files::save_with_spare(&self.path, kept);
         if saved != Ok(true) {
-            lock(&self.receiver).not_saved(manager.now());
-            manager.not_stored();
+            lock(&self.receiver).handle_save_failure(manager.now());
+            manager.record_storage_error();
         }
         if let Err(error) = saved {
-            manager.failed(error.to_string());
+            manager.report_failure(error.to_string());
         }
     }
 }

@@ -16,15 +16,16 @@ use std::time::Duration;
 
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::json::object_fields;
-use crate::base::units::age_text;
-use crate::manager::board::{BlindSpot, Facts, Sight};
+use crate::base::units::format_age;
+use crate::manager::board::{AlertSource, BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, Fact, Notification, On, Subject, Way,
+    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification, Subject,
+    TimedCondition,
 };
-use crate::model::config::{Edits, Part};
+use crate::model::config::{Edits, Selection};
 use crate::model::{Name, Wall};
-use crate::net::http::{Failed, Retry};
+use crate::net::http::{DeliveryError, Retry};
 
 /// How long an undelivered message is retried before it is replaced.
 const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
@@ -77,11 +78,11 @@ pub struct ReceiverState {
 object_fields!(Notified: condition, since, at, unsure or false);
 
 impl Notified {
-    fn new(Fact { condition, since }: Fact, at: Wall) -> Notified {
+    fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
         Notified { condition, since, at, unsure: false }
     }
 
-    fn fact(self) -> Fact {
+    fn fact(self) -> TimedCondition {
         self.condition.since(self.since)
     }
 
@@ -97,8 +98,8 @@ object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flig
 pub struct Receiver {
     pub rule: AlertRule,
     /// The targets and agents that the rule's `targets` patterns select.
-    part: Part,
-    pub kept: ReceiverState,
+    part: Selection,
+    pub state: ReceiverState,
     /// When the current `group_wait` period began.
     waiting_since: Option<Wall>,
     /// When the current `group_wait` period ends.
@@ -115,18 +116,19 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    pub fn new(rule: AlertRule, part: Part, kept: ReceiverState) -> Receiver {
+    pub fn new(rule: AlertRule, part: Selection, kept: ReceiverState) -> Receiver {
         let try_at = kept.not_before.unwrap_or_default();
-        Receiver { rule, part, kept, try_at, ..Receiver::default() }
+        Receiver { rule, part, state: kept, try_at, ..Receiver::default() }
     }
 
     /// Applies a changed rule. If the destination may have changed, any backoff or permanent
     /// rejection by the old one is forgotten. A webhook file may hold a new URL at any time.
-    pub fn set_rule(&mut self, rule: &AlertRule, part: Part) {
-        let may_be_other = self.rule.way != rule.way || matches!(rule.way, Way::WebhookFile { .. });
-        let has_waited = self.kept.not_before.is_some() || self.is_gone;
+    pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
+        let may_be_other =
+            self.rule.way != rule.way || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
+        let has_waited = self.state.not_before.is_some() || self.is_gone;
         if may_be_other && has_waited {
-            self.kept.not_before = None;
+            self.state.not_before = None;
             self.is_gone = false;
             self.try_at = Wall(0);
         }
@@ -136,10 +138,10 @@ impl Receiver {
 
     /// Returns the receiver's own condition and its last delivery error. The condition is `None`
     /// while a failure may still be temporary.
-    pub fn fact(&self) -> (Option<Fact>, String) {
-        match &self.kept.failing {
+    pub fn fact(&self) -> (Option<TimedCondition>, String) {
+        match &self.state.failing {
             None => {
-                let since = self.kept.delivered_at.unwrap_or_default();
+                let since = self.state.delivered_at.unwrap_or_default();
                 (Some(Condition::Fine.since(since)), String::new())
             }
             Some((since, error)) if self.is_gone => {
@@ -153,7 +155,7 @@ impl Receiver {
     /// passed, the differences and any unreported past outages become the message in flight.
     pub fn observe(
         &mut self,
-        facts: &impl Facts,
+        facts: &impl AlertSource,
         manager: &Name,
         now: Wall,
         fresh_id: impl FnOnce() -> String,
@@ -161,7 +163,7 @@ impl Receiver {
         if self.is_outdated(now) {
             self.give_up(now);
         }
-        if self.kept.in_flight.is_some() {
+        if self.state.in_flight.is_some() {
             return;
         }
         self.rename(facts.edits());
@@ -170,7 +172,7 @@ impl Receiver {
         let mut differences = self.differences(facts, &ended, now);
         let other_agents = coverage::other_agents();
         let spots = self.blind_spots(facts, &other_agents);
-        let mut incidents = self.kept.incidents.take().unwrap_or_default();
+        let mut incidents = self.state.incidents.take().unwrap_or_default();
         let sight = |target: &Name| self.sight(facts, target);
         let group_wait = self.rule.group_wait;
         let observer = Observer { spots: &spots, sight: &sight, group_wait, now };
@@ -186,10 +188,10 @@ impl Receiver {
         }
         self.waiting_since = None;
         let events = self.pick_events(facts, differences, &texts, ended, now);
-        let last_ended = Some(facts.last_ended());
+        let last_ended = Some(facts.last_outage_no());
         if !events.is_empty() {
-            self.kept.ended_in_flight = last_ended;
-            self.kept.incidents_in_flight = self.incidents_after(&events, &review);
+            self.state.ended_in_flight = last_ended;
+            self.state.incidents_in_flight = self.incidents_after(&events, &review);
             self.begin(Notification {
                 id: fresh_id(),
                 at: now,
@@ -198,16 +200,20 @@ impl Receiver {
                 test: false,
                 events,
             });
-        } else if self.kept.ended_notified != last_ended {
+        } else if self.state.ended_notified != last_ended {
             // None of the outages up to this number needs to be reported.
-            self.kept.ended_notified = last_ended;
+            self.state.ended_notified = last_ended;
             self.save_at = Some(now);
         }
     }
 
     /// Returns the blind spots among the receiver's targets that no other message explains.
-    fn blind_spots<'f>(&self, facts: &'f impl Facts, other_agents: &'f Name) -> Vec<BlindSpot<'f>> {
-        if !self.wants(On::Agent) {
+    fn blind_spots<'f>(
+        &self,
+        facts: &'f impl AlertSource,
+        other_agents: &'f Name,
+    ) -> Vec<BlindSpot<'f>> {
+        if !self.wants(EventKind::Agent) {
             return Vec::new();
         }
         let mut spots = facts.blind_spots();
@@ -227,15 +233,15 @@ impl Receiver {
         spots
     }
 
-    fn sight(&self, facts: &impl Facts, target: &Name) -> Sight {
-        let is_wanted = self.wants(On::Agent) && self.part.has_target(target);
-        if is_wanted { facts.sight(target) } else { Sight::Removed }
+    fn sight(&self, facts: &impl AlertSource, target: &Name) -> Visibility {
+        let is_wanted = self.wants(EventKind::Agent) && self.part.has_target(target);
+        if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
     /// Returns each agent's change in coverage, with the text that describes it.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
-        for subject in self.kept.notified.keys() {
+        for subject in self.state.notified.keys() {
             if let Subject::Coverage(agent) = subject {
                 agents.insert(agent);
             }
@@ -257,7 +263,7 @@ impl Receiver {
 
     /// Stores the outcome of a review that doesn't depend on a message being delivered.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
-        self.kept.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
+        self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
         if review.has_edited {
             self.save_at = Some(now);
@@ -271,7 +277,7 @@ impl Receiver {
 
     /// Returns the incidents that are open once a message with these events has arrived.
     fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Option<Vec<Incident>> {
-        let mut incidents = self.kept.incidents.clone().unwrap_or_default();
+        let mut incidents = self.state.incidents.clone().unwrap_or_default();
         for event in events {
             if let Subject::Coverage(agent) = &event.subject {
                 incidents.retain(|incident| incident.agent != *agent);
@@ -292,13 +298,13 @@ impl Receiver {
         self.save_at = Some(now);
         // For changes that happen during the delivery, `group_wait` starts now.
         self.waiting_since = Some(now);
-        self.kept.in_flight = Some(message);
+        self.state.in_flight = Some(message);
     }
 
     /// Forgets recoveries that no longer need repeating, and entries under a former manager name.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
-        self.kept.notified.retain(|subject, known| {
+        self.state.notified.retain(|subject, known| {
             let is_expired = known.is_over() && now.since(known.since) >= repeated_for;
             let is_former_name = matches!(subject, Subject::Manager(name) if name != manager);
             !is_expired && !is_former_name
@@ -314,8 +320,8 @@ impl Receiver {
         now: Wall,
     ) -> bool {
         let has_others =
-            !ended.is_empty() || differences.iter().any(|change| change.on != On::Alive);
-        if self.rule.on == [On::Alive] || !has_others {
+            !ended.is_empty() || differences.iter().any(|change| change.on != EventKind::Alive);
+        if self.rule.on == [EventKind::Alive] || !has_others {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
@@ -329,22 +335,22 @@ impl Receiver {
     /// Updates the names of renamed targets. For an incident service, open problems keep their old
     /// name, because an incident must be resolved under the name that opened it.
     fn rename(&mut self, edits: &Edits) {
-        let named_at = self.kept.named_at.replace(edits.latest).unwrap_or_default();
+        let named_at = self.state.named_at.replace(edits.latest).unwrap_or_default();
         if named_at >= edits.latest {
             return;
         }
         let current_name = |name: &Name| edits.names.now(name, named_at).clone();
-        for (target, _) in self.kept.latest.iter_mut().flatten() {
+        for (target, _) in self.state.latest.iter_mut().flatten() {
             *target = current_name(target);
             self.save_at = Some(Wall(0));
         }
-        for incident in self.kept.incidents.iter_mut().flatten() {
+        for incident in self.state.incidents.iter_mut().flatten() {
             incident.targets = incident.targets.iter().map(current_name).collect();
             self.save_at = Some(Wall(0));
         }
         if !self.rule.has_incidents() {
-            let all = std::mem::take(&mut self.kept.notified).into_iter();
-            self.kept.notified =
+            let all = std::mem::take(&mut self.state.notified).into_iter();
+            self.state.notified =
                 all.map(|(subject, known)| (subject.renamed(current_name), known)).collect();
         }
     }
@@ -353,16 +359,17 @@ impl Receiver {
     ///
     /// An outage shorter than `group_wait` is included only if its start was reported. A new
     /// receiver skips all outages that ended before it was added.
-    fn ended(&self, facts: &impl Facts) -> Vec<AlertEvent> {
-        let mut ended = facts.ended(self.kept.ended_notified.unwrap_or(facts.last_ended()));
+    fn ended(&self, facts: &impl AlertSource) -> Vec<AlertEvent> {
+        let mut ended = facts
+            .finished_outages_after(self.state.ended_notified.unwrap_or(facts.last_outage_no()));
         ended.retain(|outage| {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
             let span = outage.was.since..outage.is.since;
-            let known = self.kept.notified.get(&outage.subject);
+            let known = self.state.notified.get(&outage.subject);
             let is_known = known.is_some_and(|known| {
                 known.condition == Condition::Down && span.contains(&known.since)
             });
-            (is_long || is_known) && self.wants(On::Down) && self.concerns(&outage.subject)
+            (is_long || is_known) && self.wants(EventKind::Down) && self.concerns(&outage.subject)
         });
         ended
     }
@@ -373,7 +380,7 @@ impl Receiver {
     /// board's description for some subjects.
     fn pick_events(
         &mut self,
-        facts: &impl Facts,
+        facts: &impl AlertSource,
         mut differences: Vec<Change>,
         texts: &BTreeMap<Subject, String>,
         mut ended: Vec<AlertEvent>,
@@ -383,7 +390,7 @@ impl Receiver {
         differences.sort_by_key(|change| {
             (change.was.condition == change.is.condition, change.is.condition)
         });
-        let closes = |change: &Change| self.rule.has_incidents() && change.is_well();
+        let closes = |change: &Change| self.rule.has_incidents() && change.is_recovery();
         let (mut wanted, others): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| self.wants(change.on) || closes(change));
         // The remaining changes go into the next message.
@@ -400,7 +407,7 @@ impl Receiver {
             event.agents.retain(|view| self.part.has_agent(&view.name));
             event.text = self
                 .part
-                .cut(&event.text, |name| name != event.subject.name() && facts.has_target(name));
+                .redact(&event.text, |name| name != event.subject.name() && facts.has_target(name));
         }
         for change in others {
             self.set_notified(&change.subject, Notified::new(change.is, now));
@@ -415,7 +422,7 @@ impl Receiver {
             // That event may already report the end of this very outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
-        let Some(known) = self.kept.notified.get(&outage.subject) else { return true };
+        let Some(known) = self.state.notified.get(&outage.subject) else { return true };
         // If the start of the last outage was reported, its end is reported as a normal recovery.
         let last = ended.iter().rfind(|other| other.subject == outage.subject).unwrap_or(outage);
         let is_known = known.condition == Condition::Down && !known.unsure;
@@ -425,7 +432,7 @@ impl Receiver {
     /// Returns the end of the running `group_wait` period, or `None` if there is none or a message
     /// is in flight.
     pub fn waits_until(&self) -> Option<Wall> {
-        if self.waiting_since.is_some() && self.kept.in_flight.is_none() {
+        if self.waiting_since.is_some() && self.state.in_flight.is_none() {
             Some(self.due_at)
         } else {
             None
@@ -434,7 +441,7 @@ impl Receiver {
 
     /// Returns when the next reminder or report of an unchecked target is due, if nothing changes.
     pub fn reminds_at(&self) -> Option<Wall> {
-        let oldest = self.kept.notified.values().map(|known| known.at).min();
+        let oldest = self.state.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
         reminder.into_iter().chain(self.incident_at).min()
     }
@@ -444,99 +451,105 @@ impl Receiver {
         let mut times = vec![&mut self.try_at, &mut self.burst_at];
         times.extend(&mut self.waiting_since);
         times.extend(&mut self.save_at);
-        times.extend(&mut self.kept.not_before);
-        for known in self.kept.notified.values_mut() {
+        times.extend(&mut self.state.not_before);
+        for known in self.state.notified.values_mut() {
             times.extend([&mut known.since, &mut known.at]);
         }
-        for incidents in [&mut self.kept.incidents, &mut self.kept.incidents_in_flight] {
+        for incidents in [&mut self.state.incidents, &mut self.state.incidents_in_flight] {
             for incident in incidents.iter_mut().flatten() {
                 times.extend([&mut incident.since, &mut incident.notified_at]);
             }
         }
         for time in times {
-            *time = time.moved(by_ms);
+            *time = time.offset_by(by_ms);
         }
         self.save_at.get_or_insert(Wall(0));
     }
 
     /// Returns the state if it must be saved now, and clears the pending save. The caller must write
     /// it before delivering a message.
-    pub fn to_save(&mut self, now: Wall) -> Option<ReceiverState> {
-        self.save_at.take_if(|at| *at <= now).map(|_| self.kept.clone())
+    pub fn take_unsaved_state(&mut self, now: Wall) -> Option<ReceiverState> {
+        self.save_at.take_if(|at| *at <= now).map(|_| self.state.clone())
     }
 
     /// Schedules another save after a failed one.
     ///
     /// Messages are still sent, because a duplicate is better than a lost alert. A watchdog message
     /// is dropped, though, because a manager that cannot write is not healthy.
-    pub fn not_saved(&mut self, now: Wall) {
+    pub fn handle_save_failure(&mut self, now: Wall) {
         self.save_at.get_or_insert(now.after(SAVE_RETRY_DELAY));
-        self.kept.in_flight.take_if(|message| message.events.iter().all(|e| e.on == On::Alive));
+        self.state
+            .in_flight
+            .take_if(|message| message.events.iter().all(|e| e.on == EventKind::Alive));
     }
 
     /// Returns when the next save or delivery attempt is due.
     pub fn next_at(&self, now: Wall) -> Option<Wall> {
-        if self.kept.in_flight.is_none() || self.is_outdated(now) {
+        if self.state.in_flight.is_none() || self.is_outdated(now) {
             return self.save_at;
         }
         Some(self.save_at.map_or(self.try_at, |save_at| save_at.min(self.try_at)))
     }
 
     /// Starts a delivery attempt and returns its message, if one is due. The caller must report the
-    /// result with [`Receiver::tried`].
-    pub fn due(&mut self, now: Wall) -> Option<Notification> {
+    /// result with [`Receiver::record_attempt`].
+    pub fn begin_attempt(&mut self, now: Wall) -> Option<Notification> {
         if self.try_at > now || self.is_outdated(now) {
             return None;
         }
-        let message = self.kept.in_flight.clone()?;
+        let message = self.state.in_flight.clone()?;
         self.try_at = Wall(u64::MAX);
         Some(message)
     }
 
     /// Records the result of a delivery attempt. Returns a line to log if the delivery status changed.
-    pub fn tried(&mut self, result: Result<(), Failed>, now: Wall) -> Option<String> {
+    pub fn record_attempt(
+        &mut self,
+        result: Result<(), DeliveryError>,
+        now: Wall,
+    ) -> Option<String> {
         self.save_at = Some(now);
         let name = self.rule.name.clone();
-        let failing = self.kept.failing.take();
-        self.kept.not_before = None;
-        let Err(Failed { error, next }) = result else {
-            self.kept.delivered += 1;
-            self.kept.delivered_at = Some(now);
+        let failing = self.state.failing.take();
+        self.state.not_before = None;
+        let Err(DeliveryError { error, retry: next }) = result else {
+            self.state.delivered += 1;
+            self.state.delivered_at = Some(now);
             self.record_latest(now);
             self.mark_delivered();
-            let lasted = failing.map(|(since, _)| age_text(now.since(since)));
+            let lasted = failing.map(|(since, _)| format_age(now.since(since)));
             return lasted.map(|lasted| format!("alert {name}: delivered after {lasted}"));
         };
         let since = failing.as_ref().map_or(now, |(since, _)| *since);
         let text = match next {
-            Retry::Again(pause) => {
+            Retry::After(pause) => {
                 self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
                 if !pause.is_zero() {
-                    self.kept.not_before = Some(self.try_at);
+                    self.state.not_before = Some(self.try_at);
                 }
                 error.to_string()
             }
             // The message was rejected, but a retry would be too, so treat it as handled.
-            Retry::Less | Retry::SomethingElse => {
+            Retry::Shorter | Retry::SkipMessage => {
                 self.mark_delivered();
                 format!("{error}: the message was rejected permanently")
             }
             // The message stays in flight, but `due` has set its next attempt to never.
-            Retry::Nothing => {
+            Retry::Never => {
                 self.is_gone = true;
                 format!("{error}: all messages are rejected; configure a new URL")
             }
         };
-        let is_news = failing.is_none() || !matches!(next, Retry::Again(_));
+        let is_news = failing.is_none() || !matches!(next, Retry::After(_));
         let log_line = is_news.then(|| format!("alert {name}: {text}"));
-        self.kept.failing = Some((since, text));
+        self.state.failing = Some((since, text));
         log_line
     }
 
     fn record_latest(&mut self, now: Wall) {
-        let latest = self.kept.latest.get_or_insert_default();
+        let latest = self.state.latest.get_or_insert_default();
         // A message lists the current state first, so iterate in reverse to let it win.
-        for event in self.kept.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
+        for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
                 latest.push((target.clone(), Notified::new(event.is, now)));
@@ -546,20 +559,20 @@ impl Receiver {
     }
 
     /// Returns the last condition that was reported for `target`, if it is still remembered.
-    pub fn latest_of(&self, target: &Name) -> Option<&Notified> {
-        let latest = self.kept.latest.iter().flatten().rfind(|(known, _)| known == target);
+    pub fn last_reported(&self, target: &Name) -> Option<&Notified> {
+        let latest = self.state.latest.iter().flatten().rfind(|(known, _)| known == target);
         latest
             .map(|(_, reported)| reported)
-            .or(self.kept.notified.get(&Subject::Target(target.clone())))
+            .or(self.state.notified.get(&Subject::Target(target.clone())))
     }
 
     /// Clears the message in flight and records its contents as reported.
     fn mark_delivered(&mut self) {
-        let Some(message) = self.kept.in_flight.take() else {
+        let Some(message) = self.state.in_flight.take() else {
             return;
         };
-        self.kept.ended_notified = self.kept.ended_in_flight;
-        self.kept.incidents = self.kept.incidents_in_flight.take();
+        self.state.ended_notified = self.state.ended_in_flight;
+        self.state.incidents = self.state.incidents_in_flight.take();
         for (subject, reported) in self.reported(&message) {
             self.set_notified(&subject, reported);
         }
@@ -567,20 +580,21 @@ impl Receiver {
 
     /// Returns whether the message in flight is too old to be retried.
     fn is_outdated(&self, now: Wall) -> bool {
-        let age_ms = self.kept.in_flight.as_ref().map_or(0, |message| message.at.0.abs_diff(now.0));
+        let age_ms =
+            self.state.in_flight.as_ref().map_or(0, |message| message.at.0.abs_diff(now.0));
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
     /// Abandons the message in flight. It may or may not have arrived, so for each subject the
     /// receiver is assumed to believe the worse of the old and the new condition.
     fn give_up(&mut self, now: Wall) {
-        let message = self.kept.in_flight.take();
+        let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
             if reported.condition != self.known(&subject) {
-                let known = self.kept.notified.get(&subject).copied();
+                let known = self.state.notified.get(&subject).copied();
                 let worse =
                     known.filter(|known| known.condition < reported.condition).unwrap_or(reported);
-                self.kept.notified.insert(subject, Notified { unsure: true, ..worse });
+                self.state.notified.insert(subject, Notified { unsure: true, ..worse });
             }
         }
         self.save_at = Some(now);
@@ -605,50 +619,57 @@ impl Receiver {
 
     /// Returns the last condition that was reported for `subject`.
     fn known(&self, subject: &Subject) -> Condition {
-        self.kept.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
+        self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
 
     /// Records a condition as reported, or as not needing a report.
     fn set_notified(&mut self, subject: &Subject, reported: Notified) {
         self.save_at = Some(reported.at);
-        let known = self.kept.notified.remove(subject).filter(Notified::is_over);
+        let known = self.state.notified.remove(subject).filter(Notified::is_over);
         if !reported.is_over() {
-            self.kept.notified.insert(subject.clone(), reported);
+            self.state.notified.insert(subject.clone(), reported);
         } else if !self.rule.ends_repeated_for().is_zero() {
             let since = known.map_or(reported.at, |known| known.since);
-            self.kept.notified.insert(subject.clone(), Notified { since, ..reported });
+            self.state.notified.insert(subject.clone(), Notified { since, ..reported });
         }
     }
 
-    fn wants(&self, on: On) -> bool {
+    fn wants(&self, on: EventKind) -> bool {
         self.rule.on.contains(&on)
     }
 
     /// Returns whether the receiver is subscribed to events about `subject`.
     pub fn concerns(&self, subject: &Subject) -> bool {
         match subject {
-            Subject::Certificate(_) if !self.wants(On::Certificate) => false,
-            Subject::Places(_) if !self.wants(On::Partly) => false,
-            Subject::Target(name) | Subject::Certificate(name) | Subject::Places(name) => {
+            Subject::Certificate(_) if !self.wants(EventKind::Certificate) => false,
+            Subject::Locations(_) if !self.wants(EventKind::Partly) => false,
+            Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
                 self.part.has_target(name)
             }
-            Subject::Agent(name) => self.wants(On::Agent) && self.part.has_agent(name),
-            Subject::Receiver(_) => self.wants(On::Agent) && self.part == Part::default(),
-            Subject::Coverage(_) => self.wants(On::Agent),
-            Subject::Manager(_) => self.wants(On::Alive),
+            Subject::Agent(name) => self.wants(EventKind::Agent) && self.part.has_agent(name),
+            Subject::Receiver(_) => {
+                self.wants(EventKind::Agent) && self.part == Selection::default()
+            }
+            Subject::Coverage(_) => self.wants(EventKind::Agent),
+            Subject::Manager(_) => self.wants(EventKind::Alive),
         }
     }
 
     /// Returns the changes to report, for every subject that has a problem now or had one in the
     /// last message. `ended` holds the unreported past outages.
-    fn differences(&self, facts: &impl Facts, ended: &[AlertEvent], now: Wall) -> Vec<Change> {
+    fn differences(
+        &self,
+        facts: &impl AlertSource,
+        ended: &[AlertEvent],
+        now: Wall,
+    ) -> Vec<Change> {
         let mut subjects: BTreeSet<Subject> = facts.failing().into_iter().collect();
         // A receiver that is failing itself is not notified about other failing receivers.
-        let fails = self.kept.failing.is_some();
+        let fails = self.state.failing.is_some();
         subjects.retain(|subject| {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
-        subjects.extend(self.kept.notified.keys().cloned());
+        subjects.extend(self.state.notified.keys().cloned());
         // These differ from receiver to receiver: see `coverage_changes`.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
@@ -663,7 +684,7 @@ impl Receiver {
     /// which lasted from `was.since` to `is.since`.
     fn difference(
         &self,
-        facts: &impl Facts,
+        facts: &impl AlertSource,
         ended: Option<&AlertEvent>,
         subject: Subject,
         now: Wall,
@@ -687,15 +708,15 @@ impl Receiver {
 
     /// Returns what the receiver certainly knows about `subject`. If the message that reported the
     /// current condition `is` may have been lost, it is assumed to know of no problem.
-    fn surely_known(&self, subject: &Subject, is: Fact, now: Wall) -> Notified {
-        let known = self.kept.notified.get(subject).copied();
+    fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
+        let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
     }
 
     /// Returns whether `is` needs a message: the condition has changed, a certificate has crossed a
     /// warning threshold, or a reminder is due.
-    fn is_news(&self, known: Notified, is: Fact, now: Wall) -> bool {
+    fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
         // The removal of a subject is only reported if it had an open problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {
             return false;
@@ -708,12 +729,12 @@ impl Receiver {
     ///
     /// A slow target is up unless the receiver subscribes to `slow`. A flapping target can count as
     /// down while it is responding; in that state neither an outage nor a recovery is reported.
-    fn wanted_fact(&self, facts: &impl Facts, subject: &Subject) -> Option<Fact> {
+    fn wanted_fact(&self, facts: &impl AlertSource, subject: &Subject) -> Option<TimedCondition> {
         let is = facts.fact(subject)?;
         let condition = match is.condition {
             _ if !self.concerns(subject) => Condition::Gone,
-            Condition::Slow if !self.wants(On::Slow) => Condition::Fine,
-            Condition::Down if !facts.answers(subject) => Condition::Down,
+            Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
+            Condition::Down if !facts.is_responding(subject) => Condition::Down,
             Condition::Down if self.known(subject) == Condition::Down => return None,
             Condition::Down => Condition::Flapping,
             other => other,

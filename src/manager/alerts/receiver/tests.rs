@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::base::error::Error;
 use crate::base::json::{self, Field};
-use crate::model::alert::Form;
+use crate::model::alert::PayloadFormat;
 use crate::model::config::{KeyRule, parse_fleet};
 
 fn name(text: &str) -> Name {
@@ -29,9 +29,12 @@ fn rule() -> AlertRule {
     AlertRule {
         comment: None,
         name: name("ops"),
-        on: On::ALL.to_vec(),
+        on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
-        way: Way::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body: Form::Json },
+        way: DeliveryMethod::Webhook {
+            url: "http://127.0.0.1:9/".parse().unwrap(),
+            body: PayloadFormat::Json,
+        },
         timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
@@ -41,7 +44,7 @@ fn rule() -> AlertRule {
 /// The current state. Whatever is not in `facts` is fine.
 #[derive(Default)]
 struct World {
-    facts: BTreeMap<Subject, Option<Fact>>,
+    facts: BTreeMap<Subject, Option<TimedCondition>>,
     muted: BTreeSet<Subject>,
     /// Targets that answer, whatever they count as.
     answering: BTreeSet<Subject>,
@@ -55,7 +58,7 @@ impl World {
         let is = condition.since(at(second));
         let was_muted = self.muted.remove(&subject);
         let was = self.facts.insert(subject.clone(), Some(is)).flatten();
-        let is_reported = |was: &Fact| was.condition == Condition::Down && !was_muted;
+        let is_reported = |was: &TimedCondition| was.condition == Condition::Down && !was_muted;
         if let Some(was) = was.filter(is_reported) {
             let name = subject.name().clone();
             self.ended.push(self.event(Change::outage(name, was.since, is.since)));
@@ -63,14 +66,14 @@ impl World {
     }
 }
 
-impl Facts for World {
-    fn fact(&self, subject: &Subject) -> Option<Fact> {
+impl AlertSource for World {
+    fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         let fine = Some(Condition::Fine.since(at(0)));
         let fact = self.facts.get(subject).copied().unwrap_or(fine);
         fact.filter(|_| !self.muted.contains(subject))
     }
 
-    fn answers(&self, subject: &Subject) -> bool {
+    fn is_responding(&self, subject: &Subject) -> bool {
         self.answering.contains(subject)
     }
 
@@ -79,16 +82,16 @@ impl Facts for World {
     }
 
     fn failing(&self) -> Vec<Subject> {
-        let failing = |fact: &Fact| fact.condition != Condition::Fine;
+        let failing = |fact: &TimedCondition| fact.condition != Condition::Fine;
         let facts = self.facts.iter().filter(|(_, fact)| fact.as_ref().is_some_and(failing));
         facts.map(|(subject, _)| subject.clone()).collect()
     }
 
-    fn ended(&self, no: u64) -> Vec<AlertEvent> {
+    fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent> {
         self.ended[no as usize..].to_vec()
     }
 
-    fn last_ended(&self) -> u64 {
+    fn last_outage_no(&self) -> u64 {
         self.ended.len() as u64
     }
 
@@ -96,8 +99,8 @@ impl Facts for World {
         Vec::new()
     }
 
-    fn sight(&self, _target: &Name) -> Sight {
-        Sight::Visible(at(0))
+    fn visibility(&self, _target: &Name) -> Visibility {
+        Visibility::Visible(at(0))
     }
 
     fn edits(&self) -> &Edits {
@@ -140,13 +143,13 @@ struct Play {
 impl Play {
     fn new(rule: AlertRule) -> Play {
         Play {
-            receiver: Receiver::new(rule, Part::default(), ReceiverState::default()),
+            receiver: Receiver::new(rule, Selection::default(), ReceiverState::default()),
             world: World::default(),
             second: 0,
             line: Line::Works,
             tries: Vec::new(),
             notices: Vec::new(),
-            next: Retry::Again(Duration::ZERO),
+            next: Retry::After(Duration::ZERO),
         }
     }
 
@@ -158,19 +161,19 @@ impl Play {
             self.receiver.observe(&self.world, &name("host"), now, || format!("m{second}"));
             while self.receiver.next_at(now).is_some_and(|at| at <= now) {
                 // A message is saved before it is sent.
-                if self.receiver.to_save(now).is_some() {
+                if self.receiver.take_unsaved_state(now).is_some() {
                     continue;
                 }
-                let message = self.receiver.due(now).unwrap();
+                let message = self.receiver.begin_attempt(now).unwrap();
                 if self.line != Line::Away {
                     mark_delivered.push(shown(&message));
                 }
                 self.tries.push((second, message));
                 let result = match self.line {
                     Line::Works => Ok(()),
-                    _ => Err(Failed { error: Error::new("refused"), next: self.next }),
+                    _ => Err(DeliveryError { error: Error::new("refused"), retry: self.next }),
                 };
-                self.notices.extend(self.receiver.tried(result, now));
+                self.notices.extend(self.receiver.record_attempt(result, now));
             }
         }
         self.second = second;
@@ -184,10 +187,10 @@ impl Play {
         match (what, how) {
             ("", _) => {}
             ("restart", _) => {
-                let text = self.receiver.kept.json();
+                let text = self.receiver.state.json();
                 let kept =
                     ReceiverState::read(&json::parse(text.as_bytes()).unwrap()).expect(&text);
-                assert_eq!(kept, self.receiver.kept);
+                assert_eq!(kept, self.receiver.state);
                 self.receiver =
                     Receiver::new(self.receiver.rule.clone(), self.receiver.part.clone(), kept);
             }
@@ -214,9 +217,13 @@ fn shown(message: &Notification) -> String {
         let lasted = event.lasted().map_or(String::new(), |l| format!(" {}s", l.as_secs()));
         let name = event.subject.name();
         if event.is_past() {
-            return format!("{name} was {}{lasted}", event.was.condition.word(&event.subject));
+            return format!(
+                "{name} was {}{lasted}",
+                event.was.condition.display_name(&event.subject)
+            );
         }
-        let [is, was] = [event.is.condition, event.was.condition].map(|of| of.word(&event.subject));
+        let [is, was] =
+            [event.is.condition, event.was.condition].map(|of| of.display_name(&event.subject));
         format!("{name} {is}<{was}{lasted}")
     });
     let events: Vec<String> = events.collect();
@@ -315,7 +322,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
          200 host alive:
          201: host alive<alive";
     let rule = AlertRule { repeat: Some(Duration::from_secs(60)), ..waiting(10) };
-    play(AlertRule { on: vec![On::Alive], ..rule.clone() }, script);
+    play(AlertRule { on: vec![EventKind::Alive], ..rule.clone() }, script);
     // Among others, it does not wait for them, nor they for it.
     let script = "1 host alive:
          2 db down: host alive<connected
@@ -324,7 +331,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
          61:
          62: host alive<alive";
     play(rule, script);
-    let usual = On::ALL.into_iter().filter(|on| *on != On::Alive).collect();
+    let usual = EventKind::ALL.into_iter().filter(|on| *on != EventKind::Alive).collect();
     play(AlertRule { on: usual, ..waiting(0) }, "1 host alive:\n 99:");
 }
 
@@ -332,7 +339,7 @@ fn a_manager_that_is_alive_says_so_at_each_repeat() {
 fn a_manager_with_a_new_name_is_alive_and_the_old_name_is_forgotten() {
     let mut play = Play::new(AlertRule { repeat: Some(Duration::from_secs(60)), ..rule() });
     let known = Notified::new(Condition::Alive.since(at(0)), at(0));
-    play.receiver.kept.notified.insert(Subject::Manager(name("old")), known);
+    play.receiver.state.notified.insert(Subject::Manager(name("old")), known);
     play.change("host alive");
     assert_eq!(play.until(99), ["host alive<connected", "host alive<alive"]);
 }
@@ -377,13 +384,16 @@ fn a_receiver_gets_only_the_events_that_it_asks_for() {
     let changes = [&changes[..], &["agent-a away", "agent-a connected"]].concat();
     for (on, expected) in [
         (
-            On::ALL.to_vec(),
+            EventKind::ALL.to_vec(),
             "db slow<up; db down<slow 1s; db slow<down 1s; db up<slow 1s; db flapping<up; db up<flapping 1s; agent-a away<connected; agent-a connected<away 1s",
         ),
-        (vec![On::Down], "db down<up; db flapping<up"),
-        (vec![On::Down, On::Up], "db down<up; db up<down 1s; db flapping<up; db up<flapping 1s"),
-        (vec![On::Up], "db up<down 1s; db up<flapping 1s"),
-        (vec![On::Agent], "agent-a away<connected; agent-a connected<away 1s"),
+        (vec![EventKind::Down], "db down<up; db flapping<up"),
+        (
+            vec![EventKind::Down, EventKind::Up],
+            "db down<up; db up<down 1s; db flapping<up; db up<flapping 1s",
+        ),
+        (vec![EventKind::Up], "db up<down 1s; db up<flapping 1s"),
+        (vec![EventKind::Agent], "agent-a away<connected; agent-a connected<away 1s"),
     ] {
         let mut play = Play::new(AlertRule { on: on.clone(), ..rule() });
         let mut mark_delivered = Vec::new();
@@ -400,7 +410,7 @@ fn a_receiver_gets_only_the_events_that_it_asks_for() {
 fn a_receiver_gets_messages_only_about_its_own_targets() {
     let text = br#"{"targets":["web h:1","db1 h:2","a-db h:3"]}"#;
     let fleet = parse_fleet(text, KeyRule::Waived).unwrap();
-    let part = |pattern: &str| fleet.part(&[pattern.parse().unwrap()]);
+    let part = |pattern: &str| fleet.select(&[pattern.parse().unwrap()]);
     let mut play = Play::new(rule());
     play.receiver.part = part("db*");
     play = follow(play, "1 web down:\n1 db1 down:\n1 a-db down:\n2: db1 down<up");
@@ -489,10 +499,10 @@ fn a_failed_message_is_retried_unchanged_until_outdated() {
     assert_eq!(ids, ["m322", "m622", "m922", "m1222"]);
     assert_eq!(play.notices, ["alert ops: refused", "alert ops: delivered after 20m"]);
     assert_eq!(
-        (play.receiver.kept.delivered, play.receiver.kept.delivered_at),
+        (play.receiver.state.delivered, play.receiver.state.delivered_at),
         (1, Some(at(1222)))
     );
-    assert!(play.until(9_999).is_empty() && play.receiver.kept.failing.is_none());
+    assert!(play.until(9_999).is_empty() && play.receiver.state.failing.is_none());
 }
 
 #[test]
@@ -541,7 +551,7 @@ fn after_failed_deliveries_known_outages_are_updated() {
 
 #[test]
 fn a_receiver_without_up_events_gets_each_outage_once() {
-    let down = || AlertRule { on: vec![On::Down], ..waiting(10) };
+    let down = || AlertRule { on: vec![EventKind::Down], ..waiting(10) };
     play(down(), "0 away:\n1 db down:\n900 db up:\n2000 back:\n2400: db was down 899s\n9999:");
     play(
         down(),
@@ -583,21 +593,21 @@ fn messages_that_may_have_arrived_are_repeated_or_corrected() {
 
 #[test]
 fn a_failed_save_is_retried_without_delaying_the_message() {
-    let mut receiver = Receiver::new(rule(), Part::default(), ReceiverState::default());
+    let mut receiver = Receiver::new(rule(), Selection::default(), ReceiverState::default());
     let mut world = World::default();
     world.set(subject("db"), Condition::Down, 1);
     receiver.observe(&world, &name("host"), at(2), || "m".to_string());
-    assert!(receiver.to_save(at(2)).is_some());
-    receiver.not_saved(at(2));
-    assert_eq!(receiver.to_save(at(3)), None);
-    assert!(receiver.due(at(3)).is_some());
-    assert!(receiver.to_save(at(7)).is_some());
+    assert!(receiver.take_unsaved_state(at(2)).is_some());
+    receiver.handle_save_failure(at(2));
+    assert_eq!(receiver.take_unsaved_state(at(3)), None);
+    assert!(receiver.begin_attempt(at(3)).is_some());
+    assert!(receiver.take_unsaved_state(at(7)).is_some());
 }
 
 #[test]
 fn damaged_receiver_state_is_rejected() {
     let play = play(rule(), "1 db down:\n2 away: db down<up\n3 agent-a away:\n9:");
-    let text = play.receiver.kept.json();
+    let text = play.receiver.state.json();
     let read = |text: &str| ReceiverState::read(&json::parse(text.as_bytes()).unwrap());
     assert!(read(&text).is_ok());
     for bad in [
@@ -615,7 +625,7 @@ fn damaged_receiver_state_is_rejected() {
 #[test]
 fn a_receiver_that_asks_for_a_pause_gets_it() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Retry::Again(Duration::from_secs(1000)));
+    (play.line, play.next) = (Line::Away, Retry::After(Duration::from_secs(1000)));
     play.change("db down");
     play.until(300);
     play.change("restart");
@@ -628,8 +638,8 @@ fn a_receiver_that_asks_for_a_pause_gets_it() {
     // Another service has not asked for it.
     play.until(1200);
     play.receiver.set_rule(
-        &AlertRule { way: Way::Run(vec!["./other".to_string()]), ..rule() },
-        Part::default(),
+        &AlertRule { way: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() },
+        Selection::default(),
     );
     play.until(1201);
     assert_eq!(play.tries.len(), 3);
@@ -637,8 +647,8 @@ fn a_receiver_that_asks_for_a_pause_gets_it() {
 
 #[test]
 fn pagerduty_gets_many_problems_in_several_messages() {
-    let body = Form::PagerDuty;
-    let way = Way::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
+    let body = PayloadFormat::PagerDuty;
+    let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
     let mut play = Play::new(AlertRule { way, ..rule() });
     (0..45).for_each(|no| play.change(&format!("t{no} down")));
     play.until(100);
@@ -648,8 +658,8 @@ fn pagerduty_gets_many_problems_in_several_messages() {
 
 #[test]
 fn alertmanager_gets_what_lasts_again_and_again() {
-    let body = Form::Alertmanager;
-    let way = Way::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
+    let body = PayloadFormat::Alertmanager;
+    let way = DeliveryMethod::Webhook { url: "http://127.0.0.1:9/".parse().unwrap(), body };
     let mut play = Play::new(AlertRule { way, ..rule() });
     play.change("db down");
     play.until(700);
@@ -659,13 +669,13 @@ fn alertmanager_gets_what_lasts_again_and_again() {
     play.change("db up");
     play.until(3000);
     assert_eq!(tries(&play)[3..], [701, 1001, 1301]);
-    assert!(play.receiver.kept.notified.is_empty());
+    assert!(play.receiver.state.notified.is_empty());
 }
 
 #[test]
 fn who_refuses_a_message_is_not_told_of_another_receiver() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Retry::SomethingElse);
+    (play.line, play.next) = (Line::Away, Retry::SkipMessage);
     play.change("db down");
     play.until(10);
     let chat = Subject::Receiver(name("chat"));
@@ -682,7 +692,7 @@ fn who_refuses_a_message_is_not_told_of_another_receiver() {
 #[test]
 fn what_is_refused_for_good_is_not_sent_again() {
     let mut play = Play::new(rule());
-    (play.line, play.next) = (Line::Away, Retry::SomethingElse);
+    (play.line, play.next) = (Line::Away, Retry::SkipMessage);
     play.change("db down");
     play.until(1000);
     play.change("web down");
@@ -690,7 +700,7 @@ fn what_is_refused_for_good_is_not_sent_again() {
     assert_eq!(play.tries.iter().map(|(at, _)| *at).collect::<Vec<u64>>(), [1, 1001]);
     assert!(
         play.receiver
-            .kept
+            .state
             .failing
             .as_ref()
             .unwrap()
@@ -698,7 +708,7 @@ fn what_is_refused_for_good_is_not_sent_again() {
             .contains("the message was rejected permanently")
     );
 
-    play.next = Retry::Nothing;
+    play.next = Retry::Never;
     play.change("mail down");
     play.until(3000);
     play.change("mail up");
@@ -707,8 +717,8 @@ fn what_is_refused_for_good_is_not_sent_again() {
     assert!(play.notices[2].contains("refuses everything"), "{:?}", play.notices);
     // With another URL, the state of then comes, and the end of what it may have heard of.
     play.line = Line::Works;
-    let way = Way::Run(vec!["./other".to_string()]);
-    play.receiver.set_rule(&AlertRule { way, ..rule() }, Part::default());
+    let way = DeliveryMethod::Run(vec!["./other".to_string()]);
+    play.receiver.set_rule(&AlertRule { way, ..rule() }, Selection::default());
     play.change("cache down");
     assert_eq!(play.until(9100), ["cache down<up, mail up<down 1000s"]);
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::manager::board::LinkState;
-use crate::manager::store::agent_state::{AgentState, Away};
+use crate::manager::store::agent_state::{AgentState, Disconnection};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::model::config::Fleet;
@@ -43,7 +43,7 @@ struct AgentHistory {
     dir: PathBuf,
     clocks: Clocks,
     /// The periods without a connection, oldest first.
-    disconnections: Vec<Away>,
+    disconnections: Vec<Disconnection>,
 }
 
 /// The records and connection changes that the manager received during a period.
@@ -131,8 +131,9 @@ impl AgentHistory {
     /// Returns the agent's disconnects and reconnects, oldest first.
     fn link_changes(&self) -> Vec<LinkChange> {
         let mut changes = Vec::new();
-        for Away { from, until, text, .. } in &self.disconnections {
-            let state = LinkState { since: *from, text: text.clone(), ..LinkState::default() };
+        for Disconnection { from, until, text, .. } in &self.disconnections {
+            let state =
+                LinkState { since: *from, last_error: text.clone(), ..LinkState::default() };
             changes.push(LinkChange { at: *from, agent: self.agent.clone(), state });
             if let Some(at) = *until {
                 let state = LinkState { connected: true, since: at, ..LinkState::default() };

@@ -15,7 +15,7 @@ use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Silences;
-use crate::manager::store::replay::whole_since;
+use crate::manager::store::replay::uncompacted_since;
 use crate::model::alert::{Condition, Notification, Subject};
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
@@ -23,22 +23,26 @@ use crate::model::{Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
 
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_alerts_rehearse::*;
+
 /// An outage that notifications reported. If they did not report its end, the span ends at
 /// [`Wall::LAST`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ToldOutage {
+pub struct ReportedOutage {
     pub target: Name,
     pub span: Span,
 }
 
 /// The notifications that one receiver would have been sent under each set of rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Compared {
+pub struct ReceiverComparison {
     pub receiver: Name,
     /// The notifications under the current rules, or `None` if those lack this receiver.
-    pub now: Option<Vec<Notification>>,
+    pub current: Option<Vec<Notification>>,
     /// The notifications under the candidate rules, or `None` if those lack this receiver.
-    pub with_file: Option<Vec<Notification>>,
+    pub candidate: Option<Vec<Notification>>,
 }
 
 /// The outcome of replaying a period under two sets of rules.
@@ -47,9 +51,9 @@ pub struct Rehearsal {
     /// The period covered. It starts later than requested if older results have been summarised.
     pub window: Span,
     /// When the first replayed record arrived, or `None` if there were no records.
-    pub first: Option<Wall>,
+    pub first_arrival: Option<Wall>,
     /// The receivers of both sets of rules, sorted by name.
-    pub receivers: Vec<Compared>,
+    pub receivers: Vec<ReceiverComparison>,
 }
 
 /// The outcome of replaying a period under one set of rules.
@@ -67,8 +71,8 @@ struct Replay {
 pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Result<Rehearsal> {
     let silences = Silences::load(data)?;
     // Start early, so that the states at the start of the window are not reported as changes.
-    let lookback = current.looks_back().max(candidate.looks_back());
-    let start = window.from.before(lookback).max(whole_since(data)?).min(window.until);
+    let lookback = current.lookback().max(candidate.lookback());
+    let start = window.from.before(lookback).max(uncompacted_since(data)?).min(window.until);
     let window = Span { from: window.from.max(start.after(lookback)), ..window };
 
     thread::scope(|scope| {
@@ -82,9 +86,9 @@ pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Res
         for receiver in names {
             let now = baseline.sent.remove(&receiver);
             let with_file = trial.sent.remove(&receiver);
-            receivers.push(Compared { receiver, now, with_file });
+            receivers.push(ReceiverComparison { receiver, current: now, candidate: with_file });
         }
-        Ok(Rehearsal { window, first: baseline.first_arrival, receivers })
+        Ok(Rehearsal { window, first_arrival: baseline.first_arrival, receivers })
     })
 }
 
@@ -108,20 +112,20 @@ fn replay(
     Ok(Replay { first_arrival, sent: manager.into_sent_since(window.from) })
 }
 
-impl Compared {
+impl ReceiverComparison {
     /// Returns the outages that the current rules report to this receiver, but the candidate rules
     /// do not.
-    pub fn missed(&self) -> Vec<ToldOutage> {
-        let still_reported = reported_outages(self.with_file.as_deref().unwrap_or_default());
-        let mut missed = reported_outages(self.now.as_deref().unwrap_or_default());
+    pub fn missed_outages(&self) -> Vec<ReportedOutage> {
+        let still_reported = reported_outages(self.candidate.as_deref().unwrap_or_default());
+        let mut missed = reported_outages(self.current.as_deref().unwrap_or_default());
         missed.retain(|outage| !still_reported.iter().any(|other| outage.overlaps(other)));
         missed
     }
 }
 
-impl ToldOutage {
+impl ReportedOutage {
     /// Returns whether both outages are of the same target and overlap in time.
-    fn overlaps(&self, other: &ToldOutage) -> bool {
+    fn overlaps(&self, other: &ReportedOutage) -> bool {
         self.target == other.target
             && self.span.from < other.span.until
             && other.span.from < self.span.until
@@ -129,8 +133,8 @@ impl ToldOutage {
 }
 
 /// Returns the distinct outages that `messages` report, in order of first mention.
-fn reported_outages(messages: &[Notification]) -> Vec<ToldOutage> {
-    let mut outages: Vec<ToldOutage> = Vec::new();
+fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
+    let mut outages: Vec<ReportedOutage> = Vec::new();
     for event in messages.iter().flat_map(|message| &message.events) {
         let Subject::Target(target) = &event.subject else {
             continue;
@@ -150,7 +154,7 @@ fn reported_outages(messages: &[Notification]) -> Vec<ToldOutage> {
         match latest.filter(|outage| outage.span.until == Wall::LAST) {
             Some(ongoing) if !is_down => ongoing.span.until = span.until.max(ongoing.span.from),
             Some(_) => {}
-            None => outages.push(ToldOutage { target: target.clone(), span }),
+            None => outages.push(ReportedOutage { target: target.clone(), span }),
         }
     }
     outages
@@ -188,7 +192,7 @@ impl<'f> ReplayManager<'f> {
 
         let mut receivers = Vec::new();
         for rule in &fleet.alerts {
-            let part = fleet.part(&rule.targets);
+            let part = fleet.select(&rule.targets);
             let receiver = Receiver::new(rule.clone(), part, ReceiverState::default());
             receivers.push((receiver, Vec::new()));
         }
@@ -207,7 +211,7 @@ impl<'f> ReplayManager<'f> {
     /// Advances to a record's arrival time, and applies the record to the board.
     fn receive(&mut self, agent: &Name, arrival: &Arrival) {
         self.advance_to(arrival.at);
-        let manager_time = |at: Wall| at.moved(arrival.ahead_ms.saturating_neg());
+        let manager_time = |at: Wall| at.offset_by(arrival.ahead_ms.saturating_neg());
         self.board.record(agent, arrival.epoch, &arrival.record, manager_time, arrival.at);
         if self.board.has_changes() {
             self.request_round(arrival.at);
@@ -226,7 +230,7 @@ impl<'f> ReplayManager<'f> {
 
     /// Brings the next round forward to `at`, as far as the minimum gap between rounds allows.
     fn request_round(&mut self, at: Wall) {
-        let earliest = self.last_round_at.after(rounds::GAP).max(at);
+        let earliest = self.last_round_at.after(rounds::MIN_ROUND_INTERVAL).max(at);
         self.next_round_at = self.next_round_at.min(earliest);
     }
 
@@ -249,19 +253,19 @@ impl<'f> ReplayManager<'f> {
     fn run_round(&mut self, now: Wall) {
         let muted = self.silences.muted(self.fleet, now);
         let receivers = &mut self.receivers;
-        self.rounds.turn(&mut self.board, &muted, now, |look| {
+        self.rounds.run_round(&mut self.board, &muted, now, |look| {
             for (receiver, sent) in &mut *receivers {
                 let name = receiver.rule.name.clone();
                 receiver.observe(look, &name, now, String::new);
-                if let Some(message) = receiver.due(now) {
-                    receiver.tried(Ok(()), now);
+                if let Some(message) = receiver.begin_attempt(now) {
+                    receiver.record_attempt(Ok(()), now);
                     sent.push(message);
                 }
             }
             receivers.iter().filter_map(|(receiver, _)| receiver.waits_until()).min()
         });
         self.last_round_at = now;
-        self.next_round_at = self.idle_until(now).max(now.after(rounds::GAP));
+        self.next_round_at = self.idle_until(now).max(now.after(rounds::MIN_ROUND_INTERVAL));
     }
 
     /// Returns the earliest time at which a round could find a change without any new input.
@@ -269,16 +273,16 @@ impl<'f> ReplayManager<'f> {
     fn idle_until(&mut self, now: Wall) -> Wall {
         let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
         let is_waiting = receivers.clone().any(|receiver| receiver.waits_until().is_some());
-        let pause = self.rounds.rest(now);
-        let Some(board_idle_until) = self.board.rests_until() else {
+        let pause = self.rounds.time_until_next(now);
+        let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
         // A shorter pause means that the receivers have not observed this round's outcome yet.
-        if is_waiting || pause != rounds::EVERY {
+        if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }
 
-        let silence_change = self.silences.changes_at(self.fleet, now);
+        let silence_change = self.silences.next_change(self.fleet, now);
         let reminder = receivers.filter_map(Receiver::reminds_at).min();
         silence_change.into_iter().chain(reminder).fold(board_idle_until, Wall::min)
     }

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::{Compared, Rehearsal, ToldOutage};
+use super::{ReceiverComparison, Rehearsal, ReportedOutage};
 use crate::base::json::document;
 use crate::base::text;
 use crate::base::text::table::table;
-use crate::base::units::{counted, latency_text, micros, timestamp};
+use crate::base::units::{format_latency, micros, pluralize, timestamp};
 use crate::model::{Wall, millis};
 
 /// Maximum length of each list in the text output, which shows the latest messages and the longest
@@ -20,22 +20,26 @@ impl Rehearsal {
     pub fn json(&self) -> String {
         document(|o| {
             o.field("since", &self.window.from).field("until", &self.window.until);
-            o.or_null("first", self.first).objects("receivers", &self.receivers, |o, compared| {
-                let [now, with_file] = compared.message_counts();
-                o.field("name", &compared.receiver)
-                    .or_null("now", now)
-                    .or_null("with_file", with_file)
-                    .objects("messages", compared.with_file.iter().flatten(), |o, message| {
-                        o.field("at", &message.at)
-                            .field("subject", &message.subject())
-                            .field("text", &message.text());
-                    })
-                    .objects("missed", &compared.missed(), |o, outage| {
-                        o.field("target", &outage.target)
-                            .field("since", &outage.span.from)
-                            .field("lasted_ms", &millis(self.outage_duration(outage)));
-                    });
-            });
+            o.or_null("first", self.first_arrival).objects(
+                "receivers",
+                &self.receivers,
+                |o, compared| {
+                    let [now, with_file] = compared.message_counts();
+                    o.field("name", &compared.receiver)
+                        .or_null("now", now)
+                        .or_null("with_file", with_file)
+                        .objects("messages", compared.candidate.iter().flatten(), |o, message| {
+                            o.field("at", &message.at)
+                                .field("subject", &message.subject())
+                                .field("text", &message.text());
+                        })
+                        .objects("missed", &compared.missed_outages(), |o, outage| {
+                            o.field("target", &outage.target)
+                                .field("since", &outage.span.from)
+                                .field("lasted_ms", &millis(self.outage_duration(outage)));
+                        });
+                },
+            );
         })
     }
 
@@ -44,7 +48,7 @@ impl Rehearsal {
     /// If two sets of rules are compared, `comparison` holds the name of the candidate rules and the
     /// headings of the two columns of counts.
     pub fn text(&self, comparison: Option<(&str, [&str; 2])>) -> String {
-        let Some(first) = self.first else {
+        let Some(first) = self.first_arrival else {
             return "There are no results from that time.\n".to_string();
         };
         let (rules, headings) = comparison.unwrap_or(("the current rules", ["MESSAGES", ""]));
@@ -73,7 +77,7 @@ impl Rehearsal {
     /// Lists the latest messages that the candidate rules would have sent to any receiver.
     fn write_messages(&self, out: &mut String) {
         let mut all = Vec::new();
-        for Compared { receiver, with_file, .. } in &self.receivers {
+        for ReceiverComparison { receiver, candidate: with_file, .. } in &self.receivers {
             all.extend(with_file.iter().flatten().map(|message| (receiver, message)));
         }
         all.sort_by_key(|(_, message)| message.at);
@@ -92,19 +96,19 @@ impl Rehearsal {
     }
 
     /// Lists the longest outages that the candidate rules would not have reported to a receiver.
-    fn write_missed(&self, out: &mut String, compared: &Compared) {
-        let mut missed = compared.missed();
+    fn write_missed(&self, out: &mut String, compared: &ReceiverComparison) {
+        let mut missed = compared.missed_outages();
         if missed.is_empty() {
             return;
         }
         missed.sort_by_key(|outage| Reverse(self.outage_duration(outage)));
 
         let receiver = &compared.receiver;
-        let count = counted(missed.len(), "outage");
+        let count = pluralize(missed.len(), "outage");
         let _ =
             writeln!(out, "\n{receiver} would not have been notified of {count} (longest first):");
         for outage in missed.iter().take(LINES_MAX) {
-            let duration = latency_text(micros(self.outage_duration(outage)));
+            let duration = format_latency(micros(self.outage_duration(outage)));
             let _ =
                 writeln!(out, "{}  {}  {duration}", minute_text(outage.span.from), outage.target);
         }
@@ -114,15 +118,15 @@ impl Rehearsal {
     }
 
     /// Returns an outage's duration, counting an ongoing one up to the end of the window.
-    fn outage_duration(&self, outage: &ToldOutage) -> Duration {
+    fn outage_duration(&self, outage: &ReportedOutage) -> Duration {
         outage.span.until.min(self.window.until).since(outage.span.from)
     }
 }
 
-impl Compared {
+impl ReceiverComparison {
     /// Returns the number of messages under the current and under the candidate rules.
     fn message_counts(&self) -> [Option<u64>; 2] {
-        [&self.now, &self.with_file].map(|sent| sent.as_ref().map(|sent| sent.len() as u64))
+        [&self.current, &self.candidate].map(|sent| sent.as_ref().map(|sent| sent.len() as u64))
     }
 }
 

@@ -39,15 +39,15 @@ fn up(target: &str, from: u64, until: u64) -> Notification {
     message(until + 1, Change::new(Subject::Target(name(target)), was, is), "up again")
 }
 
-fn compared(now: Vec<Notification>, with_file: Vec<Notification>) -> Compared {
-    Compared { receiver: name("phone"), now: Some(now), with_file: Some(with_file) }
+fn compared(now: Vec<Notification>, with_file: Vec<Notification>) -> ReceiverComparison {
+    ReceiverComparison { receiver: name("phone"), current: Some(now), candidate: Some(with_file) }
 }
 
 #[test]
 fn unreported_outages_are_missed() {
     let all = || vec![down("db", 0), up("db", 0, 5), down("web", 9), down("db", 20)];
     let missed = |now, with_file| {
-        let missed = compared(now, with_file).missed().into_iter();
+        let missed = compared(now, with_file).missed_outages().into_iter();
         missed.map(|outage| (outage.target.to_string(), outage.span.from)).collect::<Vec<_>>()
     };
     let [first, web, second] =
@@ -77,7 +77,7 @@ fn a_text_has_counts_messages_and_missed_outages() {
     let now = vec![down("db", 0), up("db", 0, 2), down("web", 9), up("web", 9, 24)];
     let window = Span { from: Wall(0), until: after(60) };
     let receivers = vec![compared(now, vec![down("web", 9)])];
-    let rehearsal = Rehearsal { window, first: Some(TWO), receivers };
+    let rehearsal = Rehearsal { window, first_arrival: Some(TWO), receivers };
     let expected = "\
 Messages that a\\x0ab would have sent from 2026-12-03 02:00 to 2026-12-03 03:00 UTC
 
@@ -90,6 +90,6 @@ phone would not have been notified of 1 outage (longest first):
 2026-12-03 02:00  db  2m
 ";
     assert_eq!(rehearsal.text(Some(("a\nb", ["NOW", "WITH FILE"]))), expected);
-    let nothing = Rehearsal { first: None, ..rehearsal };
+    let nothing = Rehearsal { first_arrival: None, ..rehearsal };
     assert_eq!(nothing.text(None), "There are no results from that time.\n");
 }

@@ -4,9 +4,9 @@
 //! A target's condition here is the one last announced, so it does not change while an outage is
 //! held back or the target is unreachable.
 
-use super::announce::What;
-use super::live_row::latest;
-use super::{BlindSpot, Board, Condition, Fact, Sight};
+use super::announce::SubjectIndex;
+use super::live_row::latest_result;
+use super::{BlindSpot, Board, Condition, TimedCondition, Visibility};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::row::stale_after;
@@ -15,19 +15,19 @@ use crate::model::config::Edits;
 use crate::model::{Name, Wall};
 
 /// The information that alert receivers need from the board. Tests provide a fake implementation.
-pub trait Facts {
+pub trait AlertSource {
     /// Returns a subject's condition, or `None` while it is muted or unknown.
-    fn fact(&self, subject: &Subject) -> Option<Fact>;
+    fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
     /// Returns whether the subject is a target that is currently responding.
-    fn answers(&self, subject: &Subject) -> bool;
+    fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has a target with this name.
     fn has_target(&self, name: &Name) -> bool;
     /// Returns all subjects whose condition is not fine.
     fn failing(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
-    fn ended(&self, no: u64) -> Vec<AlertEvent>;
+    fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
     /// Returns the sequence number of the last finished outage.
-    fn last_ended(&self) -> u64;
+    fn last_outage_no(&self) -> u64;
     /// Returns the fleet's edit history, which includes the former names of targets.
     fn edits(&self) -> &Edits;
     /// Builds the alert event for a change, with its description and each agent's view.
@@ -36,25 +36,29 @@ pub trait Facts {
     /// grace period.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target currently has a state.
-    fn sight(&self, target: &Name) -> Sight;
+    fn visibility(&self, target: &Name) -> Visibility;
 }
 
 /// A view of the board at time `now`, reflecting the last [`Board::settle`].
-pub struct Look<'b> {
+pub struct BoardView<'b> {
     pub board: &'b Board,
     pub now: Wall,
 }
 
-impl Look<'_> {
+impl BoardView<'_> {
     /// Returns the manager's name if it is receiving usable results and storing them.
     fn alive(&self) -> Option<&Name> {
-        if self.board.is_receiving_results(self.now) { self.board.storing.as_ref() } else { None }
+        if self.board.is_receiving_results(self.now) {
+            self.board.storing_manager.as_ref()
+        } else {
+            None
+        }
     }
 }
 
-impl Facts for Look<'_> {
-    fn fact(&self, subject: &Subject) -> Option<Fact> {
-        match self.board.find(subject) {
+impl AlertSource for BoardView<'_> {
+    fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        match self.board.find_subject(subject) {
             Some(what) => self.board.fact(what),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
@@ -66,12 +70,12 @@ impl Facts for Look<'_> {
         }
     }
 
-    fn answers(&self, subject: &Subject) -> bool {
+    fn is_responding(&self, subject: &Subject) -> bool {
         matches!(subject, Subject::Target(name) if self.board.is_up(name))
     }
 
     fn has_target(&self, name: &Name) -> bool {
-        self.board.plan.target_no(name).is_some()
+        self.board.plan.target_index(name).is_some()
     }
 
     fn failing(&self) -> Vec<Subject> {
@@ -79,16 +83,16 @@ impl Facts for Look<'_> {
         let mut targets = Vec::new();
         let mut certificates = Vec::new();
         let mut partial_outages = Vec::new();
-        for &target in &board.agenda.failing {
+        for &target in &board.dirty.failing {
             let known = &board.targets[target];
             if is_failing(known.announced) {
-                targets.push(board.subject(What::Target(target)));
+                targets.push(board.subject(SubjectIndex::Target(target)));
             }
             if is_failing(known.certificate) {
-                certificates.push(board.subject(What::Certificate(target)));
+                certificates.push(board.subject(SubjectIndex::Certificate(target)));
             }
-            if is_failing(known.partly) {
-                partial_outages.push(board.subject(What::Places(target)));
+            if is_failing(known.partial_outage) {
+                partial_outages.push(board.subject(SubjectIndex::PartialOutage(target)));
             }
         }
 
@@ -111,21 +115,23 @@ impl Facts for Look<'_> {
         subjects
     }
 
-    fn ended(&self, no: u64) -> Vec<AlertEvent> {
-        if no >= self.last_ended() {
+    fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent> {
+        if no >= self.last_outage_no() {
             return Vec::new();
         }
         let mut events = Vec::new();
         for target in TargetNo::all(&self.board.targets) {
-            for ended in self.board.targets[target].ended.iter().filter(|ended| ended.no > no) {
-                events.push(self.event(self.board.ended_change(target, ended)));
+            for ended in
+                self.board.targets[target].finished_outages.iter().filter(|ended| ended.no > no)
+            {
+                events.push(self.event(self.board.outage_change(target, ended)));
             }
         }
         events.sort_by_key(|event| event.began());
         events
     }
 
-    fn last_ended(&self) -> u64 {
+    fn last_outage_no(&self) -> u64 {
         self.board.ended
     }
 
@@ -137,30 +143,30 @@ impl Facts for Look<'_> {
         self.board.blind_spots()
     }
 
-    fn sight(&self, target: &Name) -> Sight {
-        self.board.sight(target)
+    fn visibility(&self, target: &Name) -> Visibility {
+        self.board.visibility(target)
     }
 
     fn event(&self, change: Change) -> AlertEvent {
         let board = self.board;
         let change = board.without_gaps(change);
-        let text = board.text(&change, self.now);
+        let text = board.describe_change(&change, self.now);
         let mut event = AlertEvent { change, address: None, why: None, text, agents: Vec::new() };
         if event.is.condition == Condition::Gone {
             return event;
         }
-        let Some(what) = board.find(&event.subject) else { return event };
+        let Some(what) = board.find_subject(&event.subject) else { return event };
         let Some(target) = what.target() else { return event };
-        event.address = Some(board.configured(target).address.clone());
+        event.address = Some(board.target_config(target).address.clone());
 
         // The agents' current views are irrelevant to a certificate or a past outage.
-        if matches!(what, What::Certificate(_)) || event.is_past() {
+        if matches!(what, SubjectIndex::Certificate(_)) || event.is_past() {
             return event;
         }
         event.agents = board.agent_views(target);
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
-            let failing = board.agreeing(target, Condition::Down);
-            event.why = latest(&failing).and_then(|last| last.why);
+            let failing = board.agreeing_rows(target, Condition::Down);
+            event.why = latest_result(&failing).and_then(|last| last.why);
         }
         event
     }
@@ -169,8 +175,8 @@ impl Facts for Look<'_> {
 impl Board {
     /// Records the arrival of a usable result. `row` is `None` if the result is part of a backlog
     /// or belongs to no row.
-    pub(super) fn feed(&mut self, row: Option<RowNo>, now: Wall) {
-        let (_, mut shortest_interval) = self.fed;
+    pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
+        let (_, mut shortest_interval) = self.last_usable_result;
         if let Some(row) = row {
             let interval = self.rows[row].target.interval;
             shortest_interval = if self.is_receiving_results(now) {
@@ -179,52 +185,54 @@ impl Board {
                 interval
             };
         }
-        self.fed = (now, shortest_interval);
+        self.last_usable_result = (now, shortest_interval);
     }
 
     /// Returns whether usable results are still arriving at the expected rate.
     fn is_receiving_results(&self, now: Wall) -> bool {
-        let (last_result_at, shortest_interval) = self.fed;
+        let (last_result_at, shortest_interval) = self.last_usable_result;
         now.since(last_result_at) < stale_after(shortest_interval)
     }
 
     /// Returns whether a target is currently known to be responding.
     pub fn is_up(&self, target: &Name) -> bool {
-        self.plan.target_no(target).and_then(|target| self.answers(target)) == Some(true)
+        self.plan.target_index(target).and_then(|target| self.answers(target)) == Some(true)
     }
 
     /// Returns whether a target is responding, or `None` if that is unknown or no agent has
     /// reported on it since the manager started.
     fn answers(&self, target: TargetNo) -> Option<bool> {
         let is_reported = self.plan.rows_of(target).any(|row| self.rows[row].reported);
-        if is_reported { self.verdicts.target(target).state().answers() } else { None }
+        if is_reported { self.verdicts.target(target).state().is_responding() } else { None }
     }
 
     /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
     /// fleet.
-    pub(super) fn find(&self, subject: &Subject) -> Option<What> {
+    pub(super) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
         Some(match subject {
-            Subject::Target(name) => What::Target(self.plan.target_no(name)?),
-            Subject::Certificate(name) => What::Certificate(self.plan.target_no(name)?),
-            Subject::Agent(name) => What::Agent(*self.agent_nos.get(name)?),
-            Subject::Places(name) => What::Places(self.plan.target_no(name)?),
+            Subject::Target(name) => SubjectIndex::Target(self.plan.target_index(name)?),
+            Subject::Certificate(name) => SubjectIndex::Certificate(self.plan.target_index(name)?),
+            Subject::Agent(name) => SubjectIndex::Agent(*self.agent_nos.get(name)?),
+            Subject::Locations(name) => SubjectIndex::PartialOutage(self.plan.target_index(name)?),
             Subject::Manager(_) | Subject::Receiver(_) | Subject::Coverage(_) => return None,
         })
     }
 
     /// Returns the last announced condition, or `None` if the subject is muted or the condition
     /// can't be confirmed, as after a restart.
-    fn fact(&self, what: What) -> Option<Fact> {
+    fn fact(&self, what: SubjectIndex) -> Option<TimedCondition> {
         if what.target().is_some_and(|target| self.targets[target].muted.is_some()) {
             return None;
         }
         match what {
-            What::Target(target) => self.answers(target).and(self.targets[target].announced),
-            What::Certificate(target) => {
+            SubjectIndex::Target(target) => {
+                self.answers(target).and(self.targets[target].announced)
+            }
+            SubjectIndex::Certificate(target) => {
                 self.certificate(target).and(self.targets[target].certificate)
             }
-            What::Places(target) => self.known_partly(target),
-            What::Agent(agent) => self.fact_of_agent(agent),
+            SubjectIndex::PartialOutage(target) => self.confirmed_partial_outage(target),
+            SubjectIndex::Agent(agent) => self.fact_of_agent(agent),
         }
     }
 
@@ -232,7 +240,7 @@ impl Board {
     ///
     /// If the agent has anchors, its uplink state is unknown until it reports on one. An uplink
     /// outage is also withheld while all anchors are muted.
-    fn fact_of_agent(&self, agent: AgentNo) -> Option<Fact> {
+    fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {
             return None;
@@ -270,7 +278,7 @@ impl Board {
     }
 }
 
-fn is_failing(fact: Option<Fact>) -> bool {
+fn is_failing(fact: Option<TimedCondition>) -> bool {
     fact.is_some_and(|fact| !fact.is_fine())
 }
 

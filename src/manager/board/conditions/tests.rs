@@ -6,7 +6,7 @@ use super::*;
 use crate::manager::board::LinkState;
 use crate::manager::board::tests::{MAJORITY, Play, at, name};
 use crate::manager::silences::{Cause, Muted};
-use crate::model::alert::On;
+use crate::model::alert::EventKind;
 
 fn agent() -> Subject {
     Subject::Agent(name("a"))
@@ -16,15 +16,15 @@ fn web() -> Subject {
     Subject::Target(name("web"))
 }
 
-fn condition(play: &Play, subject: &Subject, second: u64) -> Option<Fact> {
-    Look { board: &play.board, now: at(second) }.fact(subject)
+fn condition(play: &Play, subject: &Subject, second: u64) -> Option<TimedCondition> {
+    BoardView { board: &play.board, now: at(second) }.fact(subject)
 }
 
 /// The text of the event for a change.
-fn text(play: &Play, subject: &Subject, was: Fact, second: u64) -> String {
+fn text(play: &Play, subject: &Subject, was: TimedCondition, second: u64) -> String {
     let now = at(second);
-    let is = Look { board: &play.board, now }.fact(subject).unwrap();
-    Look { board: &play.board, now }.event(Change::new(subject.clone(), was, is)).text
+    let is = BoardView { board: &play.board, now }.fact(subject).unwrap();
+    BoardView { board: &play.board, now }.event(Change::new(subject.clone(), was, is)).text
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn the_condition_of_a_target_is_the_last_one_announced() {
         let now = from + 5 * results.len() as u64;
         let got = condition(&play, &web(), now);
         assert_eq!(got, Some(expected.since(at(since))), "{from} {results}");
-        let failing = Look { board: &play.board, now: at(now) }.failing();
+        let failing = BoardView { board: &play.board, now: at(now) }.failing();
         let listed = failing.contains(&web());
         assert_eq!(listed, expected != Condition::Fine);
     }
@@ -63,7 +63,7 @@ fn an_agent_is_away_after_a_failed_attempt_or_one_minute() {
     let link = |connected, text: &str| LinkState {
         connected,
         since: at(10),
-        text: text.to_string(),
+        last_error: text.to_string(),
         ..LinkState::default()
     };
     for (link, second, expected) in [
@@ -99,7 +99,7 @@ fn an_agent_is_in_trouble_until_all_its_problems_are_solved() {
         let link = LinkState {
             connected: true,
             since: at(0),
-            spool: spool.to_string(),
+            spool_error: spool.to_string(),
             rejected: rejected.map(str::to_string),
             ..LinkState::default()
         };
@@ -144,14 +144,15 @@ fn agent_events_say_which_problem_began_or_ended() {
 fn after_a_restart_conditions_are_unknown_until_agents_report() {
     let mut before = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
     before.rows(10, "a", "++ x+ x+ x+");
-    let (announced, known) = (before.board.announced(), before.board.known(&name("a")));
+    let (announced, known) =
+        (before.board.saved_announcements(), before.board.row_states(&name("a")));
     let db = Subject::Target(name("db"));
     let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
-    play.board = Board::after(announced);
+    play.board = Board::from_saved(announced);
     play.show(0);
     play.link("a", 0, true);
     for state in &known {
-        play.board.restore(&name("a"), state, Wall(0));
+        play.board.restore_row(&name("a"), state, Wall(0));
     }
     assert_eq!(condition(&play, &db, 50), None);
     // It is not known either whether the uplink is down.
@@ -189,11 +190,11 @@ fn an_up_event_counts_agents_that_get_slow_answers() {
     for agent in ["a", "b"] {
         play.rows(10, agent, "+ x x x + +");
     }
-    let is = Look { board: &play.board, now: at(61) }.fact(&web()).unwrap();
+    let is = BoardView { board: &play.board, now: at(61) }.fact(&web()).unwrap();
     assert_eq!(is.condition, Condition::Slow);
     // A receiver that gets no slow events gets this one.
     let is = Condition::Fine.since(is.since);
-    let event = Look { board: &play.board, now: at(61) }.event(Change::new(
+    let event = BoardView { board: &play.board, now: at(61) }.event(Change::new(
         web(),
         Condition::Down.since(at(20)),
         is,
@@ -206,7 +207,7 @@ fn a_removed_target_or_agent_is_reported_as_removed() {
     let play = Play::new(&["a"], &["web"], MAJORITY);
     for subject in [web(), agent(), Subject::Target(name("nowhere"))] {
         let is = Condition::Gone.since(at(90));
-        let event = Look { board: &play.board, now: at(90) }.event(Change::new(
+        let event = BoardView { board: &play.board, now: at(90) }.event(Change::new(
             subject.clone(),
             Condition::Down.since(at(30)),
             is,
@@ -227,8 +228,8 @@ fn an_event_lists_what_each_agent_sees() {
     play.rows(20, "a", "x x x");
     play.rows(21, "b", "x x x");
     play.rows(40, "c", "+");
-    let is = Look { board: &play.board, now: at(42) }.fact(&web()).unwrap();
-    let event = Look { board: &play.board, now: at(42) }.event(Change::new(
+    let is = BoardView { board: &play.board, now: at(42) }.fact(&web()).unwrap();
+    let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
         web(),
         Condition::Fine.since(at(10)),
         is,
@@ -236,7 +237,7 @@ fn an_event_lists_what_each_agent_sees() {
     assert_eq!(event.text, "web down from a, b (2 of 3): connect: timed out");
     assert_eq!(
         (event.on, event.is.condition, event.was.condition),
-        (On::Down, Condition::Down, Condition::Fine)
+        (EventKind::Down, Condition::Down, Condition::Fine)
     );
     assert_eq!(event.why.map(|why| why.as_str()), Some("timeout"));
     assert_eq!((event.is.since, event.lasted()), (at(21), None));
@@ -245,15 +246,15 @@ fn an_event_lists_what_each_agent_sees() {
         event.agents.iter().map(|v| (v.name.as_str(), v.state.as_str(), v.why.is_some())).collect();
     assert_eq!(agents, [("a", "down", true), ("b", "down", true), ("c", "up", false)]);
     // A reminder has no duration: the outage is not over.
-    let event = Look { board: &play.board, now: at(42) }.event(Change::new(
+    let event = BoardView { board: &play.board, now: at(42) }.event(Change::new(
         web(),
         Condition::Down.since(at(21)),
         is,
     ));
     assert_eq!((event.was.condition, event.lasted()), (Condition::Down, None));
     play.rows(50, "a", "+ +");
-    let is = Look { board: &play.board, now: at(62) }.fact(&web()).unwrap();
-    let event = Look { board: &play.board, now: at(62) }.event(Change::new(
+    let is = BoardView { board: &play.board, now: at(62) }.fact(&web()).unwrap();
+    let event = BoardView { board: &play.board, now: at(62) }.event(Change::new(
         web(),
         Condition::Down.since(at(21)),
         is,
@@ -268,7 +269,7 @@ fn an_event_leaves_out_agents_without_a_result() {
     let mut play = Play::new(&["a", "b", "c"], &["web"], "2");
     play.rows(20, "a", "x x x");
     play.rows(21, "b", "x x x");
-    let (look, is) = (Look { board: &play.board, now: at(42) }, Condition::Down.since(at(21)));
+    let (look, is) = (BoardView { board: &play.board, now: at(42) }, Condition::Down.since(at(21)));
     let event = look.event(Change::new(web(), Condition::Fine.since(at(10)), is));
     let agents: Vec<&str> = event.agents.iter().map(|view| view.name.as_str()).collect();
     assert_eq!(agents, ["a", "b"]);

@@ -8,7 +8,7 @@ fn linked(second: u64) -> LinkState {
 }
 
 fn away(second: u64, text: &str) -> LinkState {
-    LinkState { since: at(second), text: text.to_string(), ..LinkState::default() }
+    LinkState { since: at(second), last_error: text.to_string(), ..LinkState::default() }
 }
 
 #[test]
@@ -16,7 +16,7 @@ fn only_changes_of_a_link_make_events() {
     let mut b = Board::default();
     b.watch(&[(name("attic"), vec![])]);
     let trouble = |spool: &str, rejected: Option<&str>| LinkState {
-        spool: spool.to_string(),
+        spool_error: spool.to_string(),
         rejected: rejected.map(str::to_string),
         ..linked(200)
     };
@@ -59,7 +59,7 @@ fn only_changes_of_a_link_make_events() {
 fn events_are_numbered_and_only_the_latest_are_kept() {
     let mut b = Board::default();
     for note in 0..EVENTS_MAX as u64 + 50 {
-        b.note(format!("note {note}"), at(note));
+        b.log_event(format!("note {note}"), at(note));
     }
     let events = b.events_after(0);
     assert_eq!(events.len(), EVENTS_MAX);

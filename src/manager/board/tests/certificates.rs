@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::alert::Subject;
-use crate::model::stats::Latest;
+use crate::model::stats::RecentStats;
 use crate::model::{Certificate, Flaw, Tls};
 
 const DAY: u64 = 86_400;
@@ -45,7 +45,7 @@ fn events_warn_of_a_certificate_that_ends_soon() {
     }
     // A restart repeats no event.
     let mut again = Play::new(&["a"], &["web"], MAJORITY);
-    again.board = Board::after(play.board.announced());
+    again.board = Board::from_saved(play.board.saved_announcements());
     again.show(end + DAY);
     assert_eq!(shows(&mut again, end + DAY, end, Some(Flaw::Expired)), [""; 0]);
     let renewed = shows(&mut again, end + DAY + 10, end + 99 * DAY, None);
@@ -58,7 +58,7 @@ fn a_certificate_for_another_name_is_announced_once() {
     let events = shows(&mut play, 10, 99 * DAY, Some(Flaw::OtherName));
     assert_eq!(events, ["certificate of web is for another name"]);
     assert_eq!(shows(&mut play, 20, 99 * DAY, Some(Flaw::OtherName)), [""; 0]);
-    let look = Look { board: &play.board, now: at(20) };
+    let look = BoardView { board: &play.board, now: at(20) };
     assert_eq!(look.failing(), [Subject::Certificate(name("web"))]);
     let fact = look.fact(&Subject::Certificate(name("web")));
     assert_eq!(fact, Some(Condition::Certificate.since(at(10))));
@@ -81,7 +81,7 @@ fn a_tls_version_that_the_agent_lacks_is_no_outage() {
     }
     let row = play.row(50, "a", "web");
     assert_eq!((row.state, &*row.text), (State::Unknown, "the server does not support TLS 1.2"));
-    assert_eq!(Latest::of(&row.recent).failed.0, 0);
+    assert_eq!(RecentStats::from_results(&row.recent).failed.0, 0);
     assert_eq!(play.announced(), [""; 0]);
     play.rows(60, "a", "x x");
     assert_eq!(play.announced(), [""; 0]);

@@ -1,7 +1,7 @@
 //! Tests which completed outages are recorded, and when.
 
 use super::*;
-use crate::manager::board::conditions::{Facts, Look};
+use crate::manager::board::conditions::{AlertSource, BoardView};
 
 impl Play {
     /// An agent connects again. It reports that all targets answer at `second`, then sends older
@@ -20,7 +20,7 @@ impl Play {
         };
         let entries: Vec<TargetNow> = targets.iter().map(entry).collect();
         let last = self.seq + (targets.len() * rows.split(' ').count()) as u64;
-        self.board.now_message(&name(agent), E, last, &entries, at(second));
+        self.board.apply_latest_results(&name(agent), E, last, &entries, at(second));
         self.settle(second);
         for (i, letters) in (0..).zip(rows.split(' ')) {
             for (target, letter) in targets.iter().zip(letters.chars()) {
@@ -46,7 +46,7 @@ impl Play {
     /// Settles the board. Returns the outages that receivers are notified of: `web 10-40`.
     fn ended(&mut self, second: u64) -> Vec<String> {
         self.settle(second);
-        let ended = Look { board: &self.board, now: at(second) }.ended(0);
+        let ended = BoardView { board: &self.board, now: at(second) }.finished_outages_after(0);
         let second = |at: Wall| (at.0 - 1_000_000_000) / 1000;
         let text = |outage: &crate::model::alert::AlertEvent| {
             let (began, since) = (second(outage.began()), second(outage.is.since));
@@ -65,13 +65,14 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
     assert_eq!(play.ended(360), ["web 10-40"]);
     let text = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
     assert_eq!(play.announced(), [text]);
-    let days = play.board.text(&Change::outage(name("web"), at(10), at(40_000)), at(40_000));
+    let days =
+        play.board.describe_change(&Change::outage(name("web"), at(10), at(40_000)), at(40_000));
     assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h)");
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.
     play.show(401);
-    let announced = play.board.announced();
-    play.board = Board::after(announced);
+    let announced = play.board.saved_announcements();
+    play.board = Board::from_saved(announced);
     play.show(402);
     play.rows(410, "a", "+ +");
     assert_eq!(play.ended(500), ["web 10-40"]);
@@ -82,11 +83,11 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
 fn an_outage_that_ended_without_an_event_is_saved_too() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.rows(0, "a", "+ x x x");
-    let (event, ended) = play.board.last_noted();
+    let (event, ended) = play.board.last_sequence_numbers();
     play.at_once(40, "a", "++");
     // It has answered, but has not been probed for long, so its state is unknown.
     assert_eq!(play.ended(900), ["web 10-40"]);
-    assert_eq!(play.board.last_noted(), (event, ended + 1));
+    assert_eq!(play.board.last_sequence_numbers(), (event, ended + 1));
 }
 
 #[test]
@@ -157,9 +158,9 @@ fn a_target_that_was_fine_before_a_restart_is_no_new_one() {
     for (is_known, expected) in [(true, vec!["web 10-40"]), (false, vec![])] {
         let mut play = Play::new(&["a"], &["web"], MAJORITY);
         play.rows(0, "a", "+");
-        let announced = play.board.announced();
+        let announced = play.board.saved_announcements();
         assert_eq!(announced.targets, []);
-        play.board = if is_known { Board::after(announced) } else { Board::default() };
+        play.board = if is_known { Board::from_saved(announced) } else { Board::default() };
         play.show(5);
         play.at_once(0, "a", "+xxx++");
         assert_eq!(play.ended(120), expected);

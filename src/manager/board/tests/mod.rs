@@ -12,10 +12,10 @@ use super::*;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::silences::{Cause, Muted};
-use crate::model::alert::{Change, On};
+use crate::model::alert::{Change, EventKind};
 use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule, parse_fleet};
 use crate::model::maintenance::Pattern;
-use crate::model::{Failure, FailureKind, Phases, Sample, Watched};
+use crate::model::{Failure, FailureKind, MonitoredTarget, Phases, Sample};
 
 pub fn name(text: &str) -> Name {
     text.parse().unwrap()
@@ -86,7 +86,8 @@ impl Play {
 
     pub fn link(&mut self, agent: &str, second: u64, connected: bool) {
         let text = if connected { "" } else { "closed" }.to_string();
-        let link = LinkState { connected, since: at(second), text, ..LinkState::default() };
+        let link =
+            LinkState { connected, since: at(second), last_error: text, ..LinkState::default() };
         self.board.set_link(&name(agent), link, at(second));
     }
 
@@ -111,7 +112,7 @@ impl Play {
     /// The targets in the order of their names.
     pub fn names(&self) -> Vec<String> {
         let all = TargetNo::all(&self.board.targets);
-        all.map(|target| self.board.configured(target).name.to_string()).collect()
+        all.map(|target| self.board.target_config(target).name.to_string()).collect()
     }
 
     /// A letter for each target, in the order of their names, every ten seconds: `+`
@@ -143,7 +144,7 @@ impl Play {
         self.board.events.clear();
         let is_link = |change: &Change| {
             let is_other = |of| matches!(of, Condition::UplinkDown | Condition::Trouble);
-            change.on == On::Agent
+            change.on == EventKind::Agent
                 && !is_other(change.was.condition)
                 && !is_other(change.is.condition)
         };
@@ -169,15 +170,15 @@ impl Play {
 impl Board {
     /// The timeline of a target.
     pub fn timeline(&self, target: &Name) -> Option<&Timeline> {
-        self.plan.target_no(target).map(|target| self.verdicts.target(target))
+        self.plan.target_index(target).map(|target| self.verdicts.target(target))
     }
 
     /// Puts a fleet in force in which each agent probes these targets.
-    pub fn watch(&mut self, lists: &[(Name, Vec<Watched>)]) {
+    pub fn watch(&mut self, lists: &[(Name, Vec<MonitoredTarget>)]) {
         let mut fleet = Fleet { agents: Vec::new(), ..Fleet::default() };
         for (agent, watched) in lists {
             fleet.agents.push(FleetAgent::new(agent.clone(), Contact::DialsIn));
-            for Watched { target, rules } in watched {
+            for MonitoredTarget { target, rules } in watched {
                 let known = fleet.targets.iter().position(|known| known.name == target.name);
                 let place = known.unwrap_or_else(|| {
                     let (name, address) = (target.name.clone(), target.address.clone());

@@ -35,25 +35,25 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
     let now = at(65 * MINUTE);
     let snapshot = play.board.snapshot(now);
     let overall = snapshot.rows[0].overall;
-    assert_eq!((overall.state, overall.partly), (State::Up, Some(at(5 * MINUTE))));
+    assert_eq!((overall.state, overall.partial_outage_since), (State::Up, Some(at(5 * MINUTE))));
 
     // It is a fact of its own: who is notified of outages gets nothing.
-    let places = Subject::Places(name("web"));
-    let look = Look { board: &play.board, now };
+    let places = Subject::Locations(name("web"));
+    let look = BoardView { board: &play.board, now };
     assert_eq!(look.failing(), std::slice::from_ref(&places));
     assert_eq!(look.fact(&places), Some(Condition::Partly.since(at(5 * MINUTE))));
     assert_eq!(look.fact(&Subject::Target(name("web"))).unwrap().condition, Condition::Fine);
 
     // A restart repeats nothing.
     let mut again = three();
-    again.board = Board::after(play.board.announced());
+    again.board = Board::from_saved(play.board.saved_announcements());
     again.show(65 * MINUTE);
     minutes(&mut again, 65..80, "++x");
     assert_eq!(again.announced(), [""; 0]);
 
     minutes(&mut play, 65..70, "+++");
     assert_eq!(play.announced(), ["web up from all 3 agents after 1h"]);
-    assert_eq!(play.board.snapshot(now).rows[0].overall.partly, None);
+    assert_eq!(play.board.snapshot(now).rows[0].overall.partial_outage_since, None);
 }
 
 #[test]
@@ -66,9 +66,9 @@ fn an_agent_that_has_left_says_nothing_of_a_target() {
         minutes(&mut play, 5 + failing..60, "++");
         assert_eq!(play.announced(), expected);
         let now = at(60 * MINUTE);
-        assert_eq!(play.board.snapshot(now).rows[0].overall.partly, None);
+        assert_eq!(play.board.snapshot(now).rows[0].overall.partial_outage_since, None);
         // So nobody is reminded of it.
-        let fact = Look { board: &play.board, now }.fact(&Subject::Places(name("web")));
+        let fact = BoardView { board: &play.board, now }.fact(&Subject::Locations(name("web")));
         assert!(fact.is_none_or(|fact| fact.condition == Condition::Fine), "{fact:?}");
     }
 }
@@ -82,9 +82,9 @@ fn a_target_that_is_down_is_not_partly_up() {
     minutes(&mut play, 20..40, "xxx");
     let [down] = &play.announced()[..] else { panic!("one event") };
     assert!(down.starts_with("web down from "), "{down}");
-    assert_eq!(play.board.snapshot(at(40 * MINUTE)).rows[0].overall.partly, None);
-    let look = Look { board: &play.board, now: at(40 * MINUTE) };
-    assert_eq!(look.fact(&Subject::Places(name("web"))), None);
+    assert_eq!(play.board.snapshot(at(40 * MINUTE)).rows[0].overall.partial_outage_since, None);
+    let look = BoardView { board: &play.board, now: at(40 * MINUTE) };
+    assert_eq!(look.fact(&Subject::Locations(name("web"))), None);
 }
 
 /// A result of an agent that sees a certificate of this issuer.

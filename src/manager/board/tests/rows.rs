@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::*;
 use crate::manager::evaluate::health::State;
 use crate::model::config::Settings;
-use crate::model::record::Sums;
-use crate::model::stats::{Latest, Share};
+use crate::model::record::TargetSummary;
+use crate::model::stats::{Ratio, RecentStats};
 
 /// One agent and one target.
 fn web() -> Play {
@@ -36,7 +36,7 @@ impl Play {
             since: at(since),
             failure: (!ok).then(|| (FailureKind::Refused, "refused".to_string())),
         };
-        self.board.now_message(&name("a"), E, seq, &[entry], at(second));
+        self.board.apply_latest_results(&name("a"), E, seq, &[entry], at(second));
         self.settle(second);
     }
 
@@ -52,7 +52,7 @@ fn a_row_has_the_figures_of_its_latest_results() {
     play.play(10, "+xxx");
     let row = play.row(41, "a", "web");
     assert_eq!((row.us, row.why), (Some(1_000), Some(FailureKind::Timeout)));
-    assert_eq!((Latest::of(&row.recent).failed, row.recent.len()), (Share(3, 4), 4));
+    assert_eq!((RecentStats::from_results(&row.recent).failed, row.recent.len()), (Ratio(3, 4), 4));
     assert_eq!(row.recent[..2], [NonZeroU32::new(1_000), None]);
 }
 
@@ -154,7 +154,8 @@ fn endless_outages_use_a_limited_amount_of_memory() {
         (hours.start * 15..hours.end * 15).for_each(|n| play.play(10 + n * 240, "xxxx++++++++"));
         let board = &play.board;
         let row = board.rows[0].current().clone().finish();
-        let (target, known) = (board.verdicts.target(TargetNo(0)), &board.targets[0].ended);
+        let (target, known) =
+            (board.verdicts.target(TargetNo(0)), &board.targets[0].finished_outages);
         [row.changes.len(), target.changes.len(), known.len(), board.events.len()]
     };
     let full = kept(0..8);
@@ -214,9 +215,9 @@ fn the_state_of_a_row_survives_a_restart() {
         let mut play = web();
         for (seq, letter) in (1..).zip(results.chars()) {
             let record = record(seq, 10 * seq, "web", 1, (letter == 'x').then_some("refused"));
-            play.board.replay(&name("a"), E, &record, |at| at, at(45));
+            play.board.replay_record(&name("a"), E, &record, |at| at, at(45));
         }
-        play.board.restore(&name("a"), &known, Wall(0));
+        play.board.restore_row(&name("a"), &known, Wall(0));
         assert_eq!(play.state(45), expected, "{results}");
     }
 }
@@ -252,7 +253,7 @@ fn rows_are_listed_worst_first_and_in_pages() {
 #[test]
 fn times_from_an_agent_with_a_wrong_clock_are_corrected() {
     let mut play = web();
-    let manager_time = |at: Wall| at.moved(400_000);
+    let manager_time = |at: Wall| at.offset_by(400_000);
     play.board.record(&name("a"), E, &record(1, 50, "web", 1, None), manager_time, at(460));
     assert_eq!(play.state(460), (State::Up, Some(at(450))));
     // A clock that is ahead never puts a time into the future.
@@ -265,7 +266,7 @@ fn times_from_an_agent_with_a_wrong_clock_are_corrected() {
 fn a_summary_of_a_removed_target_is_ignored() {
     let mut play = Play::new(&["a"], &["db", "web"], MAJORITY);
     let results: Vec<(Wall, u64)> = (1..20).map(|i| (at(10 * i), 1_000)).collect();
-    let of = vec![Sums::of(name("db"), &results)];
+    let of = vec![TargetSummary::from_results(name("db"), &results)];
     let summary = Record { seq: 19, at: at(200), body: Body::Summary { first: 1, of } };
     play.board.record(&name("a"), E, &summary, |at| at, at(300));
     play.fleet.targets.retain(|target| target.name == name("web"));
@@ -286,7 +287,7 @@ fn results_after_the_clock_is_set_back_follow_older_summaries() {
     let mut play = web();
     let an_hour = Duration::from_secs(3600);
     let results: Vec<(Wall, u64)> = (1..20).map(|i| (at(10 * i), 1_000)).collect();
-    let of = vec![Sums::of(name("web"), &results)];
+    let of = vec![TargetSummary::from_results(name("web"), &results)];
     let summary = Body::Summary { first: 1, of };
     let clock = Body::Clock { boot: "b".into(), up_ms: 9 };
     play.board.record(
@@ -328,11 +329,11 @@ fn a_round_looks_only_at_what_may_have_changed() {
     ] {
         let record = record(second, second, target, 1_000, (!ok).then_some("closed"));
         play.board.record(&name("a"), E, &record, |at| at, at(second));
-        let looked_at = play.board.changed_targets(at(second)).into_iter().collect::<Vec<_>>();
+        let looked_at = play.board.update_timelines(at(second)).into_iter().collect::<Vec<_>>();
         assert_eq!(looked_at, expected, "{second}");
     }
     // With time alone, rows become stale.
-    assert_eq!(play.board.changed_targets(at(70)).len(), 0);
-    assert_eq!(play.board.changed_targets(at(100)).len(), 2);
-    assert_eq!(play.board.changed_targets(at(110)).len(), 0);
+    assert_eq!(play.board.update_timelines(at(70)).len(), 0);
+    assert_eq!(play.board.update_timelines(at(100)).len(), 2);
+    assert_eq!(play.board.update_timelines(at(110)).len(), 0);
 }

@@ -37,13 +37,13 @@ impl Scene {
             }
             self.play.settle(second);
             let now = at(second);
-            let look = Look { board: &self.play.board, now };
+            let look = BoardView { board: &self.play.board, now };
             self.receiver.observe(&look, &name("hq"), now, String::new);
-            if let Some(message) = self.receiver.due(now) {
+            if let Some(message) = self.receiver.begin_attempt(now) {
                 let line = message.json();
                 let read = Notification::read(&json::parse(line.as_bytes()).unwrap()).unwrap();
                 assert_eq!(read.json(), line);
-                self.receiver.tried(Ok(()), now);
+                self.receiver.record_attempt(Ok(()), now);
                 self.told.extend(message.events.into_iter().map(|event| (second, event)));
             }
         }
@@ -74,12 +74,12 @@ impl Scene {
 
     /// Restarts the manager from what it has saved.
     fn restart(&mut self, second: u64) {
-        let saved = self.receiver.kept.json();
+        let saved = self.receiver.state.json();
         let kept = ReceiverState::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
         self.receiver = Receiver::new(self.receiver.rule.clone(), Default::default(), kept);
-        let saved = self.play.board.announced().json();
-        let announced = Announced::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
-        self.play.board = Board::after(announced);
+        let saved = self.play.board.saved_announcements().json();
+        let announced = SavedAnnouncements::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
+        self.play.board = Board::from_saved(announced);
         self.play.show(second);
         self.play.link("a", second, true);
     }
@@ -182,9 +182,9 @@ fn alive_needs_usable_results() {
     let manager = Subject::Manager(name("hq"));
     for (letters, is_alive) in [("!x", true), ("!!", false), ("ss", false)] {
         let mut scene = one_agent("");
-        scene.play.board.storing = Some(name("hq"));
+        scene.play.board.storing_manager = Some(name("hq"));
         scene.run(100..200, &[("a", letters)]);
-        let fact = Look { board: &scene.play.board, now: at(199) }.fact(&manager);
+        let fact = BoardView { board: &scene.play.board, now: at(199) }.fact(&manager);
         assert_eq!(fact.is_some(), is_alive, "{letters}");
     }
 }
@@ -197,12 +197,12 @@ fn a_sleeping_manager_counts_the_gap_neither_as_an_outage_nor_as_an_incident() {
     scene.play.board.wake(at(30_001));
     scene.run(30_001..30_020, &[("a", "x+")]);
     // After a restart, the timeline no longer shows the gap.
-    let states = scene.play.board.known(&name("a"));
+    let states = scene.play.board.row_states(&name("a"));
     scene.restart(30_020);
-    scene.play.board.covers_from(&name("a"), at(30_015));
+    scene.play.board.set_replay_start(&name("a"), at(30_015));
     scene.probe(30_020, "a", "db", 'x');
     for state in &states {
-        scene.play.board.restore(&name("a"), state, at(30_020));
+        scene.play.board.restore_row(&name("a"), state, at(30_020));
     }
     scene.run(30_021..30_100, &[("a", "++")]);
     assert_eq!(scene.told[0].1.began(), at(100));

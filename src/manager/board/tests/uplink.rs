@@ -17,12 +17,12 @@ impl Play {
     /// row.
     fn restart(&mut self, second: u64) {
         let agents: Vec<Name> = self.fleet.agents.iter().map(|agent| agent.name.clone()).collect();
-        let known: Vec<_> = agents.iter().map(|agent| self.board.known(agent)).collect();
-        self.board = Board::after(self.board.announced());
+        let known: Vec<_> = agents.iter().map(|agent| self.board.row_states(agent)).collect();
+        self.board = Board::from_saved(self.board.saved_announcements());
         self.show(second);
         for (agent, known) in agents.iter().zip(known) {
-            self.board.covers_from(agent, at(0));
-            known.iter().for_each(|known| self.board.restore(agent, known, Wall(0)));
+            self.board.set_replay_start(agent, at(0));
+            known.iter().for_each(|known| self.board.restore_row(agent, known, Wall(0)));
             self.link(agent.as_str(), second, true);
         }
         self.announced();

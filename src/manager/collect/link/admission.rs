@@ -26,8 +26,8 @@ impl Link {
         let inner = lock(&self.inner);
         let Some(session) = &inner.session else { return Ok(()) };
         let idle = clock::mono().since(session.last_keepalive);
-        if session.instance != theirs.instance && idle.as_secs() < SILENCE_MAX_S {
-            return Err(Refusal::explained(
+        if session.instance != theirs.instance && idle.as_secs() < IDLE_TIMEOUT_S {
+            return Err(Refusal::with_reply(
                 "another process of that name is connected".to_string(),
             ));
         }
@@ -35,12 +35,12 @@ impl Link {
     }
 
     /// Selects the key that the agent's `open` message refers to.
-    pub fn pick(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
+    pub fn select_key(&self, theirs: &Open) -> std::result::Result<Option<Key>, Refusal> {
         let keys = self.current_keys();
-        match handshake::pick(keys.as_deref(), theirs) {
+        match handshake::select_key(keys.as_deref(), theirs) {
             // The key ID comes from an unauthenticated peer, so it is not logged.
             Err(_) if keys.is_some() && theirs.key.is_some() => {
-                Err(Refusal::unauthentic("its key is unknown"))
+                Err(Refusal::unauthenticated("its key is unknown"))
             }
             picked => picked,
         }
@@ -52,7 +52,7 @@ impl Link {
     /// ID changes are also rate-limited. Each new ID gets its own history, so an attacker with a
     /// stolen key could otherwise create any number of them.
     pub(super) fn check_id(&self, id: Id, key: Option<&Key>) -> Result<()> {
-        let other = self.manager.board().agent_with(id).cloned();
+        let other = self.manager.board().agent_name_by_id(id).cloned();
         if let Some(other) = other.filter(|other| *other != self.name) {
             return Err(Error::new(format!(
                 "agent {other} has the same id, {id}: one agent under two names, or a copied data directory"

@@ -28,14 +28,14 @@ use crate::base::error::{Context, Error, Result};
 use crate::model::config::{Capabilities, Contact};
 use crate::model::key::{Key, Rights};
 use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
-use crate::net::backoff::back_off;
+use crate::net::backoff::backoff_delay;
 use crate::net::link::channel::{self, Channel, ChannelWriter};
 use crate::net::link::protocol::handshake::{self, Refusal};
-use crate::net::link::protocol::{self, Hello, Message, Open, SILENCE_MAX_S};
+use crate::net::link::protocol::{self, Hello, IDLE_TIMEOUT_S, Message, Open};
 use crate::sys::clock;
 use crate::sys::files::KeyFile;
 use crate::sys::notifier::Notifier;
-use crate::sys::threads::{self, Lane, STACK_BYTES, lock};
+use crate::sys::threads::{self, STACK_BYTES, SerialQueue, lock};
 
 /// Time between fsyncs while many records are arriving.
 const SYNC_INTERVAL: Duration = Duration::from_millis(500);
@@ -49,7 +49,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of runs for which the link remembers the board's cursor.
 const BOARD_CURSORS_MAX: usize = 10_000;
 const NEVER: Mono = Mono(u64::MAX);
-const IDLE_TIMEOUT: Duration = Duration::from_secs(SILENCE_MAX_S);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(IDLE_TIMEOUT_S);
 
 /// The mutable state that a link's threads share with the rest of the manager.
 #[derive(Default)]
@@ -117,8 +117,8 @@ pub struct Link {
     /// Locked while the state is saved.
     saving: Mutex<()>,
     /// Runs the link's disk operations in order, off the reading thread.
-    lane: Arc<Lane>,
-    bell: Notifier,
+    disk_queue: Arc<SerialQueue>,
+    notifier: Notifier,
     stopped: AtomicBool,
 }
 
@@ -139,8 +139,8 @@ impl Link {
             manager: Arc::clone(manager),
             inner: Mutex::new(Inner { state, shown, unsaved: true, ..Inner::default() }),
             saving: Mutex::default(),
-            lane: Lane::new(&manager.syncers),
-            bell: Notifier::default(),
+            disk_queue: SerialQueue::new(&manager.syncers),
+            notifier: Notifier::default(),
             stopped: AtomicBool::new(false),
         });
         let running = Arc::clone(&link);
@@ -159,10 +159,10 @@ impl Link {
         if let Some(live) = &mut lock(&self.inner).session {
             live.end_reason.get_or_insert_with(|| why.to_string());
             if let Some(socket) = &live.socket {
-                channel::cut(socket);
+                channel::shut_down(socket);
             }
         }
-        self.bell.ring();
+        self.notifier.notify();
     }
 
     /// Returns whether there is no session, or it has been told to end.
@@ -171,12 +171,12 @@ impl Link {
     }
 
     /// Hands an incoming connection to the link, replacing any previous connection.
-    pub fn arrive(&self, channel: Channel) {
+    pub fn accept_connection(&self, channel: Channel) {
         self.end_session("replaced by a newer connection");
         if let Some(older) = lock(&self.inner).arrived.replace(channel) {
-            channel::cut(&older.writer.stream);
+            channel::shut_down(&older.writer.stream);
         }
-        self.bell.ring();
+        self.notifier.notify();
     }
 
     /// Records that the board is given record `seq`. Returns false if it has already seen it.
@@ -235,7 +235,7 @@ impl Link {
                     }
                     arrived.ok_or_else(|| Error::new("it has not reconnected"))
                 }
-                Contact::BuiltIn => self.manager.greet_built_in(&self.name),
+                Contact::BuiltIn => self.manager.connect_embedded_agent(&self.name),
             };
             // `dial` moves on to another key when the agent was reached, but refused this one.
             let is_reached = channel.is_ok() || key_index != previous_key_index;
@@ -246,7 +246,7 @@ impl Link {
             }
             let (was_connected, text) = self.record_disconnect(&ended.to_string());
             if was_connected {
-                self.manager.recovered(&format!("agent {}: ", self.name));
+                self.manager.clear_failures(&format!("agent {}: ", self.name));
             }
             if was_connected || reported.is_empty() {
                 // The board reports this disconnect as an event.
@@ -254,13 +254,13 @@ impl Link {
             } else if is_reached && text != reported && !self.is_stopped() {
                 // Repeated failures are only logged if the agent was reached, which usually means
                 // that the key is wrong.
-                self.manager.failed(format!("agent {}: {text}", self.name));
+                self.manager.report_failure(format!("agent {}: {text}", self.name));
             }
             // An agent that dials in applies its own backoff. The short delay here only guards
             // against one that doesn't.
             let is_short = was_connected || self.contact == Contact::DialsIn;
             failures = if is_short { 1 } else { failures + 1 };
-            let until = clock::mono().after(back_off(failures, clock::random()));
+            let until = clock::mono().after(backoff_delay(failures, clock::random()));
             self.wait_for(until, |_| None::<()>);
         }
     }
@@ -268,7 +268,7 @@ impl Link {
     /// Waits until `poll` returns a value. Returns `None` at `until`, or when the link is stopped.
     fn wait_for<T>(&self, until: Mono, poll: impl Fn(&mut Inner) -> Option<T>) -> Option<T> {
         loop {
-            let generation = self.bell.heard();
+            let generation = self.notifier.generation();
             if self.is_stopped() || clock::mono() >= until {
                 return None;
             }
@@ -276,7 +276,7 @@ impl Link {
             if found.is_some() {
                 return found;
             }
-            self.bell.wait(generation, until);
+            self.notifier.wait(generation, until);
         }
     }
 
@@ -294,9 +294,9 @@ impl Link {
         if was_connected {
             let now = self.manager.now();
             let last_seen = inner.shown.last_seen.unwrap_or(now);
-            inner.state.left(last_seen, now, &text);
+            inner.state.record_disconnect(last_seen, now, &text);
         }
-        inner.shown.text.clone_from(&text);
+        inner.shown.last_error.clone_from(&text);
         inner.offer_at = Mono(0);
         inner.unsaved = true;
         drop(inner);
@@ -320,7 +320,7 @@ impl Link {
     ) -> Result<()> {
         self.check_id(hello.id, key)?;
         let mut inner = lock(&self.inner);
-        inner.state.greeted(hello.id, hello.at, at);
+        inner.state.record_hello(hello.id, hello.at, at);
         inner.reads_only = only_reads(key);
         if inner.reads_only {
             inner.shown.rejected = None;
@@ -341,7 +341,8 @@ impl Link {
 
     /// Runs one session, and returns the reason for its end as an error.
     fn session(self: &Arc<Link>, mut channel: Channel) -> Result<Infallible> {
-        let at = [channel.asked, channel.heard].map(|mono| lock(&self.manager.time).at(mono));
+        let at = [channel.hello_requested_at, channel.hello_received_at]
+            .map(|mono| lock(&self.manager.time).at(mono));
         let socket =
             channel.writer.stream.try_clone().context(|| format!("serve {}", self.name))?;
         if let Err(error) =
@@ -358,7 +359,7 @@ impl Link {
         let Channel { mut reader, writer, .. } = channel;
         // The connection may have been queued behind the previous session. That wait must not count
         // towards the idle timeout.
-        reader.stream().heard = clock::mono();
+        reader.stream().last_received = clock::mono();
         let link = Arc::clone(self);
         let sender = threads::start("send", STACK_BYTES, move || link.send(writer))?;
         let mut intake = Intake::new(self);
@@ -373,18 +374,18 @@ impl Link {
     fn send(&self, mut writer: ChannelWriter) {
         let mut keepalive_at = next_keepalive();
         loop {
-            let generation = self.bell.heard();
+            let generation = self.notifier.generation();
             if self.is_session_over() {
                 break;
             }
             let out = self.take_outgoing(&mut keepalive_at);
             if out.is_empty() {
-                self.bell.wait(generation, keepalive_at);
+                self.notifier.wait(generation, keepalive_at);
             } else if writer.write(out.as_bytes()).is_err() {
                 break;
             }
         }
-        channel::cut(&writer.stream);
+        channel::shut_down(&writer.stream);
     }
 
     /// Passes the state of the link to the board, unless another link has replaced this one.
@@ -394,15 +395,15 @@ impl Link {
         }
         let link = lock(&self.inner).link_state();
         self.manager.board().set_link(&self.name, link, self.manager.now());
-        self.manager.bell.ring();
+        self.manager.notifier.notify();
     }
 
     /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&self, by_ms: i64) {
         self.with(|inner| {
             inner.state.move_times(by_ms);
-            inner.shown.since = inner.shown.since.moved(by_ms);
-            inner.shown.last_seen = inner.shown.last_seen.map(|at| at.moved(by_ms));
+            inner.shown.since = inner.shown.since.offset_by(by_ms);
+            inner.shown.last_seen = inner.shown.last_seen.map(|at| at.offset_by(by_ms));
             inner.unsaved = true;
         });
         self.publish();
@@ -425,7 +426,7 @@ impl Link {
         if !std::mem::take(&mut inner.unsaved) {
             return Ok(());
         }
-        inner.state.states = self.manager.board().known(&self.name);
+        inner.state.states = self.manager.board().row_states(&self.name);
         inner.state.saved = self.manager.now();
         let state = inner.state.clone();
         // Saving can take seconds, and incoming results need the lock.
@@ -446,7 +447,7 @@ impl Inner {
         board::LinkState {
             id: self.state.id,
             clock_offset_ms: self.state.clock_offset_ms,
-            held: self.state.held(),
+            held: self.state.announced_count(),
             revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
             pending: !self.reads_only && self.is_config_pending(),
             limitations,
@@ -456,7 +457,7 @@ impl Inner {
 }
 
 fn next_keepalive() -> Mono {
-    clock::mono().after(Duration::from_secs(protocol::BEAT_EVERY_S))
+    clock::mono().after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S))
 }
 
 /// Returns whether `key` only allows the manager to receive results.

@@ -8,19 +8,23 @@ use std::process::ExitCode;
 use std::slice::from_ref;
 
 use crate::base::error::{Context, Error, Result};
-use crate::base::text::{cut, encoding, listed};
-use crate::base::units::{HostPort, counted, size_text};
+use crate::base::text::{encoding, format_list, truncate};
+use crate::base::units::{HostPort, format_size, pluralize};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE};
-use crate::manager::fleet_file::{self, whole};
+use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::Name;
 use crate::model::config::{
-    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Lack, Service, TARGETS_MAX, name_of,
-    quoted, rows,
+    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Service, SkipReason, TARGETS_MAX,
+    default_target_name, parse_service_list, quoted,
 };
-use crate::model::maintenance::{Pattern, means};
-use crate::sys::cli::{Args, Fail, Program};
+use crate::model::maintenance::{Pattern, any_matches};
+use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::files;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_command_add::*;
 
 /// Maximum length, in bytes, of a name component that is derived from free text.
 const NAME_PART_MAX: usize = 50;
@@ -66,12 +70,12 @@ pub const REMOVE: Program = Program {
     free_max: TARGETS_MAX,
 };
 
-pub fn add(args: &Args) -> Result<String, Fail> {
-    let is_list = args.free() == ["-"];
-    let mut rows = match args.free() {
-        [] => return Err(Fail::Usage("NAME=HOST:PORT is missing".into())),
-        _ if is_list => rows(&read_list(io::stdin().lock())?),
-        words => typed(words),
+pub fn add(args: &Args) -> Result<String, EarlyExit> {
+    let is_list = args.positionals() == ["-"];
+    let mut rows = match args.positionals() {
+        [] => return Err(EarlyExit::Usage("NAME=HOST:PORT is missing".into())),
+        _ if is_list => parse_service_list(&read_list(io::stdin().lock())?),
+        words => parse_typed_targets(words),
     };
     let group = args.parsed("--group", str::parse::<Name>)?;
     for row in &mut rows {
@@ -79,7 +83,7 @@ pub fn add(args: &Args) -> Result<String, Fail> {
     }
 
     let path = match fleet_path(args) {
-        Err(Fail::Usage(_)) => PathBuf::from(FLEET_FILE),
+        Err(EarlyExit::Usage(_)) => PathBuf::from(FLEET_FILE),
         path => path?,
     };
     let outcome = fleet_file::change(&path, KeyRule::Waived, |fleet| {
@@ -92,32 +96,32 @@ pub fn add(args: &Args) -> Result<String, Fail> {
         if is_list && outcome.invalid > 0 {
             outcome.skipped.truncate(1);
         }
-        outcome.whole()
+        outcome.require_none_skipped()
     })?;
 
     let monitoring = reload_if_in_use(args, &path)?;
     let text = format!("{}: {outcome}\n{monitoring}\n", path.display());
     // Invalid lines affect the exit code, so that scripts notice them.
-    if outcome.invalid == 0 { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
+    if outcome.invalid == 0 { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
 }
 
 /// Asks the running manager to reload the fleet file if it uses the one at `path`.
 ///
 /// Returns a line that tells the user whether the file is being monitored.
 fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
-    if args::in_use(args).is_some_and(|used| used == whole(path)) {
-        let data = args::data(args)?;
-        control_client::ask(&data, &[control_client::LOAD])?;
-        return Ok(format!("monitored by the manager on {}", files::shown(&data)));
+    if args::running_fleet_path(args).is_some_and(|used| used == absolute_path(path)) {
+        let data = args::data_dir(args)?;
+        control_client::send_request(&data, &[control_client::LOAD])?;
+        return Ok(format!("monitored by the manager on {}", files::display_path(&data)));
     }
     let service_hint = if args.flag("--config") || path == Path::new(SERVICE_FLEET_FILE) {
         String::new()
     } else {
-        control_client::or_service(&format!(" --config {SERVICE_FLEET_FILE}"))
+        control_client::service_hint(&format!(" --config {SERVICE_FLEET_FILE}"))
     };
     Ok(format!(
         "not monitored yet: start a manager with {}{service_hint}",
-        control_client::start(path)
+        control_client::start_command(path)
     ))
 }
 
@@ -125,9 +129,9 @@ fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
 ///
 /// If the first word has no colon, the words are taken as a single unquoted target, such as
 /// `nas 10.0.0.7 445`, that the shell has split.
-pub fn typed(words: &[String]) -> Vec<Service> {
+pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
     let is_single_target = words.first().is_some_and(|first| !first.contains(':'));
-    let mut rows = rows(&words.join(if is_single_target { " " } else { "\n" }));
+    let mut rows = parse_service_list(&words.join(if is_single_target { " " } else { "\n" }));
     for row in &mut rows {
         // A row pasted from a table is identified by its address rather than by its name.
         row.is_named = !row.text.contains(['|', ';', ',', '\t']);
@@ -135,10 +139,10 @@ pub fn typed(words: &[String]) -> Vec<Service> {
     rows
 }
 
-pub fn remove(args: &Args) -> Result<String, Fail> {
-    let patterns = args.free();
+pub fn remove(args: &Args) -> Result<String, EarlyExit> {
+    let patterns = args.positionals();
     if patterns.is_empty() {
-        return Err(Fail::Usage("PATTERN is missing".into()));
+        return Err(EarlyExit::Usage("PATTERN is missing".into()));
     }
     let path = fleet_path(args)?;
     let with_data = args.flag("--with-data");
@@ -155,15 +159,15 @@ pub fn remove(args: &Args) -> Result<String, Fail> {
     let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
 
     if with_data {
-        let data = args::data(args)?;
-        control_client::must_ask(&data, &[control_client::LOAD])?;
+        let data = args::data_dir(args)?;
+        control_client::send_request_or_fail(&data, &[control_client::LOAD])?;
         let mut request = vec![control_client::FORGET];
         request.extend(&names);
         request.extend(other_names.iter().map(Name::as_str));
-        control_client::must_ask(&data, &request)?;
+        control_client::send_request_or_fail(&data, &request)?;
     }
-    let count = counted(names.len(), "target");
-    Ok(format!("{}: {} removed ({count})\n", path.display(), listed(&names, LISTED_NAMES_MAX)))
+    let count = pluralize(names.len(), "target");
+    Ok(format!("{}: {} removed ({count})\n", path.display(), format_list(&names, LISTED_NAMES_MAX)))
 }
 
 /// Fails if there are any problems, listing the first [`PROBLEMS_MAX`] and counting the rest.
@@ -174,7 +178,7 @@ fn fail_on_problems(mut problems: Vec<String>) -> Result<()> {
     if problems.len() > PROBLEMS_MAX {
         let omitted = problems.len() - PROBLEMS_MAX;
         problems.truncate(PROBLEMS_MAX);
-        problems.push(format!("and {}", counted(omitted, "more problem")));
+        problems.push(format!("and {}", pluralize(omitted, "more problem")));
     }
     Err(Error::new(problems.join("\n")))
 }
@@ -185,9 +189,9 @@ fn read_list(input: impl Read) -> Result<String> {
     let mut bytes = Vec::new();
     input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
     if bytes.len() > FLEET_BYTES_MAX {
-        return Err(Error::new(format!("the list is longer than {}", size_text(limit))));
+        return Err(Error::new(format!("the list is longer than {}", format_size(limit))));
     }
-    match String::from_utf8(encoding::plain(&bytes).into()) {
+    match String::from_utf8(encoding::normalize(&bytes).into()) {
         Ok(text) => Ok(text),
         // Fall back to Latin-1, which some spreadsheets export.
         Err(error) => Ok(error.as_bytes().iter().copied().map(char::from).collect()),
@@ -196,7 +200,7 @@ fn read_list(input: impl Read) -> Result<String> {
 
 /// The outcome of adding rows to a fleet.
 #[derive(Debug, Default)]
-pub struct Added {
+pub struct AddOutcome {
     /// The names of the new targets.
     added: Vec<String>,
     /// The number of rows whose target was already in the fleet.
@@ -209,29 +213,29 @@ pub struct Added {
     sites: Vec<Name>,
 }
 
-impl Added {
+impl AddOutcome {
     /// Returns `self` if no row was skipped, and otherwise an error that lists the reasons.
-    pub fn whole(self) -> Result<Added> {
+    pub fn require_none_skipped(self) -> Result<AddOutcome> {
         fail_on_problems(self.skipped.clone())?;
         Ok(self)
     }
 }
 
-impl fmt::Display for Added {
+impl fmt::Display for AddOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} added, {} already present", self.added.len(), self.existing)?;
         if !self.skipped.is_empty() {
-            let reasons = listed(&self.skipped, LISTED_NAMES_MAX);
+            let reasons = format_list(&self.skipped, LISTED_NAMES_MAX);
             write!(f, ", {} left out: {reasons}", self.skipped.len())?;
         }
         if !self.added.is_empty() {
-            write!(f, "\nnew: {}", listed(&self.added, LISTED_NAMES_MAX))?;
+            write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;
         }
         if let Some(site) = self.sites.first() {
             let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
             write!(f, "\nevery site will probe {targets}; to use one site, add --group {site}")?;
             if self.sites.len() > 1 {
-                write!(f, " (other sites: {})", listed(&self.sites[1..], LISTED_NAMES_MAX))?;
+                write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
             }
         }
         Ok(())
@@ -244,13 +248,13 @@ impl fmt::Display for Added {
 type TargetIndex = HashMap<String, Vec<usize>>;
 
 /// Adds a target for each row that isn't in the fleet yet.
-pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
+pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
         index_target(&mut index, target, position);
     }
 
-    let mut outcome = Added::default();
+    let mut outcome = AddOutcome::default();
     for row in rows {
         match new_target(row, fleet, &index) {
             Ok(None) => outcome.existing += 1,
@@ -259,12 +263,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> Added {
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(target);
             }
-            Err(Lack::Other(reason)) => {
+            Err(SkipReason::Unsupported(reason)) => {
                 outcome
                     .skipped
                     .push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
             }
-            Err(Lack::Unclear(expected)) => {
+            Err(SkipReason::Unparsable(expected)) => {
                 outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
                 outcome.invalid += 1;
             }
@@ -318,8 +322,8 @@ fn new_target(
     row: &Service,
     fleet: &Fleet,
     index: &TargetIndex,
-) -> Result<Option<FleetTarget>, Lack> {
-    let (address, exchange) = row.found.clone()?;
+) -> Result<Option<FleetTarget>, SkipReason> {
+    let (address, exchange) = row.endpoint.clone()?;
     let mut names = candidate_names(row, &address);
     if let Some(group) = &row.group {
         // Different sites often have devices with the same name, so prefix the group on a clash.
@@ -344,13 +348,13 @@ fn new_target(
     if row.is_named {
         if let Some(FleetTarget { name, address, .. }) = look_up(fleet, index, &key).next() {
             let message = format!("target {name} already exists, with the address {address}");
-            return Err(Lack::Unclear(message));
+            return Err(SkipReason::Unparsable(message));
         }
     }
 
     let numbered = (2..).map(|number| format!("{}-{number}", names[0]));
     let unused = names.iter().cloned().chain(numbered).find(|name| !index.contains_key(name));
-    let name = unused.unwrap_or_default().parse().map_err(Lack::Unclear)?;
+    let name = unused.unwrap_or_default().parse().map_err(SkipReason::Unparsable)?;
     Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::new(name, address) }))
 }
 
@@ -359,7 +363,7 @@ fn new_target(
 fn candidate_names(row: &Service, address: &HostPort) -> Vec<String> {
     let name = row.names.first().map(|name| sanitize_name(name)).unwrap_or_default();
     if name.is_empty() {
-        return vec![name_of(address)];
+        return vec![default_target_name(address)];
     }
     let with_service = match row.names.get(1) {
         // Text with spaces or dots is more likely a description than the name of a service.
@@ -386,7 +390,7 @@ fn sanitize_name(text: &str) -> String {
             None => name.push('-'),
         }
     }
-    cut(name.trim_matches('-'), NAME_PART_MAX).to_string()
+    truncate(name.trim_matches('-'), NAME_PART_MAX).to_string()
 }
 
 /// Removes and returns the targets that match the given names, patterns or addresses.
@@ -412,7 +416,7 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             Some(pattern) => fleet
                 .targets
                 .iter()
-                .filter(|target| means(from_ref(pattern), target.called()))
+                .filter(|target| any_matches(from_ref(pattern), target.name_and_group()))
                 .map(|target| target.name.as_str())
                 .collect(),
             None => {
@@ -423,10 +427,10 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
         match matches[..] {
             // Further problems are only counted, so skip the expensive search for a similar name.
             [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
-            [] if pattern.as_ref().is_some_and(|pattern| fleet.has(pattern)) => {}
-            [] => problems.push(fleet.unknown(selector)),
+            [] if pattern.as_ref().is_some_and(|pattern| fleet.matches_any(pattern)) => {}
+            [] => problems.push(fleet.no_match_message(selector)),
             [_, _, ..] if pattern.is_none() => {
-                let names = listed(&matches, LISTED_NAMES_MAX);
+                let names = format_list(&matches, LISTED_NAMES_MAX);
                 problems.push(format!("{selector} is the address of {names}: use a name instead"));
             }
             _ => selected.extend(matches.into_iter().map(str::to_string)),
@@ -452,7 +456,7 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
 #[cfg(test)]
 pub fn tried(list: &str) -> Result<String> {
     let mut fleet = Fleet::default();
-    add_rows(&mut fleet, &rows(list)).whole()?;
+    add_rows(&mut fleet, &parse_service_list(list)).require_none_skipped()?;
     Ok(fleet.to_json())
 }
 

@@ -5,7 +5,7 @@ use super::*;
 /// Adds a list to a fleet, and returns the new targets followed by the skipped rows.
 fn added(fleet: &mut Fleet, list: &str) -> String {
     let count = fleet.targets.len();
-    let outcome = add_rows(fleet, &rows(list));
+    let outcome = add_rows(fleet, &parse_service_list(list));
     let new = fleet.targets[count..].iter().map(|t| format!("{} {}", t.name, t.address));
     let new: Vec<String> = new.chain(outcome.skipped).collect();
     new.join(", ")
@@ -145,7 +145,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
         ("c7", false, "0 added, 1 already present".to_string()),
         ("c8", false, format!("1 added, 0 already present\nnew: c8-nas{everywhere}")),
     ] {
-        let mut rows = rows("nas 192.168.1.10:445");
+        let mut rows = parse_service_list("nas 192.168.1.10:445");
         (rows[0].group, rows[0].is_named) = (group.parse().ok(), is_named);
         assert_eq!(add_rows(&mut fleet, &rows).to_string(), expected, "{group}");
     }
@@ -165,7 +165,8 @@ fn typed_names_are_kept_or_refused() {
         ("time=udp://h:123", Err("time is UDP")),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
-        let added = add_rows(&mut fleet, &super::typed(&words)).whole();
+        let added =
+            add_rows(&mut fleet, &super::parse_typed_targets(&words)).require_none_skipped();
         let added =
             added.map(|outcome| outcome.added.join(", ")).map_err(|error| error.to_string());
         assert_eq!(added, expected.map(str::to_string).map_err(str::to_string), "{typed}");
@@ -182,7 +183,7 @@ fn a_text_is_no_list() {
         "127.0.0.1 localhost\n10.0.0.7 nas nas.lan",
     ] {
         let mut fleet = Fleet::default();
-        let outcome = add_rows(&mut fleet, &rows(text));
+        let outcome = add_rows(&mut fleet, &parse_service_list(text));
         assert!(outcome.added.len() <= outcome.invalid, "{text}: {outcome}");
     }
     let long = io::repeat(b'a').take(FLEET_BYTES_MAX as u64 + 9);
@@ -216,7 +217,7 @@ fn targets_are_removed_by_name_pattern_or_address() {
 fn each_site_has_its_own_addresses() {
     let mut fleet = Fleet::default();
     let mut add = |group: &str| {
-        let mut rows = rows("nas 192.168.1.10 445\ncamera 192.168.1.11 80");
+        let mut rows = parse_service_list("nas 192.168.1.10 445\ncamera 192.168.1.11 80");
         rows.iter_mut().for_each(|row| row.group = group.parse().ok());
         let outcome = add_rows(&mut fleet, &rows);
         (outcome.added.join(" "), outcome.existing)

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use crate::base::error::Result;
 use crate::base::json::{Object, document};
 use crate::base::text::table::table;
-use crate::base::units::count_text;
+use crate::base::units::format_count;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::replay;
@@ -26,8 +26,10 @@ use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
 use crate::model::config::PATTERNS_MAX;
 use crate::model::{Epoch, Id, Name};
 use crate::net::link::protocol::EpochRange;
-use crate::sys::cli::{Args, Fail, Program};
-use crate::sys::journal::{DamagedLines, Item, SegmentName, Totals, Walked, base_of, gap_of, walk};
+use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::journal::{
+    DamagedLines, Item, SegmentName, Totals, Walked, gap_of, read_header, walk,
+};
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager audit",
@@ -130,7 +132,7 @@ fn audit_agent(
     // Add the runs that should exist but have no files. A run that was removed from the list during
     // the scan isn't lost.
     let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
-    let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.knows(run.run));
+    let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
     let listed = listed.map(|run| (run.run, run.order));
     for (epoch, order) in listed.chain(announced.iter().map(|range| (range.epoch, u64::MAX))) {
         if seen.insert(epoch) {
@@ -188,7 +190,7 @@ impl EpochScan {
     fn read(dir: &Path, segments: &[SegmentName]) -> Result<EpochScan> {
         let oldest = &segments[0];
         let mut scan = EpochScan::empty(oldest.epoch, oldest.order, oldest.first - 1);
-        scan.base = base_of(&dir.join(&oldest.name)).ok().map(|base| base.totals);
+        scan.base = read_header(&dir.join(&oldest.name)).ok().map(|base| base.totals);
         scan.walked = walk(dir, segments, |item| match item {
             Item::Line(span, line) => scan.totals.add(span, gap_of(span, line)),
             Item::Hole(span) => scan.missing += span.count(),
@@ -282,7 +284,7 @@ impl Audit {
         let titles = table_row("AGENT".into(), "ID".into(), titles);
         let mut rows = Vec::new();
         for agent in &self.agents {
-            let counts = agent.counts().map(count_text);
+            let counts = agent.counts().map(format_count);
             rows.push(table_row(agent.name.to_string(), agent.id.to_string(), counts));
         }
         let mut out = table(titles.each_ref().map(String::as_str), &rows) + "\n";
@@ -314,12 +316,12 @@ fn table_row(name: String, id: String, counts: [String; 7]) -> [String; 9] {
     std::array::from_fn(|_| cells.next().unwrap_or_default())
 }
 
-pub fn command(args: &Args) -> Result<String, Fail> {
-    let (_, part) = args::part(args)?;
-    let mut audit = run(&args::used_data(args)?)?;
+pub fn command(args: &Args) -> Result<String, EarlyExit> {
+    let (_, part) = args::selected_fleet_part(args)?;
+    let mut audit = run(&args::existing_data_dir(args)?)?;
     audit.agents.retain(|agent| part.has_agent(&agent.name));
     let text = if args.flag("--json") { audit.json() } else { audit.text() };
-    if audit.ok() { Ok(text) } else { Err(Fail::Printed(text, ExitCode::FAILURE)) }
+    if audit.ok() { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
 }
 
 #[cfg(test)]

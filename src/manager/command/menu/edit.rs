@@ -14,8 +14,8 @@ use crate::manager::command::{control_client, invite, rehearse};
 use crate::manager::fleet_file;
 use crate::manager::store::invitations;
 use crate::model::Name;
-use crate::model::alert::{AlertRule, Form, Way};
-use crate::model::config::{Entry, Fleet, FleetTarget, changed, settings};
+use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
+use crate::model::config::{Entry, Fleet, FleetTarget, settings, with_setting};
 
 /// Rows per page and maximum cell width, chosen so that a page fits an 80x24 terminal.
 const PAGE_ROWS: usize = 18;
@@ -172,7 +172,7 @@ impl Menu<'_> {
                 return Ok(outcome);
             }
 
-            if self.asks && !is_confirmed {
+            if self.confirms && !is_confirmed {
                 if let Some(name) = self.locked_out_agent(&before, fleet) {
                     *fleet = before;
                     return Ok(EditOutcome::Unchanged(Some(FollowUp::Confirm {
@@ -229,8 +229,11 @@ impl Menu<'_> {
             }
             ["remove", name] => remove_item(fleet, &find(name)?)?,
             ["rehearse"] if find("rehearse").is_err() => {
-                let text =
-                    rehearse::changed(&self.data, editor.original.as_ref(), &self.fleet_path())?;
+                let text = rehearse::rehearse_edits(
+                    &self.data,
+                    editor.original.as_ref(),
+                    &self.fleet_path(),
+                )?;
                 return Ok(Some(EditOutcome::Output(text)));
             }
             ["test", name] if editor.find_item(fleet, name, Some(ItemKind::Alert)).is_ok() => {
@@ -273,7 +276,7 @@ impl Menu<'_> {
             Err(_) => word.parse()?,
         };
         let invitation = (self.ask)(&[control_client::INVITE, name.as_str()])?;
-        invite::join(self.ask, &self.fleet_path(), &name, None, &invitation)
+        invite::add_invited_agent(self.ask, &self.fleet_path(), &name, None, &invitation)
     }
 }
 
@@ -373,9 +376,9 @@ fn edit_setting(
 }
 
 fn add_alert(fleet: &mut Fleet, name: &str, url: &str, form: &[&str]) -> Result<()> {
-    let body = if form.is_empty() { Form::default() } else { form.join(" ").parse()? };
+    let body = if form.is_empty() { PayloadFormat::default() } else { form.join(" ").parse()? };
     let name = name.parse()?;
-    let way = Way::Webhook { url: url.parse()?, body };
+    let way = DeliveryMethod::Webhook { url: url.parse()?, body };
     fleet.alerts.push(AlertRule { name, way, ..AlertRule::default() });
     Ok(())
 }
@@ -436,7 +439,7 @@ fn entry_settings<T: Entry>(
 ) -> Result<Vec<SettingRow>> {
     let entry = entry.ok_or_else(|| format!("{name} is no longer in the file"))?;
     if let Some((key, value)) = update {
-        *entry = changed(entry, key, value)?;
+        *entry = with_setting(entry, key, value)?;
     }
 
     let mut rows = Vec::new();

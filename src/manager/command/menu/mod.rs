@@ -45,7 +45,7 @@ pub struct Menu<'a> {
     pub core: Option<&'a Arc<Core>>,
     pub ask: &'a AskManager<'a>,
     /// Whether to ask for confirmations, which a script wouldn't expect.
-    pub asks: bool,
+    pub confirms: bool,
 }
 
 impl Menu<'_> {
@@ -61,7 +61,7 @@ impl Menu<'_> {
                 "1" | "2" | "3" | "4" => Ok(text.to_string()),
                 _ => Err(Error::new("expected a number from 1 to 4")),
             })?;
-            let is_loaded = self.core.is_none_or(|core| core.path().is_some());
+            let is_loaded = self.core.is_none_or(|core| core.fleet_path().is_some());
             match choice.as_deref() {
                 None | Some("4") => return self.print_exit_hint(console),
                 Some("2") if is_loaded => self.edit(console)?,
@@ -86,16 +86,16 @@ impl Menu<'_> {
 
     /// Warns that monitoring stops with the menu, unless another process is doing the monitoring.
     fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let Some(path) = self.core.and_then(|core| core.path()) else { return Ok(()) };
+        let Some(path) = self.core.and_then(|core| core.fleet_path()) else { return Ok(()) };
         console.print_line(&format!(
             "Monitoring has stopped. To resume: {}",
-            control_client::start(&path)
+            control_client::start_command(&path)
         ))
     }
 
     /// Returns the fleet file in use, or the default one to create.
     fn fleet_path(&self) -> PathBuf {
-        self.core.and_then(|core| core.path()).unwrap_or_else(|| self.path.clone())
+        self.core.and_then(|core| core.fleet_path()).unwrap_or_else(|| self.path.clone())
     }
 
     /// Confirms that the fleet file was saved, and makes the manager load it.
@@ -184,7 +184,7 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };
     let target = if is_target { text } else { "" };
 
-    let dir = Path::new(".").join(fleet_file::base_of(&path));
+    let dir = Path::new(".").join(fleet_file::base_dir(&path));
     if !dir.is_dir() {
         return Err(Error::new(format!("there is no directory {}", dir.display())));
     }
@@ -201,7 +201,7 @@ fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
     }
     // Users often type the command name too, so `add 10.0.0.7:80` must not create a target "add".
     let text = text.strip_prefix("add ").unwrap_or(text);
-    add::add_rows(fleet, &add::typed(&[text.to_string()])).whole()?;
+    add::add_rows(fleet, &add::parse_typed_targets(&[text.to_string()])).require_none_skipped()?;
     Ok(())
 }
 

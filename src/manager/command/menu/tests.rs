@@ -37,7 +37,7 @@ fn run_menu(
     found: &str,
     console: &mut Console<'_>,
 ) -> io::Result<()> {
-    let ask = control_server::asker(Some(core), core.data());
+    let ask = control_server::request_sender(Some(core), core.data());
     let state = |words: &[&str]| match words {
         // The built-in agent may be connected by then or not.
         [control_client::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),
@@ -46,7 +46,7 @@ fn run_menu(
         _ => ask(words),
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
-    Menu { path, data, key_rule: KeyRule::Required, core: Some(core), ask: &state, asks: true }
+    Menu { path, data, key_rule: KeyRule::Required, core: Some(core), ask: &state, confirms: true }
         .run(console)
 }
 
@@ -122,8 +122,9 @@ fn a_new_fleet_uses_an_agent_that_has_no_manager() {
     assert!(said.contains("Found agent lab 127.0.0.1:1, which has no manager yet."), "{said}");
     let agents = r#""agents":   [ { "name": "lab", "address": "127.0.0.1:1" } ],"#;
     assert!(files[0].1.contains(agents) && !files[0].1.contains("local"), "{}", files[0].1);
-    let usual =
-        crate::agent::options::AgentOptions::usual(None).ok().and_then(|usual| usual.listen);
+    let usual = crate::agent::options::AgentOptions::with_defaults(None)
+        .ok()
+        .and_then(|usual| usual.listen);
     assert_eq!(usual, AGENT_LISTENS_ON.parse().ok());
 }
 

@@ -5,10 +5,10 @@
 //! is offline or has lost its network is marked as such in each of its cells.
 
 use crate::base::keyword::words;
-use crate::base::text::listed;
-use crate::base::units::duration_text;
-use crate::manager::board::{AgentStatus, Overall, RowStatus, State, TargetStatus};
-use crate::manager::evaluate::certificate::about;
+use crate::base::text::format_list;
+use crate::base::units::format_duration;
+use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::evaluate::certificate::describe;
 use crate::model::{FailureKind, Name, Trust, Wall};
 
 /// Maximum number of locations that a message lists by name.
@@ -17,7 +17,7 @@ const NAMED_MAX: usize = 2;
 words! {
     /// The visual category of a state, ordered from worst to best. The names are the CSS classes
     /// that set its colour and shape on the status page.
-    pub enum Class {
+    pub enum StateClass {
         Down = "down",
         /// Unreachable, or without recent results.
         Unreachable = "unreachable",
@@ -29,35 +29,35 @@ words! {
 }
 
 /// Returns the class in which a target is displayed.
-pub fn class(status: &Overall) -> Class {
+pub fn class(status: &OverallStatus) -> StateClass {
     if status.muted.is_some() {
-        return Class::Muted;
+        return StateClass::Muted;
     }
     match status.state {
-        State::Down => Class::Down,
-        State::Unreachable | State::Stale | State::Unknown => Class::Unreachable,
-        State::Slow => Class::Slow,
-        State::Up if status.flapping => Class::Slow,
-        State::Up => Class::Up,
+        State::Down => StateClass::Down,
+        State::Unreachable | State::Stale | State::Unknown => StateClass::Unreachable,
+        State::Slow => StateClass::Slow,
+        State::Up if status.flapping => StateClass::Slow,
+        State::Up => StateClass::Up,
     }
 }
 
 /// The status of one target from one location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cell {
-    pub class: Class,
+    pub class: StateClass,
     /// The latency in microseconds. If this is `None`, `text` describes the state instead.
     pub us: Option<u64>,
     pub text: String,
 }
 
 impl Cell {
-    fn with_text(class: Class, text: &str) -> Cell {
+    fn with_text(class: StateClass, text: &str) -> Cell {
         Cell { class, us: None, text: text.to_string() }
     }
 
     /// Creates a cell with the latency of the row's most recent successful probe.
-    fn with_latency(class: Class, row: &RowStatus) -> Cell {
+    fn with_latency(class: StateClass, row: &RowStatus) -> Cell {
         let us = match (row.us, row.why) {
             (Some(us), None) => Some(us),
             _ => row.recent.iter().flatten().next_back().map(|us| us.get().into()),
@@ -68,7 +68,7 @@ impl Cell {
 
 /// A column of the matrix: one agent, or several that were merged.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct LocationColumn {
     pub name: String,
     /// Whether the agent is offline or has lost its network.
     pub is_lost: bool,
@@ -76,9 +76,9 @@ pub struct Place {
 
 /// A row of the matrix: one target.
 #[derive(Debug)]
-pub struct ServiceLine<'s> {
+pub struct MatrixRow<'s> {
     pub target: &'s Name,
-    pub class: Class,
+    pub class: StateClass,
     pub since: Option<Wall>,
     /// One cell per location; `None` if that location doesn't probe the target.
     pub cells: Vec<Option<Cell>>,
@@ -88,27 +88,27 @@ pub struct ServiceLine<'s> {
 
 /// The status of several targets from each location.
 #[derive(Debug)]
-pub struct Places<'s> {
-    pub places: Vec<Place>,
-    pub lines: Vec<ServiceLine<'s>>,
+pub struct LocationMatrix<'s> {
+    pub locations: Vec<LocationColumn>,
+    pub rows: Vec<MatrixRow<'s>>,
 }
 
-impl<'s> Places<'s> {
+impl<'s> LocationMatrix<'s> {
     /// Builds a line for each target, in order, and a column for each agent that probes any of
     /// them.
-    pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> Places<'s> {
+    pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> LocationMatrix<'s> {
         let probers: Vec<&AgentStatus> = agents
             .iter()
             .filter(|agent| targets.iter().any(|target| cell(target, agent).is_some()))
             .collect();
         let places = probers
             .iter()
-            .map(|agent| Place { name: agent.name.to_string(), is_lost: agent.is_lost })
+            .map(|agent| LocationColumn { name: agent.name.to_string(), is_lost: agent.is_lost })
             .collect();
 
         let mut lines = Vec::new();
         for target in targets {
-            lines.push(ServiceLine {
+            lines.push(MatrixRow {
                 target: target.name,
                 class: class(target),
                 since: since(target),
@@ -116,23 +116,23 @@ impl<'s> Places<'s> {
                 fault: fault(target, agents),
             });
         }
-        Places { places, lines }
+        LocationMatrix { locations: places, rows: lines }
     }
 
     /// Reduces the matrix to at most `max_columns`. The locations that differ most from the rest
     /// keep their own column, and the others are merged into one.
-    pub fn narrowed(mut self, max_columns: usize) -> Places<'s> {
-        if self.places.len() <= max_columns {
+    pub fn narrowed(mut self, max_columns: usize) -> LocationMatrix<'s> {
+        if self.locations.len() <= max_columns {
             return self;
         }
         // If every target is probed from a single location, one column is enough.
-        let is_sparse = self.lines.iter().all(|line| line.cells.iter().flatten().count() <= 1);
+        let is_sparse = self.rows.iter().all(|line| line.cells.iter().flatten().count() <= 1);
         let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
         let mut columns = self.columns_by_rarity();
         let (kept, merged) = columns.split_at_mut(kept_count);
         kept.sort_unstable();
 
-        for line in &mut self.lines {
+        for line in &mut self.rows {
             let to_merge: Vec<&Cell> =
                 merged.iter().filter_map(|&column| line.cells[column].as_ref()).collect();
             let mut cells: Vec<_> = kept.iter().map(|&column| line.cells[column].clone()).collect();
@@ -141,18 +141,19 @@ impl<'s> Places<'s> {
         }
 
         let noun = if kept.is_empty() { "agents" } else { "others" };
-        let mut places: Vec<_> = kept.iter().map(|&column| self.places[column].clone()).collect();
-        places.push(Place {
+        let mut places: Vec<_> =
+            kept.iter().map(|&column| self.locations[column].clone()).collect();
+        places.push(LocationColumn {
             name: format!("{} {noun}", merged.len()),
-            is_lost: merged.iter().all(|&column| self.places[column].is_lost),
+            is_lost: merged.iter().all(|&column| self.locations[column].is_lost),
         });
-        self.places = places;
+        self.locations = places;
         self
     }
 
     /// Returns the column indices, sorted by how many columns have the same pattern of classes.
     fn columns_by_rarity(&self) -> Vec<usize> {
-        let mut columns: Vec<usize> = (0..self.places.len()).collect();
+        let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
         columns.sort_by_cached_key(|&column| {
             patterns.iter().filter(|pattern| **pattern == patterns[column]).count()
@@ -160,8 +161,8 @@ impl<'s> Places<'s> {
         columns
     }
 
-    fn classes_in(&self, column: usize) -> Vec<Option<Class>> {
-        self.lines.iter().map(|line| line.cells[column].as_ref().map(|cell| cell.class)).collect()
+    fn classes_in(&self, column: usize) -> Vec<Option<StateClass>> {
+        self.rows.iter().map(|line| line.cells[column].as_ref().map(|cell| cell.class)).collect()
     }
 }
 
@@ -174,8 +175,8 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
     if cells.iter().all(|cell| cell.class == first.class) {
         return Some(Cell { class: first.class, us: None, text: first.class.to_string() });
     }
-    let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == Class::Up).count();
-    Some(Cell { class: Class::Slow, us: None, text: format!("{up} of {} up", cells.len()) })
+    let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == StateClass::Up).count();
+    Some(Cell { class: StateClass::Slow, us: None, text: format!("{up} of {} up", cells.len()) })
 }
 
 /// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
@@ -183,31 +184,31 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
     if agent.is_lost {
         let text = if agent.is_connected() { "no network" } else { "away" };
-        return Some(Cell::with_text(Class::Unreachable, text));
+        return Some(Cell::with_text(StateClass::Unreachable, text));
     }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
     if limitations.is_some_and(|limitations| limitations.withholds(target.name)) {
-        return Some(Cell::with_text(Class::Unreachable, "needs upgrade"));
+        return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
     }
 
-    let reason = row.why.map(reason);
+    let reason = row.why.map(failure_label);
     Some(match row.state {
-        State::Up => Cell::with_latency(Class::Up, row),
-        State::Slow => Cell::with_latency(Class::Slow, row),
-        State::Down => Cell::with_text(Class::Down, reason.unwrap_or("recovering")),
-        _ => Cell::with_text(Class::Unreachable, reason.unwrap_or("no data")),
+        State::Up => Cell::with_latency(StateClass::Up, row),
+        State::Slow => Cell::with_latency(StateClass::Slow, row),
+        State::Down => Cell::with_text(StateClass::Down, reason.unwrap_or("recovering")),
+        _ => Cell::with_text(StateClass::Unreachable, reason.unwrap_or("no data")),
     })
 }
 
 /// Returns when the target entered its state or, if only some agents reach it, when the first of
 /// the others saw it go down.
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
-    let down = target.rows.iter().filter(|row| target.is_apart && row.state == State::Down);
+    let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
 }
 
 /// Returns a short label for a failure kind.
-pub fn reason(why: FailureKind) -> &'static str {
+pub fn failure_label(why: FailureKind) -> &'static str {
     match why {
         FailureKind::Refused => "refused",
         FailureKind::Timeout => "no answer",
@@ -221,7 +222,7 @@ pub fn reason(why: FailureKind) -> &'static str {
 }
 
 /// Removes the `connect to 10.0.0.7:443: ` prefix from an error message, if present.
-pub fn cause(text: &str) -> String {
+pub fn strip_connect_prefix(text: &str) -> String {
     let Some((before, rest)) = text.split_once("connect to ") else { return text.to_string() };
     rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
 }
@@ -235,7 +236,7 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
         notes.push(cause.to_string());
     }
     notes.push(fault.clone());
-    notes.push(cause(target.text));
+    notes.push(strip_connect_prefix(target.text));
 
     let caveat = caveat(target, agents);
     let has_caveat = caveat.is_some();
@@ -245,22 +246,22 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
         let is_new = !has_caveat && target.rows.iter().all(|row| row.at.is_none());
         if is_new {
             if let Some(within) = target.rows.iter().map(|row| row.first_within).min() {
-                notes.push(format!("first result within {}", duration_text(within)));
+                notes.push(format!("first result within {}", format_duration(within)));
             }
         }
-        if target.partly.is_some() {
+        if target.partial_outage_since.is_some() {
             notes.push("certificate differs between locations".to_string());
         }
     }
 
     if let Some(certificate) = target.certificate {
         if target.cert_due {
-            notes.push(format!("certificate {}", about(certificate, now)));
+            notes.push(format!("certificate {}", describe(certificate, now)));
         }
         if let Some(trust) = certificate.trust {
             // If the target has an error, that already covers an untrusted certificate.
-            if target.text.is_empty() && trust != Trust::Trusted && !trust.is_unclear() {
-                notes.push(format!("certificate {}", trust.about()));
+            if target.text.is_empty() && trust != Trust::Trusted && !trust.is_inconclusive() {
+                notes.push(format!("certificate {}", trust.description()));
             }
         }
     }
@@ -280,7 +281,9 @@ fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
 
 /// Describes the agents that can't provide results, such as `attic has lost its network`. Returns
 /// `None` if there are none.
-pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String> {
+pub fn describe_unavailable_agents<'a>(
+    agents: impl Iterator<Item = &'a AgentStatus>,
+) -> Option<String> {
     let lost: Vec<&AgentStatus> = agents.filter(|agent| agent.is_lost).collect();
     let names: Vec<&str> = lost.iter().map(|agent| agent.name.as_str()).collect();
     let state = match lost[..] {
@@ -289,7 +292,7 @@ pub fn lost<'a>(agents: impl Iterator<Item = &'a AgentStatus>) -> Option<String>
         [_] => "is away",
         _ => "are not reporting",
     };
-    Some(format!("{} {state}", listed(&names, NAMED_MAX)))
+    Some(format!("{} {state}", format_list(&names, NAMED_MAX)))
 }
 
 /// Infers the likely source of a problem from which agents see it.
@@ -307,23 +310,24 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
     for row in &target.rows {
         if row.state == bad_state {
             failing.push(row.agent.as_str());
-        } else if row.state.answers() == Some(true) {
+        } else if row.state.is_responding() == Some(true) {
             healthy.push(row.agent.as_str());
         }
     }
 
     match (failing.len(), healthy.len()) {
         (0, 0) => {
-            lost(agents.iter().filter(|agent| cell(target, agent).is_some())).unwrap_or_default()
+            describe_unavailable_agents(agents.iter().filter(|agent| cell(target, agent).is_some()))
+                .unwrap_or_default()
         }
         (0, _) => String::new(),
         (1, 0) if agents.len() == 1 => String::new(),
         (1, 0) => format!("seen only from {}", failing[0]),
         (_, 0) => "the service itself".to_string(),
         _ if failing.len() > healthy.len() => {
-            format!("fine from {} only", listed(&healthy, NAMED_MAX))
+            format!("fine from {} only", format_list(&healthy, NAMED_MAX))
         }
-        _ => format!("the path from {}", listed(&failing, NAMED_MAX)),
+        _ => format!("the path from {}", format_list(&failing, NAMED_MAX)),
     }
 }
 

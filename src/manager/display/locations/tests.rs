@@ -6,7 +6,7 @@ use super::*;
 use crate::manager::board::{Board, LinkState};
 use crate::manager::silences::Muted;
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Failure, Phases, ProbeSettings, Sample, Target, Watched};
+use crate::model::{Epoch, Failure, MonitoredTarget, Phases, ProbeSettings, Sample, Target};
 
 const NOW: Wall = Wall(1_795_550_462_000);
 
@@ -20,7 +20,7 @@ fn seen(places: &str, targets: &[&str]) -> Vec<String> {
     };
     let watched = |(at, name): (usize, &&str)| {
         let looks = |no: &usize| &targets[*no][at..=at] != ".";
-        let all = (0..targets.len()).filter(looks).map(|no| Watched::from(target(no)));
+        let all = (0..targets.len()).filter(looks).map(|no| MonitoredTarget::from(target(no)));
         (name.parse::<Name>().unwrap(), all.collect::<Vec<_>>())
     };
     let mut board = Board::default();
@@ -57,23 +57,24 @@ fn seen(places: &str, targets: &[&str]) -> Vec<String> {
     }
     board.settle(NOW, &Muted::never());
     let snapshot = board.snapshot(NOW);
-    let mut wrong = snapshot.listed();
-    wrong.retain(|target| target.is_wrong());
-    let wrong = Places::new(&wrong, &snapshot.agents).narrowed(4);
+    let mut wrong = snapshot.targets_by_severity();
+    wrong.retain(|target| target.needs_attention());
+    let wrong = LocationMatrix::new(&wrong, &snapshot.agents).narrowed(4);
     let text = |cell: &Option<Cell>| match cell {
         None => ".".to_string(),
         Some(cell) => cell.us.map_or(cell.text.clone(), |us| format!("{}ms", us / 1000)),
     };
-    let line = |line: &ServiceLine<'_>| {
+    let line = |line: &MatrixRow<'_>| {
         let cells: Vec<String> = line.cells.iter().map(text).collect();
         format!("{}: {}: {}", line.target, cells.join(", "), line.fault)
     };
-    let place = |place: &Place| format!("{}{}", place.name, if place.is_lost { "-" } else { "" });
-    let titles = wrong.places.iter().map(place).collect::<Vec<_>>().join(" ");
+    let place =
+        |place: &LocationColumn| format!("{}{}", place.name, if place.is_lost { "-" } else { "" });
+    let titles = wrong.locations.iter().map(place).collect::<Vec<_>>().join(" ");
     [titles]
         .into_iter()
         .filter(|text| !text.is_empty())
-        .chain(wrong.lines.iter().map(line))
+        .chain(wrong.rows.iter().map(line))
         .collect()
 }
 

@@ -7,11 +7,11 @@ mod plain;
 mod table;
 
 use crate::base::text;
-use crate::base::units::{clock_text, count_text};
+use crate::base::units::{format_count, format_time_of_day};
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
-use crate::manager::display::locations::cause;
+use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::Wall;
-use crate::model::alert::{Condition, On};
+use crate::model::alert::{Condition, EventKind};
 use crate::sys::terminal::Size;
 
 pub use plain::{tables, targets_table};
@@ -41,7 +41,7 @@ type StyledLine = Vec<(String, Style)>;
 
 /// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
 /// flag. Returns `None` if they are malformed.
-pub fn requested(board: &Board, now: Wall, parameters: &[&str]) -> Option<String> {
+pub fn render_frame(board: &Board, now: Wall, parameters: &[&str]) -> Option<String> {
     let [page, columns, rows, colour] = parameters else { return None };
     let size = Size { columns: columns.parse().ok()?, rows: rows.parse().ok()? };
     let colour = if colour.is_empty() { Colour::Off } else { Colour::On };
@@ -62,7 +62,7 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
     let pages = board.target_count().div_ceil(rows).max(1);
     let page = page.rem_euclid(pages as i32) as usize;
     let snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
-    let targets = snapshot.listed();
+    let targets = snapshot.targets_by_severity();
     let (shown, next) = targets.split_at(targets.len().min(rows));
 
     let mut lines = vec![header(&snapshot), StyledLine::default()];
@@ -116,10 +116,10 @@ fn header(snapshot: &Snapshot) -> StyledLine {
     let connected = snapshot.connected().count();
     let agents = snapshot.agents.len();
     let [down, slow, up, total] =
-        [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| count_text(n as u64));
+        [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| format_count(n as u64));
     let text = format!(
         "{} UTC  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
-        clock_text(snapshot.now)
+        format_time_of_day(snapshot.now)
     );
     let style = match (snapshot.down, snapshot.slow) {
         (1.., _) => RED,
@@ -147,9 +147,9 @@ fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLin
 
 /// Returns a target's name, followed by its state if it has a problem.
 fn overflow_label(target: &TargetStatus<'_>) -> String {
-    if !target.is_wrong() {
+    if !target.needs_attention() {
         target.name.to_string()
-    } else if target.is_apart {
+    } else if target.is_partly_down {
         format!("{} partly up", target.name)
     } else {
         format!("{} {}", target.name, target.state)
@@ -172,7 +172,7 @@ fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
 /// `max_lines`, the last line counts the rest.
 fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     let mut agents: Vec<_> = snapshot.agents.iter().collect();
-    agents.sort_by_key(|agent| (!agent.has_reported, !agent.is_troubled()));
+    agents.sort_by_key(|agent| (!agent.has_reported, !agent.needs_attention()));
 
     let mut lines = Vec::new();
     for agent in agents {
@@ -195,10 +195,10 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
 fn event_line(event: &Event) -> StyledLine {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
-        Some((Condition::Fine, On::Up | On::Agent | On::Partly)) => PLAIN,
+        Some((Condition::Fine, EventKind::Up | EventKind::Agent | EventKind::Partly)) => PLAIN,
         _ => YELLOW,
     };
-    vec![(format!("{} {}", clock_text(event.at), cause(&event.text)), style)]
+    vec![(format!("{} {}", format_time_of_day(event.at), strip_connect_prefix(&event.text)), style)]
 }
 
 fn footer(page: usize, pages: usize) -> StyledLine {

@@ -2,8 +2,8 @@
 
 use super::{Colour, draw_line, table};
 use crate::base::text;
-use crate::base::text::table::below;
-use crate::base::units::{age_text, count_text};
+use crate::base::text::table::following_table;
+use crate::base::units::{format_age, format_count};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
@@ -19,7 +19,7 @@ pub fn tables(
     width: usize,
 ) -> String {
     let (unhealthy, healthy): (Vec<_>, Vec<_>) =
-        snapshot.listed().into_iter().partition(|target| target.is_wrong());
+        snapshot.targets_by_severity().into_iter().partition(|target| target.needs_attention());
     let empty_note = if snapshot.total == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
         targets_table(snapshot, &healthy, width),
@@ -64,7 +64,7 @@ fn agents_table(snapshot: &Snapshot) -> String {
         };
         rows.push([name.as_str(), "-", "-", state].map(str::to_string));
     }
-    below(["AGENT", "SEEN", "REVISION", "STATE"], rows)
+    following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
 }
 
 fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
@@ -83,7 +83,7 @@ fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
 }
 
 fn ago(at: Option<Wall>, now: Wall) -> String {
-    at.map_or("-".to_string(), |at| format!("{} ago", age_text(now.since(at))))
+    at.map_or("-".to_string(), |at| format!("{} ago", format_age(now.since(at))))
 }
 
 fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
@@ -91,12 +91,12 @@ fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
     for receiver in receivers {
         rows.push([
             receiver.rule.name.to_string(),
-            count_text(receiver.kept.delivered),
-            ago(receiver.kept.delivered_at, now),
-            failure_note(receiver.kept.failing.as_ref(), now),
+            format_count(receiver.state.delivered),
+            ago(receiver.state.delivered_at, now),
+            failure_note(receiver.state.failing.as_ref(), now),
         ]);
     }
-    below(["ALERT", "DELIVERED", "LAST", "NOTE"], rows)
+    following_table(["ALERT", "DELIVERED", "LAST", "NOTE"], rows)
 }
 
 fn exports_table(exports: &[ExportRow], now: Wall) -> String {
@@ -105,18 +105,18 @@ fn exports_table(exports: &[ExportRow], now: Wall) -> String {
         rows.push([
             rule.name.to_string(),
             rule.url.origin(),
-            count_text(progress.delivered),
-            count_text(progress.missed),
-            count_text(progress.refused),
+            format_count(progress.delivered),
+            format_count(progress.missed),
+            format_count(progress.refused),
             ago(progress.delivered_at, now),
             failure_note(progress.failing.as_ref(), now),
         ]);
     }
     let titles = ["EXPORT", "TO", "DELIVERED", "MISSED", "REFUSED", "LAST", "NOTE"];
-    below(titles, rows)
+    following_table(titles, rows)
 }
 
 fn failure_note(failing: Option<&(Wall, String)>, now: Wall) -> String {
     let Some((since, reason)) = failing else { return String::new() };
-    format!("failing for {}: {reason}", age_text(now.since(*since)))
+    format!("failing for {}: {reason}", format_age(now.since(*since)))
 }

@@ -2,10 +2,10 @@
 
 use super::{DIM, PLAIN, RED, Style, StyledLine, YELLOW};
 use crate::base::text;
-use crate::base::units::{age_text, latency_text};
+use crate::base::units::{format_age, format_latency};
 use crate::manager::board::{Snapshot, TargetStatus};
-use crate::manager::display::locations::{Cell, Class, Places, class, notes};
-use crate::manager::evaluate::certificate::short;
+use crate::manager::display::locations::{Cell, LocationMatrix, StateClass, class, notes};
+use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
 
 /// Number of spaces between two columns.
@@ -53,11 +53,11 @@ fn add_status_columns(
     }
     add_target_column(lines, "STATE", targets, |target| format!("{:8}", state_label(target)));
     add_target_column(lines, " FOR", targets, |target| {
-        right_aligned(target.since.map(|at| age_text(now.since(at))), 4)
+        right_aligned(target.since.map(|at| format_age(now.since(at))), 4)
     });
     if is_wide {
         add_target_column(lines, " LAST", targets, |target| {
-            right_aligned(target.last_us.map(latency_text), 5)
+            right_aligned(target.last_us.map(format_latency), 5)
         });
         add_target_column(lines, "AGENTS", targets, |target| {
             let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
@@ -76,17 +76,19 @@ fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Opt
     if !is_wide && !target.cert_due {
         return None;
     }
-    Some(short(target.certificate?, now))
+    Some(short_status(target.certificate?, now))
 }
 
 fn add_statistics_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>]) {
     add_target_column(lines, "  P95", targets, |target| {
-        right_aligned(target.latest.p95_us.map(latency_text), 5)
+        right_aligned(target.latest.p95_us.map(format_latency), 5)
     });
     add_target_column(lines, "FAIL", targets, |target| {
-        right_aligned(target.latest.failed.brief(), 4)
+        right_aligned(target.latest.failed.short_percent(), 4)
     });
-    add_target_column(lines, "LOSS", targets, |target| right_aligned(target.loss.brief(), 4));
+    add_target_column(lines, "LOSS", targets, |target| {
+        right_aligned(target.loss.short_percent(), 4)
+    });
 }
 
 /// Appends as many location columns as fit, and at least one.
@@ -103,9 +105,9 @@ fn add_location_columns(
     // Prefer two location columns (the outlier and the rest) to the notes.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
-    let matrix = Places::new(targets, &snapshot.agents).narrowed(count);
-    for (index, location) in matrix.places.iter().enumerate() {
-        let cells = matrix.lines.iter().map(|line| location_cell(line.cells[index].as_ref()));
+    let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);
+    for (index, location) in matrix.locations.iter().enumerate() {
+        let cells = matrix.rows.iter().map(|line| location_cell(line.cells[index].as_ref()));
         add_column(lines, &location.name, cells.collect());
     }
 }
@@ -162,7 +164,7 @@ fn width(line: &StyledLine) -> usize {
 fn location_cell(cell: Option<&Cell>) -> (String, Style) {
     let (text, style) = match cell {
         None => (String::new(), PLAIN),
-        Some(Cell { class, us: Some(us), .. }) => (latency_text(*us), style(*class)),
+        Some(Cell { class, us: Some(us), .. }) => (format_latency(*us), style(*class)),
         Some(Cell { class, text, .. }) => (text.clone(), style(*class)),
     };
     (format!("{text:LOCATION_WIDTH$}"), style)
@@ -191,11 +193,11 @@ fn state_label(target: &TargetStatus<'_>) -> String {
     }
 }
 
-fn style(class: Class) -> Style {
+fn style(class: StateClass) -> Style {
     match class {
-        Class::Down => RED,
-        Class::Slow => YELLOW,
-        Class::Unreachable | Class::Muted => DIM,
-        Class::Up => PLAIN,
+        StateClass::Down => RED,
+        StateClass::Slow => YELLOW,
+        StateClass::Unreachable | StateClass::Muted => DIM,
+        StateClass::Up => PLAIN,
     }
 }

@@ -11,8 +11,8 @@ use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
 use crate::model::{
-    Certificate, Epoch, Failure, FailureKind, Name, Phases, ProbeSettings, Sample, Target, Tls,
-    Watched,
+    Certificate, Epoch, Failure, FailureKind, MonitoredTarget, Name, Phases, ProbeSettings, Sample,
+    Target, Tls,
 };
 use crate::net::link::protocol::TargetNow;
 
@@ -39,8 +39,8 @@ fn target(name_text: &str, address: &str) -> Target {
     )
 }
 
-fn watched(targets: &[Target]) -> Vec<Watched> {
-    targets.iter().cloned().map(Watched::from).collect()
+fn watched(targets: &[Target]) -> Vec<MonitoredTarget> {
+    targets.iter().cloned().map(MonitoredTarget::from).collect()
 }
 
 fn link() -> LinkState {
@@ -170,7 +170,7 @@ fn troubled() -> Board {
             connected: false,
             since: ago(190),
             last_seen: Some(ago(190)),
-            text: "connect to 10.0.4.2:65432: no route to host".to_string(),
+            last_error: "connect to 10.0.4.2:65432: no route to host".to_string(),
             pending: true,
             ..link()
         };
@@ -181,7 +181,7 @@ fn troubled() -> Board {
     let behind = LinkState {
         to_fetch: 1_234,
         clock_offset_ms: Some(-5_300),
-        spool: "write spool: no space left on device".to_string(),
+        spool_error: "write spool: no space left on device".to_string(),
         ..link()
     };
     board.set_link(&name("cellar"), behind, ago(45));
@@ -231,7 +231,7 @@ fn long_names() -> Board {
             "expected \u{1b}[31m220\u{1b}[0m, found 漢字かな\u{202e}gnihton\r\n".to_string(),
         )),
     }];
-    board.now_message(&agent, Epoch(1), 5, &entries, NOW);
+    board.apply_latest_results(&agent, Epoch(1), 5, &entries, NOW);
     board.settle(NOW, &Muted::never());
     board
 }
@@ -253,7 +253,7 @@ fn many() -> Board {
             .then(|| (FailureKind::Refused, format!("connect to {}: refused", t.address))),
     });
     let entries: Vec<TargetNow> = entries.collect();
-    board.now_message(&name("local"), Epoch(1), 5, &entries, ago(2));
+    board.apply_latest_results(&name("local"), Epoch(1), 5, &entries, ago(2));
     board.settle(ago(2), &Muted::never());
     board
 }
@@ -311,7 +311,7 @@ fn doubts() -> Board {
     let mut scripts = Vec::new();
     for (i, (name, fails, len)) in kinds.into_iter().enumerate() {
         let target = target(name, &format!("10.0.0.{i}:80"));
-        let mut row = Watched::from(target.clone());
+        let mut row = MonitoredTarget::from(target.clone());
         row.rules.now.slow = (name == "tape").then_some(Duration::from_millis(5));
         watched.push(row);
         scripts.push(Script { agent: "local", us: 6_000, target, fails, len });
@@ -331,7 +331,7 @@ fn outvoted() -> Board {
     let mut board = Board::default();
     let target = target("web", "10.0.0.7:443");
     let agents = [("attic", (50..60).collect()), ("local", vec![])];
-    let watched = |agent| (name(agent), vec![Watched::from(target.clone())]);
+    let watched = |agent| (name(agent), vec![MonitoredTarget::from(target.clone())]);
     board.watch(&[watched("attic"), watched("local")]);
     start(&mut board, &["attic", "local"]);
     let script = |(agent, fails)| Script { agent, us: 900, target: target.clone(), fails, len: 60 };
@@ -491,8 +491,8 @@ fn a_place_that_sees_nothing_says_so() {
     let targets = [target("db", "10.0.0.7:5432"), target("web", "10.0.0.8:443")];
     board.watch(&["boat", "local"].map(|agent| (name(agent), watched(&targets))));
     start(&mut board, &["local"]);
-    let away = LinkState { text: "refused".to_string(), ..LinkState::default() };
-    board.set_link(&name("boat"), LinkState { spool: "full".to_string(), ..away }, ago(60));
+    let away = LinkState { last_error: "refused".to_string(), ..LinkState::default() };
+    board.set_link(&name("boat"), LinkState { spool_error: "full".to_string(), ..away }, ago(60));
     let behind = LinkState { to_fetch: 9, ..link() };
     board.set_link(&name("local"), behind, ago(60));
     let script = |target: &Target| Script {

@@ -13,16 +13,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::health::State;
-use super::layout::{AgentNo, Plan, PlannedTarget, RowNo, TargetNo};
-use super::quorum::state_of;
+use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
+use super::quorum::target_state;
 use super::suppression::{Suppression, suppressed, suppressions};
 use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
-use crate::model::{DownWhen, Rules, Timed, Wall};
+use crate::model::{DownWhen, Rules, Versioned, Wall};
 
-/// The timelines of the rows and targets of a [`Plan`].
+/// The timelines of the rows and targets of a [`FleetLayout`].
 #[derive(Debug, Default)]
-pub struct Verdicts {
+pub struct FleetTimelines {
     /// Each row's timeline as the agent measured it.
     pub measured: Vec<Timeline>,
     /// Each row's timeline after suppression, if any applies. Boxed because that is rare.
@@ -38,21 +38,21 @@ pub struct Verdicts {
     rechecks: BTreeSet<(Wall, TargetNo)>,
 }
 
-impl Verdicts {
+impl FleetTimelines {
     /// Creates empty timelines for the rows and targets of `plan`.
-    pub fn new(plan: &Plan) -> Verdicts {
-        Verdicts {
+    pub fn new(plan: &FleetLayout) -> FleetTimelines {
+        FleetTimelines {
             measured: vec![Timeline::default(); plan.agents.len()],
             suppressed: vec![None; plan.agents.len()],
             uplinks: vec![Vec::new(); plan.anchors.len()],
             targets: vec![Timeline::default(); plan.targets.len()],
-            ..Verdicts::default()
+            ..FleetTimelines::default()
         }
     }
 
     /// Replaces a row's measured timeline. The change takes effect at the next
-    /// [`Verdicts::update`].
-    pub fn set_row(&mut self, plan: &Plan, row: RowNo, timeline: Timeline) {
+    /// [`FleetTimelines::update`].
+    pub fn set_row(&mut self, plan: &FleetLayout, row: RowNo, timeline: Timeline) {
         self.measured[row] = timeline;
         let target = plan.target_of(row);
         self.dirty_ranks.insert(plan.targets[target].rank);
@@ -78,11 +78,11 @@ impl Verdicts {
     }
 
     /// Re-evaluates the targets that may have changed since the last call, and returns them.
-    pub fn update(&mut self, plan: &Plan, now: Wall) -> Vec<TargetNo> {
+    pub fn update(&mut self, plan: &FleetLayout, now: Wall) -> Vec<TargetNo> {
         for agent in std::mem::take(&mut self.dirty_uplinks) {
             self.update_uplink(plan, agent);
         }
-        for target in due(&mut self.rechecks, now) {
+        for target in take_due(&mut self.rechecks, now) {
             self.dirty_ranks.insert(plan.targets[target].rank);
         }
 
@@ -97,7 +97,7 @@ impl Verdicts {
 
     /// Re-evaluates an agent's uplink. If it has changed, marks the targets that the agent has seen
     /// fail as dirty.
-    fn update_uplink(&mut self, plan: &Plan, agent: AgentNo) {
+    fn update_uplink(&mut self, plan: &FleetLayout, agent: AgentNo) {
         let outages = self.uplink_outages(plan, agent);
         if outages == self.uplinks[agent] {
             return;
@@ -111,8 +111,8 @@ impl Verdicts {
     }
 
     /// Re-evaluates a target. If its timeline has changed, marks its dependents as dirty.
-    fn update_target(&mut self, plan: &Plan, target: TargetNo, now: Wall) {
-        let PlannedTarget { rules, parents, children, .. } = &plan.targets[target];
+    fn update_target(&mut self, plan: &FleetLayout, target: TargetNo, now: Wall) {
+        let TargetLayout { rules, parents, children, .. } = &plan.targets[target];
         let parent_outages: Vec<Vec<Suppression>> =
             parents.iter().map(|&(parent, era)| self.parent_outages(plan, parent, era)).collect();
         for row in plan.rows_of(target) {
@@ -124,7 +124,7 @@ impl Verdicts {
         }
 
         let rows: Vec<&Timeline> = plan.rows_of(target).map(|row| self.row(row)).collect();
-        let timeline = of_target(rules, &rows);
+        let timeline = combine_rows(rules, &rows);
         if timeline != self.targets[target] {
             self.dirty_ranks.extend(children.iter().map(|child| plan.targets[*child].rank));
             self.targets[target] = timeline;
@@ -133,7 +133,7 @@ impl Verdicts {
 
     /// Returns the periods in which an agent's uplink was down, according to the anchors that it
     /// had at the time.
-    fn uplink_outages(&self, plan: &Plan, agent: AgentNo) -> Vec<Suppression> {
+    fn uplink_outages(&self, plan: &FleetLayout, agent: AgentNo) -> Vec<Suppression> {
         let mut outages = Vec::new();
         for (era, anchors) in &plan.anchors_over_time[agent] {
             let rows: Vec<&Timeline> = anchors.iter().map(|row| &self.measured[*row]).collect();
@@ -147,7 +147,7 @@ impl Verdicts {
     }
 
     /// Returns the outages of `parent` during `era`, the period in which a target depended on it.
-    fn parent_outages(&self, plan: &Plan, parent: TargetNo, era: Span) -> Vec<Suppression> {
+    fn parent_outages(&self, plan: &FleetLayout, parent: TargetNo, era: Span) -> Vec<Suppression> {
         let rules = &plan.targets[parent].rules;
         let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
@@ -158,7 +158,7 @@ impl Verdicts {
     fn suppress(
         &mut self,
         row: RowNo,
-        rules: &Timed<Rules>,
+        rules: &Versioned<Rules>,
         agent: AgentNo,
         parents: &[Vec<Suppression>],
         now: Wall,
@@ -186,7 +186,7 @@ impl Verdicts {
 }
 
 /// Removes the entries of `queue` that are due at or before `now`, and returns their values.
-pub fn due<N: Ord + Default>(
+pub fn take_due<N: Ord + Default>(
     queue: &mut BTreeSet<(Wall, N)>,
     now: Wall,
 ) -> impl Iterator<Item = N> + use<N> {
@@ -195,7 +195,7 @@ pub fn due<N: Ord + Default>(
 }
 
 /// Combines the timelines of a target's rows by quorum. A row counts only while it is scheduled.
-pub fn of_target(rules: &Timed<Rules>, rows: &[&Timeline]) -> Timeline {
+pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     // The target's state can change only when a row's state, a row's schedule or the rules do.
     let mut times: Vec<Wall> = Vec::new();
     for row in rows {
@@ -212,7 +212,7 @@ pub fn of_target(rules: &Timed<Rules>, rows: &[&Timeline]) -> Timeline {
     let mut changes: Vec<StateChange> = Vec::with_capacity(times.len());
     for at in times {
         let row_states = rows.iter().filter_map(|row| row.at(at));
-        changes.push((at, state_of(rules.at(at).down_when, row_states)));
+        changes.push((at, target_state(rules.at(at).down_when, row_states)));
     }
     changes.dedup_by_key(|(_, state)| *state);
     changes.shrink_to_fit();
@@ -223,7 +223,7 @@ pub fn of_target(rules: &Timed<Rules>, rows: &[&Timeline]) -> Timeline {
 /// without results may still be reachable, so it does not count as down.
 fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
-    of_target(&Timed::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)
+    combine_rows(&Versioned::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)
 }
 
 #[cfg(test)]

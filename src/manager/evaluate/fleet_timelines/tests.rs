@@ -3,7 +3,7 @@
 use super::*;
 use crate::manager::evaluate::timeline::tests::{text, timeline};
 
-pub fn when(down_when: DownWhen) -> Timed<Rules> {
+pub fn when(down_when: DownWhen) -> Versioned<Rules> {
     Rules { down_when, ..Rules::default() }.into()
 }
 
@@ -14,7 +14,7 @@ fn a_target_changes_its_state_when_enough_rows_do() {
     for (rule, expected) in
         [(DownWhen::Majority, "uuddddud"), (DownWhen::All, "uuudduud"), (DownWhen::Any, "uudddddd")]
     {
-        assert_eq!(text(&of_target(&when(rule), &seen).changes, 8), expected, "{rule:?}");
+        assert_eq!(text(&combine_rows(&when(rule), &seen).changes, 8), expected, "{rule:?}");
     }
 }
 
@@ -28,7 +28,7 @@ fn agents_that_do_not_probe_a_target_do_not_count() {
         (DownWhen::All, &gone, "uuuuudduu"),
     ] {
         let seen: Vec<&Timeline> = seen.iter().collect();
-        assert_eq!(text(&of_target(&when(rule), &seen).changes, 9), expected, "{rule:?}");
+        assert_eq!(text(&combine_rows(&when(rule), &seen).changes, 9), expected, "{rule:?}");
     }
 }
 
@@ -45,8 +45,9 @@ fn a_rule_holds_from_its_edit_on() {
         (vec![(Wall(6), any)], "udduuduuuuu"),
         (vec![(Wall(4), all), (Wall(9), any)], "uuuuudduduu"),
     ] {
-        let rules = Timed::new(all, edits.into_iter().map(|(at, was)| (at, was.into())).collect());
-        assert_eq!(text(&of_target(&rules, &seen).changes, 11), expected, "{rules:?}");
+        let rules =
+            Versioned::new(all, edits.into_iter().map(|(at, was)| (at, was.into())).collect());
+        assert_eq!(text(&combine_rows(&rules, &seen).changes, 11), expected, "{rules:?}");
     }
 }
 

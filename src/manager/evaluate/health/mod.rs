@@ -38,7 +38,7 @@ impl State {
     }
 
     /// Returns whether the target responds in this state, or `None` if that is unknown.
-    pub fn answers(self) -> Option<bool> {
+    pub fn is_responding(self) -> Option<bool> {
         match self {
             State::Up | State::Slow => Some(true),
             State::Down => Some(false),
@@ -55,7 +55,7 @@ pub struct Streak {
     /// The connect time in microseconds, if known.
     pub connect_us: Option<u64>,
     /// The number of results, at least 1.
-    pub times: u32,
+    pub count: u32,
     /// The start time of the first probe.
     pub since: Wall,
 }
@@ -73,16 +73,16 @@ pub struct Health {
 
 impl Health {
     /// Returns all stored timestamps, so that they can be shifted after a clock step.
-    pub fn times(&mut self) -> impl Iterator<Item = &mut Wall> {
+    pub fn timestamps_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
         self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
     }
 
     /// Applies a streak of results, and changes the state if the rules call for it.
-    pub fn take(&mut self, rules: &Rules, streak: Streak) {
+    pub fn apply(&mut self, rules: &Rules, streak: Streak) {
         if let Some(us) = streak.connect_us {
-            self.loss.take(us);
+            self.loss.record_connect(us);
         }
-        let is_lossy = rules.loss.is_some_and(|percent| self.loss.note_high(percent));
+        let is_lossy = rules.loss.is_some_and(|percent| self.loss.update_is_high(percent));
         let state = match State::from_latency(streak.answered_us, rules) {
             State::Up if is_lossy => State::Slow,
             state => state,
@@ -90,7 +90,7 @@ impl Health {
 
         let lookback = rules.down_after.max(rules.up_after) as usize;
         // No rule considers more than `RESULTS_MAX` results.
-        for _ in 0..streak.times.min(RESULTS_MAX) {
+        for _ in 0..streak.count.min(RESULTS_MAX) {
             self.recent.push_back((state, streak.since));
         }
         let surplus = self.recent.len().saturating_sub(lookback);
@@ -102,7 +102,7 @@ impl Health {
         let before = self.decided;
         let since = before.map_or(since, |(_, began)| since.max(began));
         self.decided = Some((new, since));
-        if before.is_some_and(|(old, _)| old.answers() != new.answers()) {
+        if before.is_some_and(|(old, _)| old.is_responding() != new.is_responding()) {
             self.recent.clear();
         }
     }

@@ -28,7 +28,7 @@ fn answer(letter: char) -> Option<u64> {
 }
 
 fn run(letter: char, second: u64) -> Streak {
-    Streak { answered_us: answer(letter), connect_us: None, times: 1, since: at(second) }
+    Streak { answered_us: answer(letter), connect_us: None, count: 1, since: at(second) }
 }
 
 fn state(health: &Health) -> State {
@@ -39,7 +39,7 @@ fn state(health: &Health) -> State {
 fn run_script(rules: &Rules, results: &str) -> String {
     let mut health = Health::default();
     let each = (1..).zip(results.chars()).map(|(second, letter)| {
-        health.take(rules, run(letter, second));
+        health.apply(rules, run(letter, second));
         state(&health).as_str()[..1].to_uppercase()
     });
     each.collect::<Vec<_>>().join(" ")
@@ -109,7 +109,7 @@ fn a_state_begins_at_the_first_result_that_led_to_it() {
     ] {
         let mut health = Health::default();
         for (second, letter) in (1..).zip(results.chars()) {
-            health.take(&rules(down_after, 2), run(letter, second));
+            health.apply(&rules(down_after, 2), run(letter, second));
         }
         assert_eq!(
             health.decided.map(|(_, since)| since),
@@ -126,9 +126,9 @@ fn a_streak_counts_as_several_results() {
     {
         let rules = rules("3", 2);
         let mut health = Health::default();
-        health.take(&rules, run('+', 1));
-        let failures = Streak { times, since: at(2), ..run('x', 90) };
-        health.take(&rules, failures);
+        health.apply(&rules, run('+', 1));
+        let failures = Streak { count: times, since: at(2), ..run('x', 90) };
+        health.apply(&rules, failures);
         assert_eq!(super::tests::state(&health), state, "{times}");
         let since = if times < 3 { 1 } else { 2 };
         assert_eq!(health.decided.map(|(_, since)| since), Some(at(since)));
@@ -140,9 +140,9 @@ fn stricter_rules_apply_from_the_next_result() {
     let (lax, strict) = (rules("5", 4), rules("2", 1));
     let mut health = Health::default();
     for (second, letter) in (1..).zip("+xxx".chars()) {
-        health.take(&lax, run(letter, second));
+        health.apply(&lax, run(letter, second));
     }
     assert_eq!(state(&health), State::Up);
-    health.take(&strict, run('x', 5));
+    health.apply(&strict, run('x', 5));
     assert_eq!(state(&health), State::Down);
 }

@@ -7,13 +7,13 @@ use std::collections::{BTreeSet, HashMap};
 use std::iter::Map;
 use std::ops::{Index, IndexMut, Range};
 
-use super::record_router::host_no;
+use super::record_router::host_id;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::maintenance::Span;
-use crate::model::{ByName, Name, Rules, Timed};
+use crate::model::{ByName, Name, Rules, Versioned};
 
 /// An iterator over consecutive indexes of type `N`.
-pub type Numbering<N> = Map<Range<usize>, fn(usize) -> N>;
+pub type IndexRange<N> = Map<Range<usize>, fn(usize) -> N>;
 
 /// Defines newtypes that can index a `Vec`.
 macro_rules! index_types {
@@ -24,7 +24,7 @@ macro_rules! index_types {
 
         impl $name {
             /// Iterates over the indexes of `items`.
-            pub fn all<T>(items: &[T]) -> Numbering<$name> {
+            pub fn all<T>(items: &[T]) -> IndexRange<$name> {
                 (0..items.len()).map($name)
             }
         }
@@ -56,10 +56,10 @@ index_types! {
 
 /// The rows and targets of a fleet and the relations between them.
 #[derive(Debug, Default)]
-pub struct Plan {
+pub struct FleetLayout {
     /// The agent of each row, indexed by [`RowNo`].
     pub agents: Vec<AgentNo>,
-    pub targets: Vec<PlannedTarget>,
+    pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
     /// For each agent, the rows of its current anchors.
     pub anchors: Vec<Vec<RowNo>>,
@@ -70,28 +70,28 @@ pub struct Plan {
 }
 
 #[derive(Debug, Default)]
-pub struct PlannedTarget {
+pub struct TargetLayout {
     pub group: Option<Name>,
     rows: Range<usize>,
-    /// The host identifier from [`host_no`].
+    /// The host identifier from [`host_id`].
     pub host: u64,
-    pub rules: Timed<Rules>,
+    pub rules: Versioned<Rules>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
     /// The targets that have this one among their `parents`.
     pub children: Vec<TargetNo>,
-    /// The target's position in [`Plan::order`].
+    /// The target's position in [`FleetLayout::order`].
     pub rank: usize,
 }
 
-impl Plan {
+impl FleetLayout {
     /// Builds the plan for `rows`, which are `(target, agent)` pairs grouped by target.
-    pub fn new<'n>(fleet: &Fleet, rows: impl Iterator<Item = (&'n Name, &'n Name)>) -> Plan {
+    pub fn new<'n>(fleet: &Fleet, rows: impl Iterator<Item = (&'n Name, &'n Name)>) -> FleetLayout {
         let listed = fleet.targets.iter().chain(fleet.former_causes());
         let listed: HashMap<&Name, &FleetTarget> = listed.map(|t| (&t.name, t)).collect();
         let known = fleet.agents.iter().map(|agent| &agent.name);
         let mut agents: HashMap<&Name, AgentNo> = known.zip((0..).map(AgentNo)).collect();
-        let mut plan = Plan::default();
+        let mut plan = FleetLayout::default();
         for (target, agent) in rows {
             plan.add_row(fleet, listed[target]);
             let next = AgentNo(agents.len());
@@ -111,10 +111,10 @@ impl Plan {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.name) {
             self.target_nos.insert(target.name.clone(), TargetNo(self.targets.len()));
-            self.targets.push(PlannedTarget {
+            self.targets.push(TargetLayout {
                 group: target.group.clone(),
                 rows: row..row,
-                host: host_no(target),
+                host: host_id(target),
                 rules: fleet.rules_over_time(target),
                 ..Default::default()
             });
@@ -143,7 +143,7 @@ impl Plan {
         for (name, target) in &self.target_nos {
             for (parent, span) in fleet.dependencies(listed[name]) {
                 let list = if span.until == Span::ALL.until { &mut current } else { &mut former };
-                list.extend(self.target_no(parent).map(|parent| (*target, parent, span)));
+                list.extend(self.target_index(parent).map(|parent| (*target, parent, span)));
             }
         }
 
@@ -184,11 +184,11 @@ impl Plan {
         parents.filter(|(_, span)| span.until == Span::ALL.until).map(|(parent, _)| *parent)
     }
 
-    pub fn target_no(&self, target: &Name) -> Option<TargetNo> {
+    pub fn target_index(&self, target: &Name) -> Option<TargetNo> {
         self.target_nos.get(target).copied()
     }
 
-    pub fn rows_of(&self, target: TargetNo) -> Numbering<RowNo> {
+    pub fn rows_of(&self, target: TargetNo) -> IndexRange<RowNo> {
         self.targets[target].rows.clone().map(RowNo)
     }
 
@@ -198,14 +198,14 @@ impl Plan {
 
     /// Returns the row for `agent` and `target`, if there is one.
     pub fn row(&self, agent: AgentNo, target: &Name) -> Option<RowNo> {
-        self.rows_of(self.target_no(target)?).find(|row| self.agents[*row] == agent)
+        self.rows_of(self.target_index(target)?).find(|row| self.agents[*row] == agent)
     }
 }
 
 /// Orders the targets so that each comes after its parents.
 ///
 /// The graph must be acyclic, which fleet file validation guarantees.
-fn topological_order(targets: &[PlannedTarget]) -> Vec<TargetNo> {
+fn topological_order(targets: &[TargetLayout]) -> Vec<TargetNo> {
     let mut order = Vec::new();
     let mut is_listed = vec![false; targets.len()];
     for target in TargetNo::all(targets) {

@@ -5,9 +5,9 @@ use super::*;
 #[test]
 fn targets_are_ordered_after_their_parents() {
     let order = |parents: &[Vec<usize>]| {
-        let target = |parents: &Vec<usize>| PlannedTarget {
+        let target = |parents: &Vec<usize>| TargetLayout {
             parents: parents.iter().map(|parent| (TargetNo(*parent), Span::ALL)).collect(),
-            ..PlannedTarget::default()
+            ..TargetLayout::default()
         };
         let order = topological_order(&parents.iter().map(target).collect::<Vec<_>>());
         order.into_iter().map(|target| target.0).collect::<Vec<usize>>()

@@ -19,7 +19,7 @@ use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
-use crate::model::{Rules, Timed, Wall};
+use crate::model::{Rules, Versioned, Wall};
 
 /// The number of intervals without a result after which a row is stale.
 const STALE_INTERVALS: u32 = 3;
@@ -50,7 +50,7 @@ pub enum RowRecord {
 pub struct RowTimeline {
     /// The period that the timeline covers.
     window: Span,
-    pub rules: Timed<Rules>,
+    pub rules: Versioned<Rules>,
     /// The probe interval that the agent last reported.
     pub interval: Duration,
     health: Health,
@@ -74,7 +74,7 @@ pub fn stale_after(interval: Duration) -> Duration {
 
 impl RowTimeline {
     /// Creates an empty timeline. `from` is the time from which probing is scheduled, if it is.
-    pub fn new(window: Span, rules: Timed<Rules>, from: Option<Wall>) -> RowTimeline {
+    pub fn new(window: Span, rules: Versioned<Rules>, from: Option<Wall>) -> RowTimeline {
         RowTimeline {
             window,
             interval: rules.at(window.from).interval,
@@ -86,19 +86,19 @@ impl RowTimeline {
     }
 
     /// Applies the next record, whose time is `at`.
-    pub fn take_record(&mut self, at: Wall, record: RowRecord) {
+    pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
         match record {
             RowRecord::Result { answered_us, connect_us } => {
-                self.take(Streak { answered_us, connect_us, times: 1, since: at }, at)
+                self.apply_streak(Streak { answered_us, connect_us, count: 1, since: at }, at)
             }
-            RowRecord::Unknown => self.unknown(at),
-            RowRecord::Began { interval, resumed } => self.began(at, interval, resumed),
-            RowRecord::Ended => self.ended(at),
+            RowRecord::Unknown => self.record_unknown(at),
+            RowRecord::Began { interval, resumed } => self.start_probing(at, interval, resumed),
+            RowRecord::Ended => self.stop_probing(at),
         }
     }
 
     /// Applies a streak of identical results, the last of which started at `at`.
-    pub fn take(&mut self, streak: Streak, at: Wall) {
+    pub fn apply_streak(&mut self, streak: Streak, at: Wall) {
         self.open_schedule(streak.since);
         let is_success = streak.answered_us.is_some();
         if self.last.is_some_and(|last| at < last) {
@@ -110,8 +110,8 @@ impl RowTimeline {
             self.rewind_to(at, is_success);
         }
 
-        self.silent_until(streak.since);
-        let was_up = self.decided().and_then(|(state, _)| state.answers()) == Some(true);
+        self.mark_stale_if_overdue(streak.since);
+        let was_up = self.decided().and_then(|(state, _)| state.is_responding()) == Some(true);
         if self.is_stale() && was_up && !is_success {
             // Successes from before the gap are no evidence that the target is still up.
             self.health.decided = None;
@@ -119,7 +119,7 @@ impl RowTimeline {
 
         let previous = self.decided().map_or(State::Unknown, |(state, _)| state);
         let rules = self.rules.at(streak.since);
-        self.health.take(rules, streak);
+        self.health.apply(rules, streak);
         let (state, since) = self.decided().unwrap_or((State::Unknown, streak.since));
         if state != previous {
             self.backdate(since.min(streak.since), state);
@@ -137,15 +137,16 @@ impl RowTimeline {
     fn rewind_to(&mut self, at: Wall, is_success: bool) {
         let known = self.changes.partition_point(|(from, _)| *from <= at);
         Arc::make_mut(&mut self.changes).truncate(known);
-        let decided = self.changes.last().filter(|(_, state)| state.answers() == Some(is_success));
+        let decided =
+            self.changes.last().filter(|(_, state)| state.is_responding() == Some(is_success));
         self.health = Health::default();
         self.health.decided = decided.map(|(since, state)| (*state, *since));
         self.changed = true;
     }
 
     /// Records an inconclusive probe. Earlier results no longer count towards a state change.
-    pub fn unknown(&mut self, at: Wall) {
-        self.silent_until(at);
+    pub fn record_unknown(&mut self, at: Wall) {
+        self.mark_stale_if_overdue(at);
         self.health = Health::default();
         self.push_change(at, State::Unknown);
         self.last = Some(at);
@@ -155,7 +156,7 @@ impl RowTimeline {
     ///
     /// If probing is `resumed` after a restart, or only the target's settings or name have changed,
     /// the state carries over as it would between any two results.
-    pub fn began(&mut self, at: Wall, interval: Duration, resumed: bool) {
+    pub fn start_probing(&mut self, at: Wall, interval: Duration, resumed: bool) {
         let has_just_ended = self.scheduled.last().is_some_and(|span| {
             self.scheduled_from.is_none() && at.since(span.until) < REPLACED_WITHIN
         });
@@ -163,9 +164,9 @@ impl RowTimeline {
             Arc::make_mut(&mut self.changes).pop();
         }
         if resumed || has_just_ended {
-            self.silent_until(at)
+            self.mark_stale_if_overdue(at)
         } else {
-            self.unmeasured_from(at);
+            self.mark_stale(at);
             if self.is_overdue(at) {
                 // The target was out of the fleet for a while, so its old results no longer count.
                 self.health = Health::default();
@@ -186,8 +187,8 @@ impl RowTimeline {
     }
 
     /// Records that probing stopped at `at`.
-    pub fn ended(&mut self, at: Wall) {
-        self.unmeasured_from(at);
+    pub fn stop_probing(&mut self, at: Wall) {
+        self.mark_stale(at);
         self.close_schedule(at);
         self.changed = true;
     }
@@ -205,16 +206,16 @@ impl RowTimeline {
 
     /// Marks the row stale from `at`, or from one interval after the last result if that is
     /// earlier.
-    pub fn unmeasured_from(&mut self, at: Wall) {
+    pub fn mark_stale(&mut self, at: Wall) {
         if let Some(last) = self.last {
             self.push_change(last.after(self.interval).min(at), State::Stale);
         }
     }
 
     /// Records that no result arrived before `at`, and marks the gap stale if it is too long.
-    pub fn silent_until(&mut self, at: Wall) {
+    pub fn mark_stale_if_overdue(&mut self, at: Wall) {
         if self.is_overdue(at) {
-            self.unmeasured_from(at);
+            self.mark_stale(at);
         }
     }
 
@@ -248,7 +249,7 @@ impl RowTimeline {
     }
 
     /// Moves the start of the window and of the current scheduled period to `since`.
-    pub fn covers_from(&mut self, since: Wall) {
+    pub fn set_start(&mut self, since: Wall) {
         self.window.from = since;
         self.interval = self.rules.at(since).interval;
         self.scheduled_from = Some(since);
@@ -277,7 +278,7 @@ impl RowTimeline {
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
         let shift = |at: &mut Wall| {
             if *at >= since {
-                *at = at.moved(by_ms);
+                *at = at.offset_by(by_ms);
             }
         };
 
@@ -295,7 +296,7 @@ impl RowTimeline {
         shift(&mut self.window.from);
         self.scheduled_from.iter_mut().for_each(shift);
         self.last.iter_mut().for_each(shift);
-        self.health.times().for_each(shift);
+        self.health.timestamps_mut().for_each(shift);
         self.changed = true;
     }
 

@@ -8,7 +8,7 @@ const TEN: Duration = Duration::from_secs(10);
 impl RowTimeline {
     /// Takes the next result: an answer after so many microseconds, or none.
     fn result(&mut self, at: Wall, answered_us: Option<u64>) {
-        self.take(Streak { answered_us, connect_us: None, times: 1, since: at }, at);
+        self.apply_streak(Streak { answered_us, connect_us: None, count: 1, since: at }, at);
     }
 }
 
@@ -23,7 +23,7 @@ fn run_script(results: &str, rules: Rules) -> String {
             'u' => row.result(at, Some(1_000)),
             's' => row.result(at, Some(9_000)),
             'd' => row.result(at, None),
-            '|' => row.unmeasured_from(at),
+            '|' => row.mark_stale(at),
             _ => {}
         }
     }
@@ -87,7 +87,7 @@ fn changes_after_the_end_of_the_window_are_ignored() {
         [(100, "0up 40down 80up"), (70, "0up 40down"), (50, "0up 40down"), (40, "0up")]
     {
         let window = Span { from: Wall(20_000), until: Wall(until * 1_000) };
-        let mut row = RowTimeline::new(window, Timed::default(), None);
+        let mut row = RowTimeline::new(window, Versioned::default(), None);
         for (i, c) in "uuuudddduuu".chars().enumerate() {
             let at = Wall(i as u64 * 10_000);
             row.result(at, (c == 'u').then_some(1_000));
@@ -143,8 +143,8 @@ fn only_the_latest_changes_are_kept() {
     row.keep_latest(2);
     assert_eq!(render(&row), "30down 40up");
     for second in 5..9 {
-        row.ended(Wall(second * 10_000));
-        row.began(Wall(second * 10_000 + 5_000), TEN, false);
+        row.stop_probing(Wall(second * 10_000));
+        row.start_probing(Wall(second * 10_000 + 5_000), TEN, false);
     }
     row.keep_latest(2);
     let scheduled: Vec<u64> = row.finish().scheduled.iter().map(|span| span.from.0).collect();
@@ -156,10 +156,10 @@ fn a_state_survives_a_quick_restart_of_the_agent() {
     for (starts, resumed, changes) in
         [(75, true, "50up"), (95, true, "50up 60stale 96up"), (75, false, "50up 60stale 76up")]
     {
-        let mut row = RowTimeline::new(Span::ALL, Timed::default(), None);
+        let mut row = RowTimeline::new(Span::ALL, Versioned::default(), None);
         row.result(Wall(50_000), Some(1_000));
-        row.silent_until(Wall(starts * 1_000));
-        row.began(Wall(starts * 1_000), TEN, resumed);
+        row.mark_stale_if_overdue(Wall(starts * 1_000));
+        row.start_probing(Wall(starts * 1_000), TEN, resumed);
         row.result(Wall(starts * 1_000 + 1_000), Some(1_000));
         assert_eq!(render(&row), changes, "{starts}");
     }
@@ -168,10 +168,10 @@ fn a_state_survives_a_quick_restart_of_the_agent() {
 #[test]
 fn a_restored_state_extends_only_the_first_scheduled_time() {
     // The settings have changed: one target ends and another begins.
-    let mut row = RowTimeline::new(Span::ALL, Timed::default(), Some(Wall(100_000)));
+    let mut row = RowTimeline::new(Span::ALL, Versioned::default(), Some(Wall(100_000)));
     row.result(Wall(110_000), Some(1_000));
-    row.ended(Wall(115_000));
-    row.began(Wall(115_000), TEN, false);
+    row.stop_probing(Wall(115_000));
+    row.start_probing(Wall(115_000), TEN, false);
     row.result(Wall(120_000), Some(1_000));
     row.restore(State::Up, Wall(50_000));
     let span = |from, until| Span { from: Wall(from), until: Wall(until) };
@@ -182,15 +182,15 @@ fn a_restored_state_extends_only_the_first_scheduled_time() {
 #[test]
 fn after_the_clock_is_set_back_no_times_overlap() {
     let (mut row, at) =
-        (RowTimeline::new(Span::ALL, Timed::default(), None), |s: u64| Wall(s * 1_000));
-    row.began(at(10), TEN, false);
+        (RowTimeline::new(Span::ALL, Versioned::default(), None), |s: u64| Wall(s * 1_000));
+    row.start_probing(at(10), TEN, false);
     for (second, answers) in
         [(10, true), (20, false), (60, true), (25, false), (35, false), (45, true)]
     {
         row.result(at(second), answers.then_some(1_000));
     }
-    row.ended(at(90));
-    row.began(at(50), TEN, false);
+    row.stop_probing(at(90));
+    row.start_probing(at(50), TEN, false);
     let scheduled = row.finish().scheduled;
     assert_eq!(
         scheduled,
@@ -202,7 +202,7 @@ fn after_the_clock_is_set_back_no_times_overlap() {
 #[test]
 fn a_time_that_is_told_again_reads_the_same() {
     let results = "uuudddddddduuu";
-    let mut row = RowTimeline::new(Span::ALL, Timed::default(), None);
+    let mut row = RowTimeline::new(Span::ALL, Versioned::default(), None);
     for first in [0, 6, 12, 2, 4] {
         for (i, c) in results.chars().enumerate().skip(first) {
             row.result(Wall(i as u64 * 10_000), (c == 'u').then_some(1_000));

@@ -23,7 +23,7 @@ use std::time::Duration;
 use super::health::State;
 use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
-use crate::model::{Rules, Timed, Wall};
+use crate::model::{Rules, Versioned, Wall};
 
 /// One outage of a cause, during which failures are suppressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,9 +50,9 @@ impl Suppression {
 pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Vec<Suppression> {
     let mut outages: Vec<Suppression> = Vec::new();
     let mut has_answered = false;
-    for (span, state) in cause.stretches() {
+    for (span, state) in cause.periods() {
         if !matches!(state, State::Down | State::Unreachable) {
-            has_answered |= state.answers() == Some(true);
+            has_answered |= state.is_responding() == Some(true);
             continue;
         }
         let last_answer = match outages.last_mut() {
@@ -81,14 +81,14 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
 /// to count on its own. The caller must call again then, even without new results.
 pub fn suppressed(
     timeline: &Timeline,
-    rules: &Timed<Rules>,
+    rules: &Versioned<Rules>,
     causes: &[Suppression],
     now: Wall,
     replacement: State,
 ) -> (Vec<StateChange>, Option<Wall>) {
     let mut changes: Vec<StateChange> = Vec::new();
     let mut recheck_at = None;
-    for (period, state) in timeline.stretches() {
+    for (period, state) in timeline.periods() {
         changes.push((period.from, state));
         if state != State::Down {
             continue;

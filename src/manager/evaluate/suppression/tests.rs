@@ -1,19 +1,19 @@
 //! Tests which failures a cause suppresses. Timelines are written as one letter per second.
 
 use super::*;
-use crate::manager::evaluate::fleet_timelines::of_target;
+use crate::manager::evaluate::fleet_timelines::combine_rows;
 use crate::manager::evaluate::timeline::tests::{text, timeline};
 use crate::model::DownWhen;
 
 /// Two failures make an outage. It is probed every second, which is a millisecond here.
-fn rules() -> Timed<Rules> {
+fn rules() -> Versioned<Rules> {
     let interval = Duration::from_millis(1);
     Rules { interval, down_after: 2, down_when: DownWhen::All, ..Rules::default() }.into()
 }
 
 fn suppressions_of(texts: &[&str]) -> Vec<Suppression> {
     let rows: Vec<Timeline> = texts.iter().map(|text| timeline(text)).collect();
-    let cause = of_target(&rules(), &rows.iter().collect::<Vec<_>>());
+    let cause = combine_rows(&rules(), &rows.iter().collect::<Vec<_>>());
     suppressions(&cause, |at| rules().at(at).interval)
 }
 

@@ -49,14 +49,15 @@ impl Timeline {
     }
 
     /// Iterates over the periods of constant state. The last one ends at `Wall(u64::MAX)`.
-    pub fn stretches(&self) -> impl Iterator<Item = (Span, State)> + '_ {
+    pub fn periods(&self) -> impl Iterator<Item = (Span, State)> + '_ {
         let ends = self.changes.iter().skip(1).map(|(at, _)| *at).chain([Wall(u64::MAX)]);
         self.changes.iter().zip(ends).map(|(&(from, state), until)| (Span { from, until }, state))
     }
 
     /// Returns the last observed state (up, slow or down) and when it began, ignoring gaps.
     pub fn latest(&self) -> Option<(State, Wall)> {
-        let mut known = self.changes.iter().rev().filter(|(_, state)| state.answers().is_some());
+        let mut known =
+            self.changes.iter().rev().filter(|(_, state)| state.is_responding().is_some());
         let (at, latest) = known.next()?;
         let before = known.take_while(|(_, state)| state == latest);
         Some((*latest, before.last().map_or(*at, |(began, _)| *began)))
@@ -102,7 +103,8 @@ impl Timeline {
     /// is_down)`.
     fn transitions(&self) -> impl Iterator<Item = (Wall, bool)> + '_ {
         let mut previous = None;
-        let observed = self.changes.iter().filter_map(|(at, state)| Some((*at, !state.answers()?)));
+        let observed =
+            self.changes.iter().filter_map(|(at, state)| Some((*at, !state.is_responding()?)));
         observed.filter(move |(_, is_down)| previous.replace(*is_down) != Some(*is_down))
     }
 }

@@ -16,10 +16,10 @@ use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::history::scope::Scope;
 use crate::manager::history::uptime::Uptime;
-use crate::manager::history::window::{Outage, Past};
-use crate::model::config::{Fleet, FleetTarget, Part};
+use crate::manager::history::window::{HistoryWindow, Outage};
+use crate::model::config::{Fleet, FleetTarget, Selection};
 use crate::model::maintenance::Span;
-use crate::model::stats::{Counts, Histogram, Share};
+use crate::model::stats::{Histogram, Ratio, ResultAccumulator};
 use crate::model::{Certificate, Name, Wall};
 
 /// The default length of a report's window.
@@ -27,8 +27,8 @@ pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
 /// The statistics of one row, or the sum of several.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Numbers {
-    pub counted: Counted,
+pub struct ReportStats {
+    pub counted: ProbeCounts,
     pub uptime: Uptime,
     /// The time for which probing was scheduled.
     pub scheduled_ms: u64,
@@ -38,17 +38,17 @@ pub struct Numbers {
 
 /// Probe counts and latencies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Counted {
+pub struct ProbeCounts {
     pub probes: u64,
     /// The number of probes whose timestamp is estimated because the agent's clock was not set.
     pub estimated: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,
     /// The share of connections that needed a retransmission.
-    pub loss: Share,
+    pub loss: Ratio,
 }
 
-impl Counts for Counted {
+impl ResultAccumulator for ProbeCounts {
     fn add(&mut self, _at: Wall, _now: Wall, answered_us: Option<u64>, is_estimate: bool) {
         self.probes += 1;
         self.estimated += u64::from(is_estimate);
@@ -58,20 +58,20 @@ impl Counts for Counted {
     }
 
     fn connected(&mut self, was_retransmitted: bool) {
-        self.loss = [self.loss, Share(was_retransmitted.into(), 1)].into_iter().sum();
+        self.loss = [self.loss, Ratio(was_retransmitted.into(), 1)].into_iter().sum();
     }
 }
 
-impl Counted {
-    fn merge(&mut self, other: &Counted) {
+impl ProbeCounts {
+    fn merge(&mut self, other: &ProbeCounts) {
         self.probes += other.probes;
         self.estimated += other.estimated;
         self.latencies.merge(&other.latencies);
         self.loss = [self.loss, other.loss].into_iter().sum();
     }
 
-    fn failed(&self) -> Share {
-        Share(self.probes - self.latencies.count(), self.probes)
+    fn failed(&self) -> Ratio {
+        Ratio(self.probes - self.latencies.count(), self.probes)
     }
 
     /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.
@@ -80,13 +80,13 @@ impl Counted {
     }
 }
 
-impl Numbers {
+impl ReportStats {
     /// Returns the share of scheduled time in which the state was known.
-    fn observed(&self) -> Share {
-        Share(self.uptime.known_ms, self.scheduled_ms)
+    fn observed(&self) -> Ratio {
+        Ratio(self.uptime.known_ms, self.scheduled_ms)
     }
 
-    pub fn merge(&mut self, other: &Numbers) {
+    pub fn merge(&mut self, other: &ReportStats) {
         self.counted.merge(&other.counted);
         self.uptime.merge(&other.uptime);
         self.scheduled_ms += other.scheduled_ms;
@@ -100,9 +100,9 @@ pub struct TargetReport {
     pub group: Option<Name>,
     pub tags: Vec<Name>,
     /// Probe statistics summed over all agents, with the uptime of the target's combined timeline.
-    pub all: Numbers,
+    pub all: ReportStats,
     /// Statistics per agent, sorted by name.
-    pub agents: Vec<(Name, Numbers)>,
+    pub agents: Vec<(Name, ReportStats)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,9 +112,9 @@ pub struct Report {
     /// The targets, in fleet file order.
     pub targets: Vec<TargetReport>,
     /// Totals per group, sorted by name.
-    pub groups: Vec<(Name, Numbers)>,
+    pub groups: Vec<(Name, ReportStats)>,
     /// Totals per tag, sorted by name.
-    pub tags: Vec<(Name, Numbers)>,
+    pub tags: Vec<(Name, ReportStats)>,
     /// The outages, newest first.
     pub outages: Vec<Outage>,
     /// Agents with deleted records in the report's window, each with the time of its oldest
@@ -125,8 +125,8 @@ pub struct Report {
 /// Builds the report for `since..until` from the histories in the data directory `data`.
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
     let scope = Scope::new(Span { from: since, until }, fleet, usize::MAX)?;
-    let mut past = Past::read(data, fleet, scope, until, |_, _, _, _| {})?;
-    past.settle(until);
+    let mut past = HistoryWindow::read(data, fleet, scope, until, |_, _, _, _| {})?;
+    past.update_timelines(until);
     let targets: Vec<_> = fleet.targets.iter().map(|target| target_report(&past, target)).collect();
     Ok(Report {
         since,
@@ -141,7 +141,7 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
 
 impl Report {
     /// Restricts the report to the targets and agents in `part`, and recomputes the totals.
-    pub fn cut(mut self, part: &Part) -> Report {
+    pub fn restrict_to(mut self, part: &Selection) -> Report {
         self.targets.retain(|target| part.has_target(&target.name));
         for target in &mut self.targets {
             target.agents.retain(|(agent, _)| part.has_agent(agent));
@@ -165,7 +165,7 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-fn target_report(past: &Past<Counted>, target: &FleetTarget) -> TargetReport {
+fn target_report(past: &HistoryWindow<ProbeCounts>, target: &FleetTarget) -> TargetReport {
     let FleetTarget { name, group, tags, .. } = target.clone();
     let mut all = availability(past, &name, None);
     let mut agents = Vec::new();
@@ -187,11 +187,15 @@ fn target_report(past: &Past<Counted>, target: &FleetTarget) -> TargetReport {
 }
 
 /// Returns statistics with only uptime and scheduled time filled in, for one agent or for all.
-fn availability(past: &Past<Counted>, target: &Name, agent: Option<&Name>) -> Numbers {
-    Numbers {
+fn availability(
+    past: &HistoryWindow<ProbeCounts>,
+    target: &Name,
+    agent: Option<&Name>,
+) -> ReportStats {
+    ReportStats {
         uptime: past.uptime(target, agent, past.scope.window),
         scheduled_ms: past.scheduled_ms(target, agent),
-        ..Numbers::default()
+        ..ReportStats::default()
     }
 }
 
@@ -199,8 +203,8 @@ fn availability(past: &Past<Counted>, target: &Name, agent: Option<&Name>) -> Nu
 fn totals_by(
     targets: &[TargetReport],
     labels: impl Fn(&TargetReport) -> &[Name],
-) -> Vec<(Name, Numbers)> {
-    let mut sums: BTreeMap<Name, Numbers> = BTreeMap::new();
+) -> Vec<(Name, ReportStats)> {
+    let mut sums: BTreeMap<Name, ReportStats> = BTreeMap::new();
     for target in targets {
         for name in labels(target) {
             sums.entry(name.clone()).or_default().merge(&target.all);

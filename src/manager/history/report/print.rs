@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::{Counted, Numbers, Report, TargetReport};
+use super::{ProbeCounts, Report, ReportStats, TargetReport};
 use crate::base::json::{Object, document};
-use crate::base::text::table::below;
-use crate::base::units::{count_text, counted, duration_text, latency_text, timestamp};
-use crate::manager::board::PARTLY_AFTER;
-use crate::manager::display::locations::cause;
-use crate::manager::evaluate::certificate::short;
+use crate::base::text::table::following_table;
+use crate::base::units::{format_count, format_duration, format_latency, pluralize, timestamp};
+use crate::manager::board::PARTIAL_OUTAGE_DELAY;
+use crate::manager::display::locations::strip_connect_prefix;
+use crate::manager::evaluate::certificate::short_status;
 use crate::manager::history::window::Outage;
-use crate::model::stats::{Share, percent};
+use crate::model::stats::{Ratio, percent};
 use crate::model::{Name, Wall, millis};
 
 impl Report {
@@ -39,11 +39,11 @@ impl Report {
         }
 
         let never_down = self.targets.iter().filter(|target| target.all.uptime.down_ms == 0);
-        out += &share_table("FAILED PROBES", never_down, Counted::failed);
+        out += &share_table("FAILED PROBES", never_down, ProbeCounts::failed);
         out += &share_table("PACKET LOSS", self.targets.iter(), |counted| counted.loss);
 
         let outage_rows = self.outages.iter().map(outage_row).collect();
-        out += &below(["OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], outage_rows);
+        out += &following_table(["OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], outage_rows);
         out += &self.partly_up_table();
         out += &self.certificate_table();
 
@@ -54,7 +54,7 @@ impl Report {
         let estimated: u64 = self.targets.iter().map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {
             out += "\nProbes with estimated times, because the agent's clock was not set: ";
-            out += &(count_text(estimated) + "\n");
+            out += &(format_count(estimated) + "\n");
         }
         out
     }
@@ -64,11 +64,11 @@ impl Report {
     fn partly_up_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
-            let threshold_ms = target.all.uptime.down_ms + millis(PARTLY_AFTER);
+            let threshold_ms = target.all.uptime.down_ms + millis(PARTIAL_OUTAGE_DELAY);
             if target.agents.iter().all(|(_, numbers)| numbers.uptime.down_ms <= threshold_ms) {
                 continue;
             }
-            for (agent, Numbers { uptime, .. }) in &target.agents {
+            for (agent, ReportStats { uptime, .. }) in &target.agents {
                 rows.push([
                     target.name.to_string(),
                     agent.to_string(),
@@ -77,17 +77,17 @@ impl Report {
                 ]);
             }
         }
-        below(["PARTLY UP", "AGENT", "UPTIME", "LONGEST"], rows)
+        following_table(["PARTLY UP", "AGENT", "UPTIME", "LONGEST"], rows)
     }
 
     fn certificate_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
             if let Some(certificate) = &target.all.certificate {
-                rows.push([target.name.to_string(), short(certificate, self.until)]);
+                rows.push([target.name.to_string(), short_status(certificate, self.until)]);
             }
         }
-        below(["CERTIFICATE", "LEFT"], rows)
+        following_table(["CERTIFICATE", "LEFT"], rows)
     }
 }
 
@@ -96,17 +96,17 @@ impl Report {
 fn share_table<'r>(
     title: &str,
     targets: impl Iterator<Item = &'r TargetReport>,
-    affected: impl Fn(&Counted) -> Share,
+    affected: impl Fn(&ProbeCounts) -> Ratio,
 ) -> String {
     let mut rows = Vec::new();
     for target in targets {
-        let Share(count, total) = affected(&target.all.counted);
+        let Ratio(count, total) = affected(&target.all.counted);
         if count > 0 {
-            let percentage = percent_text(Share(total - count, total).missing());
-            rows.push([target.name.to_string(), count_text(count), percentage]);
+            let percentage = percent_text(Ratio(total - count, total).missing());
+            rows.push([target.name.to_string(), format_count(count), percentage]);
         }
     }
-    below([title, "COUNT", "PART"], rows)
+    following_table([title, "COUNT", "PART"], rows)
 }
 
 fn outage_row(outage: &Outage) -> [String; 4] {
@@ -114,7 +114,7 @@ fn outage_row(outage: &Outage) -> [String; 4] {
     if outage.until.is_none() {
         lasted += ", ongoing";
     }
-    let reason = outage.cause.as_ref().map(|failure| cause(&failure.text));
+    let reason = outage.cause.as_ref().map(|failure| strip_connect_prefix(&failure.text));
     [outage.target.to_string(), time_text(outage.from), lasted, reason.unwrap_or_default()]
 }
 
@@ -125,8 +125,8 @@ fn write_target(o: &mut Object<'_>, target: &TargetReport) {
     o.objects("agents", &target.agents, |o, (agent, numbers)| write_numbers(o, agent, numbers));
 }
 
-fn write_numbers(o: &mut Object<'_>, name: &Name, numbers: &Numbers) {
-    let Numbers { counted, uptime, certificate, .. } = numbers;
+fn write_numbers(o: &mut Object<'_>, name: &Name, numbers: &ReportStats) {
+    let ReportStats { counted, uptime, certificate, .. } = numbers;
     let [p50, p95, p99, max] = counted.quantiles();
     o.field("name", name)
         .u64("probes", counted.probes)
@@ -150,18 +150,18 @@ fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
         title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
         "MAX",
     ];
-    below(titles, rows)
+    following_table(titles, rows)
 }
 
-fn row(name: &Name, numbers: &Numbers) -> [String; 11] {
-    let Numbers { counted, uptime, .. } = numbers;
-    let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(latency_text)));
+fn row(name: &Name, numbers: &ReportStats) -> [String; 11] {
+    let ReportStats { counted, uptime, .. } = numbers;
+    let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));
     [
         name.to_string(),
-        count_text(counted.probes),
+        format_count(counted.probes),
         percent_text(uptime.share().hundredths()),
         percent_text(numbers.observed().hundredths()),
-        count_text(uptime.outages.len() as u64),
+        format_count(uptime.outages.len() as u64),
         or_dash(uptime.longest_ms().map(length_text)),
         or_dash(uptime.mttr_ms().map(length_text)),
         p50,
@@ -179,7 +179,7 @@ fn window_text(window: Duration) -> String {
         7_200..259_200 => (3_600, "hour"),
         _ => (86_400, "day"),
     };
-    counted(((seconds + unit_seconds / 2) / unit_seconds) as usize, unit)
+    pluralize(((seconds + unit_seconds / 2) / unit_seconds) as usize, unit)
 }
 
 /// Formats a duration, truncated to at most two units, such as `23h59m`.
@@ -195,7 +195,7 @@ fn length_text(ms: u64) -> String {
         SECOND.. => SECOND,
         _ => 1,
     };
-    duration_text(Duration::from_millis(ms / precision * precision))
+    format_duration(Duration::from_millis(ms / precision * precision))
 }
 
 /// Formats a time as `YYYY-MM-DD hh:mm:ss` in UTC.
@@ -237,8 +237,9 @@ mod tests {
         let outage = DownSpan { from: Wall(0), until: Some(Wall(1)), ms: 86_399_000 };
         let outages = vec![outage; 1_000];
         let uptime = Uptime { known_ms: 1, outages, ..Uptime::default() };
-        let counted = Counted { probes: 604_800, ..Counted::default() };
-        let mut numbers = Numbers { counted, uptime, scheduled_ms: 1, ..Numbers::default() };
+        let counted = ProbeCounts { probes: 604_800, ..ProbeCounts::default() };
+        let mut numbers =
+            ReportStats { counted, uptime, scheduled_ms: 1, ..ReportStats::default() };
         numbers.counted.latencies.add(123_456);
         let name = "printer-basement".parse().unwrap();
         let text = stats_table("TARGET", vec![row(&name, &numbers)]);

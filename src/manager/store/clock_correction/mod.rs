@@ -16,7 +16,7 @@
 //! The agent writes a `clock` record, which gives `base`, at the start of each run and after each
 //! clock step. Every keepalive (`beat`) gives `booted`. A single keepalive therefore dates all
 //! records of the same boot, including those from before the first connection. Both kinds of
-//! evidence are kept in one list of [`ClockSet`]s, in record order.
+//! evidence are kept in one list of [`ClockSetting`]s, in record order.
 //!
 //! A boot during which the agent never connected has no keepalive. Its own clock is trusted if its
 //! records then fit between the neighbouring boots. Otherwise, the records are placed directly
@@ -25,20 +25,20 @@
 //! The manager's clock can be wrong too. When it is stepped, the boot times measured with it move
 //! as well ([`AgentState::move_times`]).
 //!
-//! Offsets and steps of up to [`CLOCK_OFF_MS`] are ignored.
+//! Offsets and steps of up to [`MAX_CLOCK_SKEW_MS`] are ignored.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
-use crate::manager::board::CLOCK_OFF_MS;
-use crate::manager::store::agent_state::{self, AgentState, ClockSet};
+use crate::manager::board::MAX_CLOCK_SKEW_MS;
+use crate::manager::store::agent_state::{self, AgentState, ClockSetting};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
-use crate::net::link::protocol::{EpochRange, Fork, Up};
+use crate::net::link::protocol::{EpochRange, Fork, HostUptime};
 use crate::sys::clock::steady::NEVER_SET;
 use crate::sys::files::{self, Stamp};
 
-/// Maximum number of [`ClockSet`]s kept per agent. The oldest are dropped first.
+/// Maximum number of [`ClockSetting`]s kept per agent. The oldest are dropped first.
 const CLOCK_SETS_MAX: usize = 4096;
 /// The `seq` of an entry for a boot that a keepalive has dated, but whose `clock` record has not
 /// arrived yet. This value is stored on disk.
@@ -90,7 +90,7 @@ impl Clocks {
     pub fn manager_time(&self, epoch: Epoch, seq: u64, at: Wall) -> Wall {
         let offset = self.offset(epoch, seq);
         let ahead_ms = offset.map_or(self.default_ahead_ms, |offset| offset.ahead_ms);
-        at.moved(ahead_ms.saturating_neg())
+        at.offset_by(ahead_ms.saturating_neg())
     }
 
     /// Returns whether the converted time of this record is only an estimate.
@@ -110,16 +110,16 @@ fn ignore_small(ms: i64) -> i64 {
 }
 
 fn is_near(a: i64, b: i64) -> bool {
-    a.abs_diff(b) <= CLOCK_OFF_MS.unsigned_abs()
+    a.abs_diff(b) <= MAX_CLOCK_SKEW_MS.unsigned_abs()
 }
 
 /// A cache of the [`Clocks`] of all agents.
 #[derive(Debug, Default)]
-pub struct AllClocks(HashMap<Id, (Option<Stamp>, Clocks)>);
+pub struct ClocksCache(HashMap<Id, (Option<Stamp>, Clocks)>);
 
-impl AllClocks {
+impl ClocksCache {
     /// Returns an agent's clock offsets, reloading its state file if the file has changed.
-    pub fn of(&mut self, data: &Path, agent: &Name, id: Id) -> &Clocks {
+    pub fn get(&mut self, data: &Path, agent: &Name, id: Id) -> &Clocks {
         let stamp = files::stamp(&agent_state::path(data, agent));
         let (loaded_stamp, clocks) = self.0.entry(id).or_default();
         if *loaded_stamp != stamp {
@@ -140,7 +140,7 @@ fn signed(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
-impl ClockSet {
+impl ClockSetting {
     /// Returns the host's boot time on the manager's clock, if a keepalive has dated this entry.
     fn booted_ms(&self) -> Option<i64> {
         if self.is_estimate.is_some() {
@@ -164,7 +164,7 @@ impl AgentState {
     /// Records the agent's id and estimates its clock offset from its `hello`.
     ///
     /// The agent read `at` from its clock at some point `between` two readings of the manager's.
-    pub fn greeted(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
+    pub fn record_hello(&mut self, id: Id, at: Wall, between: [Wall; 2]) {
         if self.id.replace(id) != Some(id) {
             self.announced_epochs.clear();
         }
@@ -180,16 +180,16 @@ impl AgentState {
     /// Updates the host's boot time from a keepalive with the agent's wall time and uptime.
     ///
     /// `current` is the agent's current run. The first keepalive of a session (`is_first`) uses the
-    /// offset that [`AgentState::greeted`] has just measured.
+    /// offset that [`AgentState::record_hello`] has just measured.
     pub fn compare_clocks(
         &mut self,
-        (at, up): (Wall, Option<&Up>),
+        (at, up): (Wall, Option<&HostUptime>),
         now: Wall,
         current: &EpochRange,
         is_first: bool,
     ) {
         let up = up.cloned().or_else(|| self.infer_uptime(at, current.epoch));
-        let Some(Up { boot, up_ms }) = up else { return };
+        let Some(HostUptime { boot, up_ms }) = up else { return };
         let boot = boot_name(&boot, current.epoch);
         let base_ms = diff_ms(at, Wall(up_ms));
 
@@ -208,23 +208,23 @@ impl AgentState {
         self.clock_offset_ms = Some(base_ms.saturating_sub(booted_ms));
         self.boots = vec![(boot.clone(), booted_ms)];
         self.compared_up_ms = Some(up_ms);
-        let measured = ClockSet {
+        let measured = ClockSetting {
             epoch: current.epoch,
             boot,
             base_ms,
             up_ms: Some((up_ms, up_ms)),
             ahead_ms: self.clock_offset_ms,
-            ..ClockSet::default()
+            ..ClockSetting::default()
         };
         self.record_measurement(measured, current.last + 1);
     }
 
     /// Infers the uptime for an older agent that doesn't report it, assuming that its clock has not
     /// been stepped since its last `clock` record.
-    fn infer_uptime(&self, at: Wall, epoch: Epoch) -> Option<Up> {
+    fn infer_uptime(&self, at: Wall, epoch: Epoch) -> Option<HostUptime> {
         let set = self.clock_sets.iter().rfind(|set| set.epoch == epoch)?;
         let ms = diff_ms(at, Wall(0)).saturating_sub(set.base_ms);
-        Some(Up { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
+        Some(HostUptime { boot: set.boot.clone(), up_ms: u64::try_from(ms).ok()? })
     }
 
     /// Returns how far a keepalive moves the boot time from `previous_ms`.
@@ -257,10 +257,10 @@ impl AgentState {
 
     /// Stores the measurement from a keepalive if it adds information. A changed boot time applies
     /// from record `next_seq` on.
-    fn record_measurement(&mut self, measured: ClockSet, next_seq: u64) {
+    fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
-            None => self.insert_set(ClockSet { seq: AWAITED, ..measured }),
+            None => self.insert_set(ClockSetting { seq: AWAITED, ..measured }),
             Some(set) if set.seq == AWAITED || set.ahead_ms.is_none() => {
                 set.ahead_ms = Some(set.base_ms.saturating_sub(booted_ms));
             }
@@ -268,7 +268,7 @@ impl AgentState {
             Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
             Some(set) => {
                 if !set.booted_ms().is_some_and(|known_ms| is_near(known_ms, booted_ms)) {
-                    self.insert_set(ClockSet { seq: next_seq, ..measured });
+                    self.insert_set(ClockSetting { seq: next_seq, ..measured });
                 }
             }
         }
@@ -286,7 +286,11 @@ impl AgentState {
         if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
             return Some(*booted_ms);
         }
-        self.clock_sets.iter().rev().filter(|set| set.boot == boot).find_map(ClockSet::booted_ms)
+        self.clock_sets
+            .iter()
+            .rev()
+            .filter(|set| set.boot == boot)
+            .find_map(ClockSetting::booted_ms)
     }
 
     /// Starts the entries of a fork's epoch, unless it already has some.
@@ -294,7 +298,7 @@ impl AgentState {
     /// The fork continues with the clock setting that applied at the last common record. Later
     /// entries of the parent epoch describe a future that the restore has undone. The restore has
     /// also rewound the host's uptime, so the boot time comes from the latest beat.
-    pub fn note_fork(&mut self, fork: &Fork) {
+    pub fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
         }
@@ -307,7 +311,7 @@ impl AgentState {
             .rfind(|set| set.epoch == fork.of && set.seq <= fork.after)
             .unwrap_or(&self.clock_sets[last]);
         let booted_ms = self.booted_ms(&common.boot);
-        let set = ClockSet {
+        let set = ClockSetting {
             epoch: fork.epoch,
             seq: 0,
             ahead_ms: booted_ms.map(|booted_ms| common.base_ms.saturating_sub(booted_ms)),
@@ -319,7 +323,7 @@ impl AgentState {
     }
 
     /// Collects the clock evidence in a received record. Returns whether it is a `clock` record.
-    pub fn note(&mut self, epoch: Epoch, record: &Record) -> bool {
+    pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
@@ -380,19 +384,19 @@ impl AgentState {
 
         let awaited = self.clock_sets.iter().position(|set| set.boot == boot && set.seq == AWAITED);
         let booted_ms = awaited.and_then(|index| self.clock_sets.remove(index).booted_ms());
-        self.insert_set(ClockSet {
+        self.insert_set(ClockSetting {
             epoch,
             seq,
             boot,
             base_ms,
             up_ms: Some((up_ms, up_ms)),
             ahead_ms: booted_ms.map(|booted_ms| base_ms.saturating_sub(booted_ms)),
-            ..ClockSet::default()
+            ..ClockSetting::default()
         });
     }
 
     /// Inserts an entry in record order, and drops the oldest entries beyond the limit.
-    fn insert_set(&mut self, new: ClockSet) {
+    fn insert_set(&mut self, new: ClockSetting) {
         let new_rank = self.announced_rank(new.epoch);
         let first_later = self.clock_sets.iter().position(|set| {
             if set.epoch == new.epoch {
@@ -432,14 +436,18 @@ impl AgentState {
     }
 
     /// Returns the time of a boot during which the agent was connected.
-    fn date_by_keepalives(&self, boot: &[ClockSet]) -> Option<BootTime> {
-        let earliest = boot.iter().find_map(ClockSet::booted_ms);
+    fn date_by_keepalives(&self, boot: &[ClockSetting]) -> Option<BootTime> {
+        let earliest = boot.iter().find_map(ClockSetting::booted_ms);
         let ms = earliest.or_else(|| self.booted_ms(&boot[0].boot))?;
         Some(BootTime { ms, is_estimate: false })
     }
 
     /// Computes the offsets of one boot's entries. An undated boot gets the latest known offset.
-    fn offsets_in_boot(&self, boot: &[ClockSet], booted: Option<BootTime>) -> Vec<(Epoch, Offset)> {
+    fn offsets_in_boot(
+        &self,
+        boot: &[ClockSetting],
+        booted: Option<BootTime>,
+    ) -> Vec<(Epoch, Offset)> {
         let is_estimate = booted.is_some_and(|booted| booted.is_estimate);
         let mut booted_ms = booted.map(|booted| booted.ms);
         let mut offsets = Vec::new();
@@ -462,8 +470,8 @@ impl AgentState {
     /// `next_ms`. If neither does, the boot is estimated to have ended at `next_ms`.
     fn date_by_own_clock(
         &self,
-        boot: &[ClockSet],
-        earlier: &[ClockSet],
+        boot: &[ClockSetting],
+        earlier: &[ClockSetting],
         next_ms: i64,
     ) -> Option<BootTime> {
         let first = boot.first()?;
@@ -475,8 +483,8 @@ impl AgentState {
 
         for ahead_ms in [0, ignore_small(self.clock_offset_ms.unwrap_or(0))] {
             let ms = last.base_ms.saturating_sub(ahead_ms);
-            let fits = first.first_record_ms(ms)? >= earliest_ms - CLOCK_OFF_MS
-                && last.last_record_ms(ms)? <= next_ms.saturating_add(CLOCK_OFF_MS);
+            let fits = first.first_record_ms(ms)? >= earliest_ms - MAX_CLOCK_SKEW_MS
+                && last.last_record_ms(ms)? <= next_ms.saturating_add(MAX_CLOCK_SKEW_MS);
             if fits {
                 return Some(BootTime { ms, is_estimate: false });
             }

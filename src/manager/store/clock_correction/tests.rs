@@ -64,7 +64,7 @@ impl Play {
     }
 
     fn wall(&self) -> Wall {
-        Wall(START).moved(self.now + self.ahead + self.drifted())
+        Wall(START).offset_by(self.now + self.ahead + self.drifted())
     }
 
     fn drifted(&self) -> i64 {
@@ -72,7 +72,7 @@ impl Play {
     }
 
     fn manager_now(&self) -> Wall {
-        Wall(START).moved(self.now + self.manager_ahead)
+        Wall(START).offset_by(self.now + self.manager_ahead)
     }
 
     /// The manager starts again, with a clock that is off by so much.
@@ -87,8 +87,8 @@ impl Play {
         self.manager_ahead = ahead;
     }
 
-    fn up(&self) -> Up {
-        Up {
+    fn up(&self) -> HostUptime {
+        HostUptime {
             boot: format!("boot-{}", self.boot),
             up_ms: (self.now - self.booted + self.drifted()) as u64,
         }
@@ -137,7 +137,7 @@ impl Play {
         let fork = Fork { epoch: Epoch(self.epoch + 1), of: Epoch(self.epoch), after };
         self.epoch += 1;
         self.beat(false);
-        self.state.note_fork(&fork);
+        self.state.record_fork(&fork);
         self.waiting =
             waiting.into_iter().map(|(_, record, at)| (fork.epoch, record, at)).collect();
         self.recorded = None;
@@ -163,7 +163,7 @@ impl Play {
     fn clock(&mut self) {
         if self.recorded.is_none_or(|before| (self.ahead - before).abs() > 500) {
             self.recorded = Some(self.ahead);
-            let Up { boot, up_ms } = self.up();
+            let HostUptime { boot, up_ms } = self.up();
             self.record(Body::Clock { boot, up_ms });
         }
     }
@@ -182,7 +182,7 @@ impl Play {
         let current = EpochRange { epoch: Epoch(self.epoch), first: 1, last: self.seq };
         let up = Some(self.up()).filter(|_| self.says_up);
         if self.connected {
-            let (at, now) = (self.wall(), self.manager_now().moved(self.late));
+            let (at, now) = (self.wall(), self.manager_now().offset_by(self.late));
             self.state.compare_clocks((at, up.as_ref()), now, &current, first);
         }
     }
@@ -190,7 +190,7 @@ impl Play {
     fn connects(&mut self) {
         self.connected = true;
         let asked = self.manager_now();
-        self.state.greeted(ID, self.wall(), [asked, asked.moved(self.late)]);
+        self.state.record_hello(ID, self.wall(), [asked, asked.offset_by(self.late)]);
         let held = |epoch| EpochRange { epoch: Epoch(epoch), first: 1, last: 9 };
         self.state.announced_epochs = (1..=self.epoch).map(held).collect();
         self.beat(true);
@@ -200,7 +200,7 @@ impl Play {
     fn deliver(&mut self) {
         if self.connected {
             for (epoch, record, at) in self.waiting.drain(..) {
-                self.state.note(epoch, &record);
+                self.state.record_clock_evidence(epoch, &record);
                 self.stored.push((epoch, record.seq, record.at, at));
             }
         }
@@ -626,7 +626,7 @@ fn records_get_their_true_times_after_a_snapshot_is_restored() {
                 if has_disk_failed {
                     // The manager sees the records under the old epoch, but doesn't store them.
                     for (epoch, record, _) in &play.waiting {
-                        play.state.note(*epoch, record);
+                        play.state.record_clock_evidence(*epoch, record);
                     }
                 }
                 play.forks(after);
@@ -645,7 +645,7 @@ fn records_get_their_true_times_after_a_snapshot_is_restored() {
 #[test]
 fn what_an_earlier_version_worked_out_stays() {
     // A host without a clock, then one with a good one that is an hour ahead by now.
-    let set = |epoch, boot: &str, base_ms, ahead_ms, is_estimate| ClockSet {
+    let set = |epoch, boot: &str, base_ms, ahead_ms, is_estimate| ClockSetting {
         epoch: Epoch(epoch),
         seq: 0,
         boot: boot.into(),

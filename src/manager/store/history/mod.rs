@@ -16,9 +16,14 @@ use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::files;
 use crate::sys::journal::{
-    Appender, Base, Depth, EpochIndex, Index, Segment, SyncJob, SyncTrust, UnderWay, shrink,
+    Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
+    shrink,
 };
 use crate::sys::log;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_store_history::*;
 
 /// Maximum size of a segment.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -46,7 +51,7 @@ pub struct History {
 }
 
 /// Reads the agent's name from the history in `dir`. Returns `None` if it is missing or invalid.
-pub fn name_in(dir: &Path) -> Option<Name> {
+pub fn read_agent_name(dir: &Path) -> Option<Name> {
     let bytes = files::read_bounded(&dir.join(NAME_FILE), NAME_LEN_MAX + 1).ok()?;
     std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
 }
@@ -57,7 +62,7 @@ impl History {
     pub fn open(data: &Path, id: Id, name: &Name) -> Result<History> {
         let dir = agent_state::history_dir(data, id);
         files::ensure_dir(&dir)?;
-        if name_in(&dir).as_ref() != Some(name) {
+        if read_agent_name(&dir).as_ref() != Some(name) {
             files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())?;
         }
         let mut history = History::reopen(data, id)?;
@@ -77,14 +82,14 @@ impl History {
         let path = run_log::path(data, agent);
         files::ensure_dir(&data.join("runs"))?;
         let (mut runs, is_intact) = Runs::read(&path)?;
-        runs.learn(&index, agent, is_intact)?;
+        runs.catch_up(&index, agent, is_intact)?;
         if !is_intact && index.epochs().len() > 0 {
             let path = path.display();
             log::line(format_args!(
                 "history: {path} is missing or damaged: rebuilt from the records"
             ));
         }
-        let owner = name_in(&dir).map_or(agent.to_string(), |name| name.to_string());
+        let owner = read_agent_name(&dir).map_or(agent.to_string(), |name| name.to_string());
         Ok(History {
             index,
             agent,
@@ -110,7 +115,7 @@ impl History {
 
     /// Returns the base for appending to `epoch`: after the last record that is stored, or that
     /// retention has deleted.
-    fn tail(&self, epoch: Epoch) -> Base {
+    fn tail(&self, epoch: Epoch) -> SegmentHeader {
         let run = self.runs.get(epoch);
         let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
         if let Some(known) = known {
@@ -121,7 +126,7 @@ impl History {
             known => known,
         };
         let Mark { last, totals } = run.deleted;
-        Base { last, totals, ..Base::new(self.agent, epoch, order) }
+        SegmentHeader { last, totals, ..SegmentHeader::new(self.agent, epoch, order) }
     }
 
     /// Syncs `epoch` and returns its [`History::cursor`], which the agent may then treat as
@@ -130,9 +135,9 @@ impl History {
         match &self.writer {
             Some(writer) if writer.durable.epoch == epoch => self.store()?,
             _ => {
-                self.index.secure(epoch, trust)?;
+                self.index.make_durable(epoch, trust)?;
                 if self.index.epoch(epoch).is_some() {
-                    self.runs.note(&self.tail(epoch));
+                    self.runs.record_end(&self.tail(epoch));
                 }
             }
         }
@@ -149,7 +154,7 @@ impl History {
     pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
         // If the epoch already has records, its start is known.
         if self.cursor(epoch) == 0 && after > 0 {
-            self.runs.note_deleted(&Base { last: after, ..self.tail(epoch) });
+            self.runs.record_deletion(&SegmentHeader { last: after, ..self.tail(epoch) });
             // Save now, so that the earlier numbers never appear to be lost.
             self.save_runs()?;
         }
@@ -168,7 +173,7 @@ impl History {
     ///
     /// Fails if the record doesn't directly follow the previous one, or if a switch to another
     /// epoch fails to store the previous epoch.
-    pub fn take(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
+    pub fn push(&mut self, epoch: Epoch, record: &Record, line: &str) -> Result<bool> {
         let span = record.span();
         let cursor = self.cursor(epoch);
         if span.seq <= cursor {
@@ -186,7 +191,13 @@ impl History {
     }
 
     /// Appends a gap for the records up to `through` that are not stored and will never arrive.
-    pub fn give_up(&mut self, epoch: Epoch, through: u64, why: GapReason, now: Wall) -> Result<()> {
+    pub fn append_gap(
+        &mut self,
+        epoch: Epoch,
+        through: u64,
+        why: GapReason,
+        now: Wall,
+    ) -> Result<()> {
         if through <= self.cursor(epoch) {
             return Ok(());
         }
@@ -206,7 +217,7 @@ impl History {
             self.writer = Some(Appender::new(&self.index.dir, base, self.segment_bytes));
         }
         let writer = self.writer.as_mut().expect("the writer was just created");
-        writer.add(line, span, body.gap_why());
+        writer.add(line, span, body.gap_reason());
         Ok(())
     }
 
@@ -263,7 +274,7 @@ impl History {
         let Some(durable) = self.writer.as_ref().map(|writer| writer.durable) else {
             return;
         };
-        self.runs.note(&durable);
+        self.runs.record_end(&durable);
         // The agent expects no acknowledgement for an epoch of which it has sent nothing.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
@@ -300,26 +311,26 @@ impl History {
 
     /// Returns the next segment to compact, and the ranges in it that no summary may cross. Returns
     /// `None` once summaries make up half of the history.
-    pub fn to_thin(&self) -> Option<(Segment, Vec<UnderWay>)> {
+    pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
-        let segment = self.index.oldest_whole(live)?;
-        if !self.index.is_mostly_whole() {
+        let segment = self.index.oldest_uncompacted(live)?;
+        if !self.index.is_mostly_uncompacted() {
             return None;
         }
 
         let mut boundaries = self.index.edges_in(segment);
         // Keep the last record, because an agent that still has the run compares its checksum.
         boundaries
-            .push(UnderWay { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
+            .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
     }
 
     /// Replaces a segment with its summary `text`. With `None`, only marks it as compacted.
-    pub fn thin(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
+    pub fn compact(&mut self, segment: &Segment, text: Option<&str>) -> Result<()> {
         if let Some(text) = text {
             shrink(&segment.path, text)?;
         }
-        self.index.note_thinned(segment, text)
+        self.index.mark_compacted(segment, text)
     }
 
     /// Deletes the oldest segment and returns the number of records that it held.
@@ -335,7 +346,7 @@ impl History {
         let through = self.index.epoch(epoch).map_or(0, |known| known.segments[0].last);
         let end = self.end_of_oldest(epoch)?;
         let records = end.last.saturating_sub(self.runs.get(epoch).deleted.last);
-        self.runs.note_deleted(&end);
+        self.runs.record_deletion(&end);
         // Save first, so that deleted records never appear to be lost. If that fails on a full
         // disk, try again after the deletion has freed space.
         let saved = self.save_runs();
@@ -345,7 +356,7 @@ impl History {
     }
 
     /// Returns the position at which the oldest segment of `epoch` ends.
-    fn end_of_oldest(&self, epoch: Epoch) -> Result<Base> {
+    fn end_of_oldest(&self, epoch: Epoch) -> Result<SegmentHeader> {
         let segments = self.index.epoch(epoch).map_or(&[][..], |known| &known.segments);
         let [oldest, next, ..] = segments else {
             return Ok(self.tail(epoch));

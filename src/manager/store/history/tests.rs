@@ -22,7 +22,7 @@ impl History {
     pub fn take_line(&mut self, epoch: Epoch, line: &[u8]) -> Result<Option<Record>> {
         let record = Record::parse(line).unwrap();
         let line = String::from_utf8_lossy(line).into_owned() + "\n";
-        Ok(self.take(epoch, &record, &line)?.then_some(record))
+        Ok(self.push(epoch, &record, &line)?.then_some(record))
     }
 
     /// Makes durable what was taken. Returns what to acknowledge.
@@ -56,7 +56,7 @@ fn every_epoch_written_since_the_last_sync_is_acknowledged() {
     assert_eq!(history.sync().unwrap(), [(E, 2), (F, 1)]);
     assert_eq!(history.sync().unwrap(), [(F, 1)]);
     // Numbers that the agent never sent are not acknowledged: that would end the session.
-    history.give_up(E, 9, GapReason::Vanished, Wall(1)).unwrap();
+    history.append_gap(E, 9, GapReason::Vanished, Wall(1)).unwrap();
     history.store().unwrap();
     assert_eq!(history.sync().unwrap(), [(F, 1)]);
 }
@@ -100,7 +100,7 @@ fn a_written_record_is_not_durable_before_the_sync() {
 
 #[test]
 fn records_before_a_gap_survive_a_power_cut() {
-    use crate::sys::clock::simulated::Dice;
+    use crate::sys::clock::simulated::SeededRng;
     let dir = Path::new("/manager");
     for seed in 1..=20 {
         let _time = crate::sys::clock::simulated::start(seed);
@@ -114,10 +114,10 @@ fn records_before_a_gap_survive_a_power_cut() {
         history.write().unwrap();
         drop(history);
         let mut history = open(dir);
-        let gap = history.give_up(E, 9, GapReason::Vanished, Wall(5));
+        let gap = history.append_gap(E, 9, GapReason::Vanished, Wall(5));
         gap.and_then(|()| history.store()).unwrap();
         drop(history);
-        files::simulated::with(|disk| disk.cut_power(dir, &mut Dice::new(seed)));
+        files::simulated::with(|disk| disk.cut_power(dir, &mut SeededRng::new(seed)));
         assert_eq!(open(dir).cursor(E), 9, "seed {seed}");
         let path = dir.join("history").join(Id(7).to_string());
         let names = crate::sys::journal::list_segments(&path).unwrap();
@@ -137,8 +137,8 @@ fn lost_records_are_stored_as_one_gap() {
     let dir = tempfile::tempdir().unwrap();
     let mut history = open(dir.path());
     store(&mut history, E, 1, 2);
-    history.give_up(E, 9, GapReason::Vanished, Wall(5)).unwrap();
-    history.give_up(E, 9, GapReason::Vanished, Wall(5)).unwrap();
+    history.append_gap(E, 9, GapReason::Vanished, Wall(5)).unwrap();
+    history.append_gap(E, 9, GapReason::Vanished, Wall(5)).unwrap();
     history.store().unwrap();
     drop(history);
     let history = open(dir.path());
@@ -171,7 +171,7 @@ fn retention_deletes_files_but_keeps_the_last_numbers() {
     assert_eq!((history.cursor(E), history.cursor(F)), (100, 100));
     assert_eq!(history.delete_oldest().unwrap(), 100);
     assert_eq!((history.delete_oldest().unwrap(), history.bytes()), (0, 0));
-    let left = files::names_in(&history.index.dir).unwrap();
+    let left = files::list_dir(&history.index.dir).unwrap();
     assert_eq!(left, [NAME_FILE]);
     // Both epochs continue after their last number.
     store(&mut history, E, 101, 103);

@@ -12,13 +12,19 @@ use std::time::Duration;
 use crate::base::error::{Context, Result};
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::clock_correction::Clocks;
-use crate::manager::store::history::name_in;
+use crate::manager::store::history::read_agent_name;
 use crate::manager::store::run_log;
 use crate::model::record::{Body, Record};
-use crate::model::{Epoch, Id, Name, NamesSeen, Wall};
+use crate::model::{Epoch, Id, Name, NameInterner, Wall};
 use crate::sys::files;
-use crate::sys::journal::{Item, Scanner, SegmentName, base_of, last_line, list_segments, walk};
+use crate::sys::journal::{
+    Item, Scanner, SegmentName, last_line, list_segments, read_header, walk,
+};
 use crate::sys::threads::STACK_BYTES;
+
+#[cfg(not(test))]
+#[doc(hidden)]
+pub use crate::compat::in_manager_store_replay::*;
 
 /// Number of records per batch from the read-ahead thread.
 const BATCH_RECORDS: usize = 512;
@@ -57,7 +63,7 @@ pub fn read_ahead<'s>(
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
     let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
         let mut batch = Vec::with_capacity(BATCH_RECORDS);
-        let mut seen = NamesSeen::default();
+        let mut seen = NameInterner::default();
         let outcome = lines(dir, clocks, since, |epoch, line| {
             if let Ok(record) = Record::parse_checked(line, &mut seen) {
                 batch.push(Ok((epoch, record)));
@@ -94,7 +100,7 @@ pub fn lines(
     let mut dated = Vec::new();
     let mut start = None;
     for segments in epochs(dir)? {
-        start = begins(dir, &segments[0], clocks).or(start);
+        start = segment_start(dir, &segments[0], clocks).or(start);
         dated.push((start, segments));
     }
     dated.sort_by_key(|(start, _)| *start);
@@ -130,7 +136,7 @@ pub(super) fn first_since(
         let mut end =
             segments.last().and_then(|last| ends(dir, last, clocks)).unwrap_or(Wall::LAST);
         for (index, segment) in segments.iter().enumerate().rev() {
-            let start = begins(dir, segment, clocks).unwrap_or(Wall::LAST);
+            let start = segment_start(dir, segment, clocks).unwrap_or(Wall::LAST);
             if start.max(end).after(SLACK) >= since || start > end.after(SLACK) {
                 *first = index;
             }
@@ -141,7 +147,7 @@ pub(super) fn first_since(
 }
 
 /// Returns the corrected time of a segment's first record, or `None` if it can't be read.
-pub fn begins(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
+pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;
     let record = loop {
         match scanner.item().ok()? {
@@ -165,12 +171,12 @@ fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
 
 /// Returns the time from which all results are stored in full. The manager has summarised earlier
 /// ones.
-pub fn whole_since(data: &Path) -> Result<Wall> {
+pub fn uncompacted_since(data: &Path) -> Result<Wall> {
     let mut since = Wall(0);
     for (agent, id, dir) in histories(data)? {
         let segments = epochs(&dir)?.concat();
         let is_thinned = |segment: &&SegmentName| {
-            base_of(&dir.join(&segment.name)).is_ok_and(|base| base.thinned)
+            read_header(&dir.join(&segment.name)).is_ok_and(|base| base.thinned)
         };
         if let Some(last) = segments.iter().rfind(is_thinned) {
             let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
@@ -200,7 +206,7 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
     let mut found = Vec::new();
     for id in run_log::agents(data)? {
         let dir = agent_state::history_dir(data, id);
-        let name = name_in(&dir).or_else(|| name_in_states(data, id));
+        let name = read_agent_name(&dir).or_else(|| name_in_states(data, id));
         let name = name.unwrap_or_else(|| id.to_string().parse().expect("hex digits are a name"));
         found.push((name, id, dir));
     }
@@ -211,7 +217,7 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
         let state = AgentState::load(data, &namesakes[0].0).unwrap_or_default();
         namesakes.sort_by_cached_key(|(_, id, dir)| {
             let latest = epochs(dir).ok()?.pop()?.pop()?;
-            begins(dir, &latest, &Clocks::new(&state, *id))
+            segment_start(dir, &latest, &Clocks::new(&state, *id))
         });
     }
     Ok(found)

@@ -249,7 +249,7 @@ pub(in crate::manager) mod made {
     use crate::model::record::{Body, GapReason, Record};
     use crate::model::{Epoch, Failure, FailureKind, Id, Name, Phases, Sample, Wall};
     use crate::net::link::protocol::EpochRange;
-    use crate::sys::journal::{Appender, Base, Totals, list_segments};
+    use crate::sys::journal::{Appender, SegmentHeader, Totals, list_segments};
 
     /// A segment large enough for anything a test writes.
     pub const ONE_SEGMENT: u64 = 1 << 30;
@@ -318,11 +318,11 @@ pub(in crate::manager) mod made {
 
     /// Begins an epoch in the history of agent `id`. It is the agent's run number `order`.
     pub fn epoch(data: &Path, id: Id, order: u64, epoch: Epoch, segment_bytes: u64) -> Writing {
-        resumed(data, Base::new(id, epoch, order), segment_bytes)
+        resumed(data, SegmentHeader::new(id, epoch, order), segment_bytes)
     }
 
     /// Continues after `base`, in a new segment.
-    pub fn resumed(data: &Path, base: Base, segment_bytes: u64) -> Writing {
+    pub fn resumed(data: &Path, base: SegmentHeader, segment_bytes: u64) -> Writing {
         let dir = agent_state::history_dir(data, base.agent);
         fs::create_dir_all(&dir).unwrap();
         Writing {
@@ -336,7 +336,7 @@ pub(in crate::manager) mod made {
 
     impl Writing {
         /// The last number that is durable, with its totals.
-        pub fn base(&self) -> Base {
+        pub fn base(&self) -> SegmentHeader {
             self.appender.durable
         }
 
@@ -432,7 +432,7 @@ pub(in crate::manager) mod made {
         for (agent, id, dir) in histories(data).unwrap() {
             let mut state = AgentState::load(data, &agent).unwrap();
             replay(&dir, &Clocks::default(), Wall(0), |epoch, record| {
-                state.note(epoch, &record);
+                state.record_clock_evidence(epoch, &record);
             })
             .unwrap();
             state.id.get_or_insert(id);

@@ -10,15 +10,17 @@ use std::time::Duration;
 
 use super::View;
 use super::page::{Page, element};
-use crate::base::text::{cut, html};
-use crate::base::units::{counted, http_date};
-use crate::manager::board::{RowStatus, State, TargetStatus, seen_from, slowness};
-use crate::manager::display::locations::{Class, class, notes};
+use crate::base::text::{escape_html, truncate};
+use crate::base::units::{http_date, pluralize};
+use crate::manager::board::{
+    RowStatus, State, TargetStatus, describe_observers, describe_slow_criteria,
+};
+use crate::manager::display::locations::{StateClass, class, notes};
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::silences::Cause;
 use crate::model::stats::charts::Series;
-use crate::model::stats::{Brief, percent};
+use crate::model::stats::{CompactLatency, percent};
 use crate::model::{Name, Wall};
 
 /// Maximum length of displayed external text, in bytes.
@@ -43,7 +45,7 @@ pub fn list_or_message(css_class: &str, items: String, if_empty: &str) -> String
 }
 
 /// Formats a list item with a subject, a time and a short description.
-pub fn list_item(class: Class, subject: &str, time: &str, text: &str) -> String {
+pub fn list_item(class: StateClass, subject: &str, time: &str, text: &str) -> String {
     format!("<li class=\"{class}\">{subject}{time}<span>{text}</span></li>")
 }
 
@@ -63,7 +65,7 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
     };
     match status.since {
         Some(since) if status.state != State::Up => {
-            format!("<b>{word} {}</b>", format_duration(view.now.since(since)))
+            format!("<b>{word} {}</b>", format_elapsed(view.now.since(since)))
         }
         _ => format!("<b>{word}</b>"),
     }
@@ -81,15 +83,15 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
     let mut parts = vec![notes(status, &view.agents, view.now)];
     if status.state == State::Slow {
         let rules = view.names.fleet.rules_of(view.config(target));
-        parts.extend(slowness(&rules, status.loss, |limit: Duration| {
+        parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
             format!("{} ms", format_ms(Some(limit.as_micros() as u64)))
         }));
     }
     parts.retain(|part| !part.is_empty());
 
     let notes = parts.join(", ");
-    let notes = html(cut(&notes, TEXT_LEN_MAX));
-    let is_warning = class(status) == Class::Up && !notes.is_empty();
+    let notes = escape_html(truncate(&notes, TEXT_LEN_MAX));
+    let is_warning = class(status) == StateClass::Up && !notes.is_empty();
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
 
@@ -98,11 +100,11 @@ pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
     if agents.is_empty() {
         return None;
     }
-    Some(format!("seen {}", seen_from(agents, total)))
+    Some(format!("seen {}", describe_observers(agents, total)))
 }
 
 /// Formats a duration in a single unit, or in hours and minutes between one hour and two days.
-pub fn format_duration(duration: Duration) -> String {
+pub fn format_elapsed(duration: Duration) -> String {
     let s = duration.as_secs();
     match s {
         0..60 => format!("{s} s"),
@@ -113,12 +115,12 @@ pub fn format_duration(duration: Duration) -> String {
     }
 }
 
-/// Like [`format_duration`], but without seconds, so that the text doesn't change on every update.
-pub fn format_duration_coarse(duration: Duration) -> String {
+/// Like [`format_elapsed`], but without seconds, so that the text doesn't change on every update.
+pub fn format_elapsed_coarse(duration: Duration) -> String {
     if duration.as_secs() < 60 {
         "less than a minute".to_string()
     } else {
-        format_duration(duration)
+        format_elapsed(duration)
     }
 }
 
@@ -126,7 +128,7 @@ pub fn format_duration_coarse(duration: Duration) -> String {
 /// `4 min`.
 pub fn format_window(days: u64, age: Duration) -> String {
     let s = age.as_secs().min(days * 86_400);
-    format_duration(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
+    format_elapsed(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
 }
 
 /// Formats a time in UTC, such as `12 Dec 14:02`. The page's script converts it to local time.
@@ -211,7 +213,7 @@ fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) 
 }
 
 /// Draws a strip of the latest probes, which is used while the history is short.
-fn probe_strip(recent: &[Brief]) -> String {
+fn probe_strip(recent: &[CompactLatency]) -> String {
     if recent.is_empty() {
         return String::new();
     }
@@ -244,7 +246,7 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
     let failed_count =
         styles.iter().filter(|style| matches!(style, BarStyle::Partial | BarStyle::Down)).count();
     let failed =
-        if failed_count == 0 { format!("no {unit}s") } else { counted(failed_count, unit) };
+        if failed_count == 0 { format!("no {unit}s") } else { pluralize(failed_count, unit) };
     format!("<svg role=\"img\" aria-label=\"{failed} with failures\">{content}</svg>")
 }
 
@@ -263,7 +265,7 @@ pub struct UptimeSummary {
 impl UptimeSummary {
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
     pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> UptimeSummary {
-        let sums = view.trends.sums();
+        let sums = view.trends.lock_data();
         let now = view.now;
         let name = view.fleet_name(target);
         let [day, month] = [1, 30].map(|days| sums.past.uptime_of(name, agent, days, now));
@@ -352,7 +354,7 @@ impl<'v> Table<'v> {
     fn bars(&self, target: &Name, agent: Option<&Name>) -> Vec<Bar> {
         let view = self.view;
         let target = view.fleet_name(target);
-        view.trends.sums().past.bars(target, agent, self.bar_unit, view.now)
+        view.trends.lock_data().past.bars(target, agent, self.bar_unit, view.now)
     }
 
     /// Returns the number of bars that precede the start of the history.
@@ -387,7 +389,7 @@ impl<'v> Table<'v> {
                 &bars,
                 self.bars_before_history(&summary),
                 self.bar_unit,
-                class(status) == Class::Down,
+                class(status) == StateClass::Down,
             )
         };
         let current_us = match status.state {
@@ -413,8 +415,8 @@ impl<'v> Table<'v> {
     /// target.
     fn detail_line(&self, status: &TargetStatus<'_>, has_address: bool) -> String {
         let mut parts = Vec::new();
-        if has_address && !self.view.is_public() && class(status) <= Class::Slow {
-            parts.push(html(&status.address.to_string()));
+        if has_address && !self.view.is_public() && class(status) <= StateClass::Slow {
+            parts.push(escape_html(&status.address.to_string()));
         }
         parts.push(notes_html(self.view, status));
 

@@ -16,7 +16,7 @@ fn times_are_as_short_as_possible() {
         (172_799, "47 h 59 min"),
         (172_800, "2 days"),
     ] {
-        assert_eq!(format_duration(Duration::from_secs(s)), text);
+        assert_eq!(format_elapsed(Duration::from_secs(s)), text);
     }
     let shown = time_element(parse_utc("2026-12-05T14:02Z").unwrap());
     assert!(shown.contains(">05 Dec 14:02<"), "{shown}");

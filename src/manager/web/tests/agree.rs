@@ -8,7 +8,7 @@ use crate::manager::history::trends::WINDOWS;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, Writing, called, epoch};
 use crate::model::Id;
-use crate::model::record::Sums;
+use crate::model::record::TargetSummary;
 use crate::model::stats::percent;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -77,7 +77,8 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> &'t str {
 /// Has the manager know that its agents are away, so that it waits for none.
 fn heard(core: &Core) {
     for agent in &core.fleet().agents {
-        let link = LinkState { since: NOW, text: "refused".to_string(), ..LinkState::default() };
+        let link =
+            LinkState { since: NOW, last_error: "refused".to_string(), ..LinkState::default() };
         core.board().set_link(&agent.name, link, NOW);
     }
 }
@@ -243,15 +244,15 @@ fn counters_go_on_after_a_restart_with_what_came_meanwhile() {
     let trends = Trends::of(&core);
     assert_eq!(counted(&trends), 0);
     measure(&mut h, "attic", &["web"], 3_050, 2_950);
-    trends.settle(&core, NOW);
+    trends.refresh(&core, NOW);
     assert_eq!(counted(&trends), 10);
     trends.save(&core);
     measure(&mut h, "attic", &["web"], 2_900, 2_800);
-    trends.settle(&core, NOW);
+    trends.refresh(&core, NOW);
     assert_eq!(counted(&trends), 20);
     // The manager is away, and the agent has no room for all results.
     let results: Vec<(Wall, u64)> = (0..30).map(|no| (ago((2_700 - no) * S), 1_000)).collect();
-    let of = vec![Sums::of("web".parse().unwrap(), &results)];
+    let of = vec![TargetSummary::from_results("web".parse().unwrap(), &results)];
     let first = h.last() + 1;
     h.put_as(first + 29, ago(2_600 * S), Body::Summary { first, of });
     measure(&mut h, "attic", &["web"], 2_500, 2_400);

@@ -2,17 +2,17 @@
 
 use super::simulated::ask;
 use super::*;
-use crate::manager::display::locations::Class;
+use crate::manager::display::locations::StateClass;
 use crate::manager::store::replay::tests::made::{ONE_SEGMENT, called, epoch, note};
 use crate::model::Id;
 
 const TARGETS: usize = 260;
 /// What is not up: a target in each group but `a`. The third has no name of its own.
-const TROUBLED: [(&str, Class); 4] = [
-    ("n011", Class::Down),
-    ("n102", Class::Unreachable),
-    ("10.0.0.7-80", Class::Slow),
-    ("n254", Class::Muted),
+const TROUBLED: [(&str, StateClass); 4] = [
+    ("n011", StateClass::Down),
+    ("n102", StateClass::Unreachable),
+    ("10.0.0.7-80", StateClass::Slow),
+    ("n254", StateClass::Muted),
 ];
 /// Everyone sees but ten targets. One of these is down.
 const KEYS: &str = r#""agents":[{"name":"attic","address":"127.0.0.1:1","anchors":["n000"]}],
@@ -28,8 +28,11 @@ fn targets() -> Vec<(String, char)> {
     (0..TARGETS).rev().map(target).collect()
 }
 
-fn class_of(name: &str) -> Class {
-    TROUBLED.iter().find(|(troubled, _)| *troubled == name).map_or(Class::Up, |(_, class)| *class)
+fn class_of(name: &str) -> StateClass {
+    TROUBLED
+        .iter()
+        .find(|(troubled, _)| *troubled == name)
+        .map_or(StateClass::Up, |(_, class)| *class)
 }
 
 /// The names of the rows on some pages, one after another.
@@ -58,11 +61,11 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
     for left in (5..=1_005).rev().step_by(100) {
         for (name, _) in targets() {
             let class = class_of(&name);
-            let mut body = result(&name, ago(left * S), class != Class::Down);
-            if let (Body::Result(sample), Class::Slow) = (&mut body, class) {
+            let mut body = result(&name, ago(left * S), class != StateClass::Down);
+            if let (Body::Result(sample), StateClass::Slow) = (&mut body, class) {
                 sample.us = 5_000;
             }
-            if class != Class::Unreachable || left > 500 {
+            if class != StateClass::Unreachable || left > 500 {
                 history.take(history.last() + 1, ago(left * S), body);
             }
         }
@@ -94,7 +97,7 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
         // What is not up is on the first page, and so are the first of the others.
         let mut all: Vec<_> = targets().into_iter().filter_map(place).collect();
         all.sort();
-        let is_first = |(_, class, _): &(_, Class, _)| *class != Class::Up;
+        let is_first = |(_, class, _): &(_, StateClass, _)| *class != StateClass::Up;
         let (mut first, mut rest): (Vec<_>, Vec<_>) = all.into_iter().partition(is_first);
         let mut second = rest.split_off(200 - first.len());
         first.extend(rest);

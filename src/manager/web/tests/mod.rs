@@ -68,10 +68,10 @@ fn page_of(
                 sample.tls = Some(Box::new(Tls { version, cipher, certificate }));
             }
             seq += 1;
-            core.board().replay(&attic, Epoch(1), &Record { seq, at, body }, |at| at, NOW);
+            core.board().replay_record(&attic, Epoch(1), &Record { seq, at, body }, |at| at, NOW);
         }
     }
-    core.board().is_filling = false;
+    core.board().is_loading_history = false;
     core.board().settle(NOW, &Muted::never());
     then(&mut core.board());
     look(&core, &Trends::of(&core), path)
@@ -100,7 +100,7 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
             let at = ago((1_005 - seq * 10) * S);
             for target in ["t1", "t2"] {
                 let record = Record { seq, at, body: result(target, at, target == "t1") };
-                board.replay(&far, Epoch(1), &record, |at| at, NOW);
+                board.replay_record(&far, Epoch(1), &record, |at| at, NOW);
             }
         }
         board.settle(NOW, &Muted::never());
@@ -139,7 +139,7 @@ fn what_comes_again_and_again_is_one_event() {
             // Twice down for 20 seconds.
             for (target, ok) in [("t0", true), ("t1", false), ("t2", (seq - 1) / 4 % 2 == 1)] {
                 let record = Record { seq: 10_000 + seq, at, body: result(target, at, ok) };
-                board.replay(&attic, Epoch(1), &record, |at| at, at);
+                board.replay_record(&attic, Epoch(1), &record, |at| at, at);
             }
             board.settle(at, &Muted::never());
         }
@@ -205,7 +205,7 @@ fn events_say_what_is_back() {
     let link = |connected, spool: &str, since| LinkState {
         connected,
         since: ago(since * S),
-        spool: spool.to_string(),
+        spool_error: spool.to_string(),
         ..LinkState::default()
     };
     for (failing, before, text) in [
@@ -218,7 +218,7 @@ fn events_say_what_is_back() {
             board.set_link(&attic, before.clone(), ago(50 * S));
             for (seq, at) in [(10_000, ago(2 * S)), (10_001, NOW)] {
                 let record = Record { seq, at, body: result("t0", at, true) };
-                board.replay(&attic, Epoch(1), &record, |at| at, NOW);
+                board.replay_record(&attic, Epoch(1), &record, |at| at, NOW);
             }
             board.settle(NOW, &Muted::never());
             board.set_link(&attic, link(true, "", 60), NOW);

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{AgentView, AlertEvent, Change, Condition, Notification, On, Subject};
+use super::{AgentView, AlertEvent, Change, Condition, EventKind, Notification, Subject};
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
 use crate::model::{Name, Wall, millis};
@@ -26,7 +26,7 @@ type Constructor = fn(Name) -> Subject;
 const KINDS: [(&str, Constructor); 7] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
-    ("places", Subject::Places),
+    ("places", Subject::Locations),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
     // Coverage events have `agent` as well, so this key must be tried first.
@@ -59,10 +59,10 @@ impl Notification {
         for event in &self.events {
             let state = match event.subject {
                 Subject::Certificate(_) => "certificate",
-                Subject::Coverage(_) if event.is_well() => "monitoring again",
+                Subject::Coverage(_) if event.is_recovery() => "monitoring again",
                 Subject::Coverage(_) => "cannot check targets",
                 _ if event.is_past() => "down earlier",
-                _ => event.is.condition.word(&event.subject),
+                _ => event.is.condition.display_name(&event.subject),
             };
             let name = event.subject.name().as_str();
             match states.iter_mut().find(|(known, _)| *known == state) {
@@ -72,7 +72,7 @@ impl Notification {
         }
         let mut parts = Vec::new();
         for (state, names) in &states {
-            parts.push(format!("{} {state}", text::listed(names, NAMES_MAX)));
+            parts.push(format!("{} {state}", text::format_list(names, NAMES_MAX)));
         }
         text::escape(&parts.join("; ")).into_owned()
     }
@@ -114,7 +114,7 @@ impl Field for Notification {
     }
 }
 
-/// Reads a condition as written by [`Condition::word`], which has several synonyms for `fine`.
+/// Reads a condition as written by [`Condition::display_name`], which has several synonyms for `fine`.
 fn read_condition(event: &Value<'_>, key: &str) -> Result<Condition, String> {
     let word: String = event.field(key)?;
     Ok(Condition::from_word(&word).unwrap_or(Condition::Fine))
@@ -131,8 +131,8 @@ impl Field for AlertEvent {
             change: Change {
                 on: value.field("kind")?,
                 subject: match value.field("kind")? {
-                    On::Certificate => Subject::Certificate(value.field("target")?),
-                    On::Partly => Subject::Places(value.field("target")?),
+                    EventKind::Certificate => Subject::Certificate(value.field("target")?),
+                    EventKind::Partly => Subject::Locations(value.field("target")?),
                     _ => Subject::read(value)?,
                 },
                 was: read_condition(value, "was")?.since(began),
@@ -148,7 +148,7 @@ impl Field for AlertEvent {
 
     fn write(&self, out: &mut String) {
         let key = match &self.subject {
-            Subject::Certificate(_) | Subject::Places(_) => "target",
+            Subject::Certificate(_) | Subject::Locations(_) => "target",
             subject => subject.key(),
         };
         let agent = match &self.subject {
@@ -160,8 +160,8 @@ impl Field for AlertEvent {
                 .field("agent", &agent)
                 .field(key, self.subject.name())
                 .field("address", &self.address)
-                .str("state", self.is.condition.word(&self.subject))
-                .str("was", self.was.condition.word(&self.subject))
+                .str("state", self.is.condition.display_name(&self.subject))
+                .str("was", self.was.condition.display_name(&self.subject))
                 .field("since", &self.is.since)
                 .field("lasted_ms", &self.lasted().map(millis))
                 .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms))

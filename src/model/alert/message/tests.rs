@@ -1,6 +1,6 @@
 //! Tests the subjects and JSON encoding of alerts, and the rejection of invalid ones.
 
-use super::super::On;
+use super::super::EventKind;
 use super::*;
 use crate::base::json::parse;
 
@@ -24,7 +24,7 @@ fn event(kind: &str, subject: (&str, &str), (state, was): (&str, &str), more: &s
 }
 
 fn target(name: &str, state: &str, was: &str, more: &str) -> String {
-    let kind = On::from_word(state).map_or("up", On::as_str);
+    let kind = EventKind::from_word(state).map_or("up", EventKind::as_str);
     event(kind, ("target", name), (state, was), more)
 }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::json::{Field, Value};
-use crate::base::text::listed;
+use crate::base::text::format_list;
 use crate::model::script::{CertRule, Step};
 use crate::model::{Name, Target};
 
@@ -151,7 +151,7 @@ impl Limitations {
             }
         }
 
-        let unchecked = format!("can't check {}", listed(&withheld, NAMED_MAX));
+        let unchecked = format!("can't check {}", format_list(&withheld, NAMED_MAX));
         if !withheld.is_empty() {
             problems.insert(0, &unchecked);
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::json;
-use crate::base::units::Reach;
+use crate::base::units::AddressFilter;
 use crate::model::config::{agent_config_json, parse_agent_config};
 
 /// Returns the targets `web`, which has the given certificate rule, and `echo`, which sends a text
@@ -13,7 +13,7 @@ fn targets(cert: &str) -> Arc<[Target]> {
         r#"{{"targets":[{{"name":"web",{common},"script":[{{"tls":"h","cert":"{cert}"}}]}},
         {{"name":"echo",{common},"script":[{{"send":"\"cert\":\"trusted\""}}]}}]}}"#
     );
-    parse_agent_config(text.as_bytes(), &Reach::default()).unwrap().into()
+    parse_agent_config(text.as_bytes(), &AddressFilter::default()).unwrap().into()
 }
 
 #[test]

@@ -46,7 +46,7 @@ pub enum KeyRule {
 }
 
 /// Returns the error message for a non-loopback `address` that has no key.
-pub fn key_needed(address: &HostPort) -> String {
+pub fn missing_key_message(address: &HostPort) -> String {
     format!("{} is not a loopback address, so the link needs a key", address.host)
 }
 
@@ -60,7 +60,7 @@ impl FleetAgent {
     }
 
     /// Configures the agent to dial in, using only the key that it receives when it joins.
-    pub fn joins(&mut self) {
+    pub fn use_join_key(&mut self) {
         self.contact = Contact::DialsIn;
         self.key_file = None;
     }
@@ -73,7 +73,7 @@ impl FleetAgent {
 impl Entry for FleetAgent {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("the agent's name");
+        keys.describe("the agent's name");
         keys.name(&mut self.name);
 
         // The `contact` field is spread over two keys.
@@ -81,10 +81,10 @@ impl Entry for FleetAgent {
             Contact::Dial(address) => Some(address.clone()),
             Contact::DialsIn | Contact::BuiltIn => None,
         };
-        keys.means("the address that the manager connects to");
+        keys.describe("the address that the manager connects to");
         keys.address(&mut address);
         let mut dials_in = (self.contact == Contact::DialsIn).then_some(true);
-        keys.means("whether the agent connects to the manager; replaces `address`");
+        keys.describe("whether the agent connects to the manager; replaces `address`");
         keys.flag("dials_in", &mut dials_in);
         self.contact = match (address, dials_in) {
             (Some(address), _) => Contact::Dial(address),
@@ -92,10 +92,10 @@ impl Entry for FleetAgent {
             _ => Contact::BuiltIn,
         };
 
-        keys.means("the file that contains the link's key; not needed for an invited agent");
+        keys.describe("the file that contains the link's key; not needed for an invited agent");
         keys.path("key_file", &mut self.key_file);
-        keys.means("targets that should always respond; while all are down, the agent's uplink is considered down");
-        keys.texts("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
+        keys.describe("targets that should always respond; while all are down, the agent's uplink is considered down");
+        keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         keys.comment(&mut self.comment);
     }
 

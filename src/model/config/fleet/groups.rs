@@ -11,9 +11,9 @@ use super::{Fleet, FleetTarget};
 use crate::base::text::replace_words;
 use crate::model::Name;
 use crate::model::config::AGENTS_MAX;
-use crate::model::config::parse_context::unknown;
+use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::maintenance::{Called, GROUP, Pattern, means};
+use crate::model::maintenance::{GROUP, Pattern, TargetAndGroup, any_matches};
 
 /// An entry of the `groups` section. Targets join a group through their own `group` key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -27,11 +27,11 @@ pub struct FleetGroup {
 impl Entry for FleetGroup {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("the name that targets refer to in `group`");
+        keys.describe("the name that targets refer to in `group`");
         keys.name(&mut self.name);
-        keys.means("the agents that belong to the group and probe its targets");
-        keys.texts("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
-        keys.means("a private file with a token that shows only this group's status page");
+        keys.describe("the agents that belong to the group and probe its targets");
+        keys.string_list("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
+        keys.describe("a private file with a token that shows only this group's status page");
         keys.path("token_file", &mut self.token_file);
         keys.comment(&mut self.comment);
     }
@@ -39,7 +39,7 @@ impl Entry for FleetGroup {
 
 /// A subset of a fleet's targets and agents. The default value is the whole fleet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Part {
+pub struct Selection {
     /// The selected targets, or `None` for all of them.
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
@@ -49,7 +49,7 @@ pub struct Part {
     allowed_agents: Option<HashSet<Name>>,
 }
 
-impl Part {
+impl Selection {
     /// Returns whether the target is selected. Targets that were removed with their data never are.
     pub fn has_target(&self, name: &Name) -> bool {
         let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
@@ -65,7 +65,7 @@ impl Part {
 
     /// Redacts `text` by replacing the names of unselected targets and agents with "others".
     /// `is_target` reports whether a name belongs to any target in the fleet.
-    pub fn cut(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
+    pub fn redact(&self, text: &str, is_target: impl Fn(&Name) -> bool) -> String {
         let redacted = replace_words(text, |word: &str| {
             let name: Name = word.parse().ok()?;
             let is_hidden = !self.has_target(&name)
@@ -80,7 +80,7 @@ impl Part {
 impl FleetTarget {
     /// Returns the agents that probe this target, or `None` if all agents do.
     pub fn probers(&self) -> Option<&[Name]> {
-        self.agents.as_deref().or(self.of_group.as_deref())
+        self.agents.as_deref().or(self.group_agents.as_deref())
     }
 
     pub fn probed_by(&self, agent: &Name) -> bool {
@@ -88,7 +88,7 @@ impl FleetTarget {
     }
 
     /// Returns the target's name and group, which is what patterns are matched against.
-    pub fn called(&self) -> Called<'_> {
+    pub fn name_and_group(&self) -> TargetAndGroup<'_> {
         (&self.name, self.group.as_ref())
     }
 }
@@ -101,13 +101,16 @@ impl Fleet {
     /// - It is a member of a selected group.
     /// - It probes a selected target, and at least one pattern selects targets by name.
     /// - It is in no group, and probes a selected target whose group has no agents.
-    pub fn part(&self, patterns: &[Pattern]) -> Part {
+    pub fn select(&self, patterns: &[Pattern]) -> Selection {
         if patterns.contains(&Pattern::any()) {
-            return Part::default();
+            return Selection::default();
         }
         let selects_by_name = patterns.iter().any(|pattern| !pattern.is_group());
-        let targets: Vec<&FleetTarget> =
-            self.targets.iter().filter(|target| means(patterns, target.called())).collect();
+        let targets: Vec<&FleetTarget> = self
+            .targets
+            .iter()
+            .filter(|target| any_matches(patterns, target.name_and_group()))
+            .collect();
 
         let mut selected_agents = HashSet::new();
         let mut excluded_agents = HashSet::new();
@@ -115,7 +118,7 @@ impl Fleet {
             let groups = self.groups_of(&agent.name);
             let is_selected = groups.iter().any(|group| selects_group(patterns, group))
                 || targets.iter().any(|target| {
-                    let is_unassigned = groups.is_empty() && target.of_group.is_none();
+                    let is_unassigned = groups.is_empty() && target.group_agents.is_none();
                     (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
                 });
             if is_selected {
@@ -125,8 +128,9 @@ impl Fleet {
             }
         }
 
-        let is_closed = !selects_by_name && targets.iter().all(|target| target.of_group.is_some());
-        Part {
+        let is_closed =
+            !selects_by_name && targets.iter().all(|target| target.group_agents.is_some());
+        Selection {
             targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
             excluded_agents,
             allowed_agents: is_closed.then_some(selected_agents),
@@ -151,7 +155,7 @@ impl Fleet {
         for target in &mut self.targets {
             let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
             let agents = group.map(|group| group.agents.clone());
-            target.of_group = agents.filter(|agents| !agents.is_empty());
+            target.group_agents = agents.filter(|agents| !agents.is_empty());
         }
     }
 
@@ -197,13 +201,15 @@ impl Fleet {
     }
 
     /// Returns whether `pattern` matches any target or group.
-    pub fn has(&self, pattern: &Pattern) -> bool {
-        self.targets.iter().any(|target| means(slice::from_ref(pattern), target.called()))
-            || self.groups.iter().any(|group| pattern.means_group(&group.name))
+    pub fn matches_any(&self, pattern: &Pattern) -> bool {
+        self.targets
+            .iter()
+            .any(|target| any_matches(slice::from_ref(pattern), target.name_and_group()))
+            || self.groups.iter().any(|group| pattern.matches_group(&group.name))
     }
 
     /// Returns the error message for a pattern that matches nothing, with a suggestion if possible.
-    pub fn unknown(&self, pattern: &str) -> String {
+    pub fn no_match_message(&self, pattern: &str) -> String {
         let mut used_groups = self.targets.iter().filter_map(|target| target.group.as_ref());
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
@@ -211,12 +217,12 @@ impl Fleet {
         let groups: Vec<String> =
             self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
         let targets = self.targets.iter().map(|target| target.name.as_str());
-        unknown("target", pattern, targets.chain(groups.iter().map(String::as_str)))
+        unknown_name_message("target", pattern, targets.chain(groups.iter().map(String::as_str)))
     }
 }
 
 fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
-    patterns.iter().any(|pattern| pattern.means_group(group))
+    patterns.iter().any(|pattern| pattern.matches_group(group))
 }
 
 #[cfg(test)]
@@ -265,7 +271,7 @@ mod tests {
             ),
         ] {
             let found: Vec<_> = patterns.split(' ').map(|text| text.parse().unwrap()).collect();
-            let part = fleet.part(&found);
+            let part = fleet.select(&found);
             let names = fleet.targets.iter().map(|target| &target.name);
             let names: Vec<&str> =
                 names.filter(|name| part.has_target(name)).map(|name| name.as_str()).collect();
@@ -274,7 +280,7 @@ mod tests {
             let names: Vec<&str> =
                 names.filter(|name| part.has_agent(name)).map(|name| name.as_str()).collect();
             assert_eq!(names.join(" "), agents, "{patterns}");
-            assert_eq!(part.cut(text, |name| fleet.target(name).is_some()), cut, "{patterns}");
+            assert_eq!(part.redact(text, |name| fleet.target(name).is_some()), cut, "{patterns}");
         }
     }
 
@@ -282,7 +288,7 @@ mod tests {
     fn an_agent_that_has_left_belongs_to_no_site() {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
         for (pattern, belongs) in [("group:c7", false), ("group:own", true), ("c7-*", true)] {
-            let part = fleet.part(&[pattern.parse().unwrap()]);
+            let part = fleet.select(&[pattern.parse().unwrap()]);
             assert_eq!(part.has_agent(&"c5".parse().unwrap()), belongs, "{pattern}");
         }
     }
@@ -290,7 +296,10 @@ mod tests {
     #[test]
     fn who_names_a_group_as_a_target_is_told_how_to_write_it() {
         let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
-        assert_eq!(fleet.unknown("own"), "no target is named own: did you mean group:own?");
+        assert_eq!(
+            fleet.no_match_message("own"),
+            "no target is named own: did you mean group:own?"
+        );
     }
 
     #[test]

@@ -11,9 +11,9 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use super::FleetTarget;
-use super::target_address::{EXPECTED, name_of, parse_address, parse_host_and_port};
+use super::target_address::{EXPECTED, default_target_name, parse_address, parse_host_and_port};
 use crate::base::text::QUOTES;
-use crate::base::units::{HostPort, dns_name, is_host};
+use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::Name;
 use crate::model::config::script::Exchange;
 
@@ -50,16 +50,16 @@ pub struct Service {
     pub is_named: bool,
     pub group: Option<Name>,
     /// The address and script to probe, or the reason why there is none.
-    pub found: Result<(HostPort, Exchange), Lack>,
+    pub endpoint: Result<(HostPort, Exchange), SkipReason>,
 }
 
 /// The reason why a row does not yield a target.
 #[derive(Debug, Clone)]
-pub enum Lack {
+pub enum SkipReason {
     /// The row was understood but can't be monitored. The text is a predicate such as "is UDP".
-    Other(&'static str),
+    Unsupported(&'static str),
     /// The row could not be parsed. The text describes what was expected.
-    Unclear(String),
+    Unparsable(String),
 }
 
 /// A protocol that a list mentions explicitly.
@@ -106,17 +106,22 @@ impl FromStr for FleetTarget {
         let Ok([service]) = <[Service; 1]>::try_from(parse_row(text, "")) else {
             return Err("expected one target, not several".to_string());
         };
-        let (address, exchange) = service.found.map_err(|lack| match lack {
-            Lack::Other(reason) => format!("it {reason}"),
-            Lack::Unclear(expected) => expected,
+        let (address, exchange) = service.endpoint.map_err(|lack| match lack {
+            SkipReason::Unsupported(reason) => format!("it {reason}"),
+            SkipReason::Unparsable(expected) => expected,
         })?;
-        let name = service.names.first().cloned().unwrap_or_else(|| name_of(&address)).parse()?;
+        let name = service
+            .names
+            .first()
+            .cloned()
+            .unwrap_or_else(|| default_target_name(&address))
+            .parse()?;
         Ok(FleetTarget { exchange, ..FleetTarget::new(name, address) })
     }
 }
 
 /// Detects the format of `list` and returns the services in it.
-pub fn rows(list: &str) -> Vec<Service> {
+pub fn parse_service_list(list: &str) -> Vec<Service> {
     // Turn Markdown links and line breaks within cells into separate words.
     let list = list.replace("](", " (").replace("<br>", " ");
     let text = split_lines(&list).join("\n");
@@ -164,7 +169,8 @@ fn parse_table(lines: &[&str]) -> Vec<Service> {
 
         // An unparsable line is not an error if it is probably prose around a table, or a header in
         // a language that we don't recognize.
-        let is_unparsable = found.iter().any(|row| matches!(row.found, Err(Lack::Unclear(_))));
+        let is_unparsable =
+            found.iter().any(|row| matches!(row.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         let is_prose = is_unparsable && header.is_empty() && (has_header || may_be_header);
@@ -522,13 +528,13 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
     for host in hosts_in_cell(host_cell) {
         for port in &ports {
             let found = match host {
-                None if cells.is_empty() => Err(Lack::Unclear(parse_error(line))),
-                None => Err(Lack::Other("has no host")),
-                Some(_) if is_blocked => Err(Lack::Other("is blocked")),
+                None if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
+                None => Err(SkipReason::Unsupported("has no host")),
+                Some(_) if is_blocked => Err(SkipReason::Unsupported("is blocked")),
                 Some(host) => to_endpoint(host, *port),
             };
             let text = match (host, &found) {
-                (Some(host), Err(Lack::Other(_))) => host,
+                (Some(host), Err(SkipReason::Unsupported(_))) => host,
                 _ => line,
             };
             services.push(Service {
@@ -536,7 +542,7 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
                 names: names.clone(),
                 is_named: false,
                 group: None,
-                found,
+                endpoint: found,
             });
         }
     }
@@ -552,22 +558,22 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
 }
 
 /// Combines a host and a port into something that can be probed.
-fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), Lack> {
+fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), SkipReason> {
     match port.protocol {
-        Some(Protocol::Udp) => return Err(Lack::Other("is UDP")),
-        Some(Protocol::Icmp) => return Err(Lack::Other("is only pinged")),
-        None if UDP_PORTS.contains(&port.number) => return Err(Lack::Other("is UDP")),
+        Some(Protocol::Udp) => return Err(SkipReason::Unsupported("is UDP")),
+        Some(Protocol::Icmp) => return Err(SkipReason::Unsupported("is only pinged")),
+        None if UDP_PORTS.contains(&port.number) => return Err(SkipReason::Unsupported("is UDP")),
         Some(Protocol::Tcp) | None => {}
     }
 
     if port.number.contains('-') {
-        Err(Lack::Other("has a range of ports"))
+        Err(SkipReason::Unsupported("has a range of ports"))
     } else if !port.number.is_empty() {
-        parse_host_and_port(host, port.number).map_err(Lack::Unclear)
+        parse_host_and_port(host, port.number).map_err(SkipReason::Unparsable)
     } else if host.contains(':') {
-        parse_address(host).map_err(Lack::Unclear)
+        parse_address(host).map_err(SkipReason::Unparsable)
     } else {
-        Err(Lack::Other("has no port"))
+        Err(SkipReason::Unsupported("has no port"))
     }
 }
 
@@ -626,7 +632,9 @@ fn choose_host_cell<'c, 'a>(
 }
 
 fn is_host_name(text: &str) -> bool {
-    text.contains(char::is_alphabetic) && is_host(&dns_name(text)) && !is_host_placeholder(text)
+    text.contains(char::is_alphabetic)
+        && is_host(&host_to_ascii(text))
+        && !is_host_placeholder(text)
 }
 
 /// Returns the comma-separated addresses in the host cell, or else its whole text. If there is no

@@ -1,7 +1,7 @@
 //! The `maintenance` section of a fleet file: weekly or one-off windows in which targets are muted.
 
 use crate::base::json::quote;
-use crate::base::units::{parse_utc, utc_text};
+use crate::base::units::{format_utc, parse_utc};
 use crate::model::Wall;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
@@ -25,8 +25,8 @@ impl Default for Maintenance {
 impl Entry for Maintenance {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["targets"]);
-        keys.means("the targets to mute: names or patterns");
-        keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe("the targets to mute: names or patterns");
+        keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
         let mut from = None;
         let mut until = None;
@@ -34,28 +34,28 @@ impl Entry for Maintenance {
             from = Some(self.span.from);
             until = Some(self.span.until);
         }
-        keys.means("a weekly window; a range of days also works: `\"Mon-Fri 22:00-06:00\"`");
+        keys.describe("a weekly window; a range of days also works: `\"Mon-Fri 22:00-06:00\"`");
         keys.text::<Weekly>(
             "weekly",
             &mut self.weekly,
             "days and times such as \"Sun 02:00-04:00\"",
         );
-        keys.means("the time zone of the window; by default UTC");
+        keys.describe("the time zone of the window; by default UTC");
         let expected = "a time zone such as \"Europe/Berlin\"";
-        keys.checked("zone", &mut self.zone, expected, Zone::check);
-        self.clock = self.zone.as_deref().and_then(Zone::of_rule);
+        keys.validated_string("zone", &mut self.zone, expected, Zone::check);
+        self.clock = self.zone.as_deref().and_then(Zone::from_posix_rule);
 
         // An invalid zone still makes the times local, which avoids misleading follow-up errors.
         let is_local = self.zone.is_some() || keys.given("zone").is_some();
-        keys.means("the start of a one-off window, instead of `weekly`");
+        keys.describe("the start of a one-off window, instead of `weekly`");
         keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
-        keys.means("the end of a one-off window");
+        keys.describe("the end of a one-off window");
         keys.key("to", &mut until, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));
         if let (None, Some(from), Some(until)) = (self.weekly, from, until) {
             self.span = Span { from, until };
         }
 
-        keys.means("whether reports exclude this time");
+        keys.describe("whether reports exclude this time");
         keys.flag("exclude", &mut self.exclude);
         keys.comment(&mut self.comment);
     }
@@ -69,7 +69,7 @@ impl Entry for Maintenance {
             object.problem("expected either \"weekly\", or \"from\" and \"to\"");
         }
         if self.span.until <= self.span.from {
-            object.problem_of("to", "expected a time after \"from\"");
+            object.problem_at_key("to", "expected a time after \"from\"");
         }
     }
 }
@@ -89,6 +89,6 @@ fn read_time(cx: &mut ParseContext<'_, '_>, is_local: bool) -> Option<Wall> {
 }
 
 fn write_time(at: Wall, is_local: bool) -> String {
-    let text = utc_text(at);
+    let text = format_utc(at);
     quote(if is_local { text.trim_end_matches('Z') } else { &text })
 }

@@ -7,13 +7,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::parse_context::{Problem, parse, problems_at};
-use super::schema::{Entry, Keys, explicit};
+use super::parse_context::{Problem, locate_problems, parse};
+use super::schema::{Entry, Keys, non_default_members};
 use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
-use crate::base::text::listed;
+use crate::base::text::format_list;
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
@@ -33,12 +33,12 @@ mod target_address;
 mod targets;
 mod validate;
 
-pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, key_needed};
+pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
 pub use edits::{Edits, NameHistory};
-pub use groups::{FleetGroup, Part};
-pub use import::{Lack, Service, rows};
+pub use groups::{FleetGroup, Selection};
+pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
-pub use target_address::name_of;
+pub use target_address::default_target_name;
 pub use targets::FleetTarget;
 
 /// The contents of a fleet file.
@@ -87,19 +87,19 @@ impl Entry for Fleet {
         keys.always(&["targets"]);
         keys.comment(&mut self.comment);
         self.visit_agent_keys(keys);
-        keys.means("default settings for targets and agents");
+        keys.describe("default settings for targets and agents");
         keys.object("defaults", &mut self.defaults);
-        keys.means("groups of targets, and the agents that probe them");
+        keys.describe("groups of targets, and the agents that probe them");
         keys.entries("groups", &mut self.groups, AGENTS_MAX);
-        keys.means("what to probe. Shorthand: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
+        keys.describe("what to probe. Shorthand: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
         keys.entries("targets", &mut self.targets, TARGETS_MAX);
-        keys.means("windows in which targets are muted");
+        keys.describe("windows in which targets are muted");
         keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
-        keys.means("the receivers of alerts");
+        keys.describe("the receivers of alerts");
         keys.entries("alerts", &mut self.alerts, ALERTS_MAX);
-        keys.means("time-series databases that receive every result");
+        keys.describe("time-series databases that receive every result");
         keys.entries("export", &mut self.export, EXPORTS_MAX);
-        keys.means("the title of the status page, and the targets that it hides");
+        keys.describe("the title of the status page, and the targets that it hides");
         keys.object("page", &mut self.page);
     }
 }
@@ -115,7 +115,7 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
     fleet.inherit_group_agents();
     let problems = validate::validate(&fleet, rule);
-    if problems.is_empty() { Ok(fleet) } else { Err(problems_at(text, problems)) }
+    if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(text, problems)) }
 }
 
 impl Fleet {
@@ -134,9 +134,9 @@ impl Fleet {
             (false, _) => (Some(std::mem::take(&mut self.agents)), None),
         };
 
-        keys.means("where to probe from. Without it, only the manager probes, as `local`");
+        keys.describe("where to probe from. Without it, only the manager probes, as `local`");
         keys.entries("agents", &mut listed, AGENTS_MAX);
-        keys.means("whether the manager also probes when there are `agents`");
+        keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
         // Rebuild the field from the two keys, for parsing.
@@ -151,7 +151,7 @@ impl Fleet {
     /// deterministic and round-trips through [`parse_fleet`].
     pub fn to_json(&self) -> String {
         let mut members = Vec::new();
-        for (name, json) in explicit(std::iter::once(self.clone())).flatten() {
+        for (name, json) in non_default_members(std::iter::once(self.clone())).flatten() {
             let label = format!("  {:<11} ", format!("\"{name}\":"));
             // Newlines inside strings are escaped, so every raw newline separates two list items.
             let indented_newline = format!("\n{:1$}", "", label.len() + 2);
@@ -263,7 +263,7 @@ impl Fleet {
         let mut targets = Vec::new();
         for entry in self.probed_by(agent) {
             let mut target = self.resolved(entry);
-            interner.share(&mut target);
+            interner.intern(&mut target);
             targets.push(target);
         }
         targets
@@ -284,19 +284,19 @@ impl Fleet {
     }
 
     /// Returns a warning if the fleet has targets but no agent to probe them.
-    pub fn unprobed(&self) -> Option<String> {
+    pub fn no_agent_warning(&self) -> Option<String> {
         if self.agents.is_empty() && !self.targets.is_empty() {
             return Some("there is no agent to probe the targets".to_string());
         }
         None
     }
 
-    /// Like [`Fleet::unprobed`], but also warns about single targets without an agent: those whose
+    /// Like [`Fleet::no_agent_warning`], but also warns about single targets without an agent: those whose
     /// `agents` list is empty, or names only agents that have yet to join.
     pub(crate) fn unprobed_warning(&self) -> Option<String> {
         const NAMED_MAX: usize = 20;
         if self.agents.is_empty() {
-            return self.unprobed();
+            return self.no_agent_warning();
         }
         let mut names = Vec::new();
         for target in &self.targets {
@@ -307,7 +307,7 @@ impl Fleet {
         if names.is_empty() {
             return None;
         }
-        Some(format!("there is no agent to probe {}", listed(&names, NAMED_MAX)))
+        Some(format!("there is no agent to probe {}", format_list(&names, NAMED_MAX)))
     }
 }
 

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::model::Name;
-use crate::model::alert::{AlertRule, Form, On, Way};
+use crate::model::alert::{AlertRule, DeliveryMethod, EventKind, PayloadFormat};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
@@ -24,9 +24,12 @@ impl Default for AlertRule {
         AlertRule {
             comment: None,
             name: Name::default(),
-            on: On::ALL.into_iter().filter(|on| !matches!(on, On::Partly | On::Alive)).collect(),
+            on: EventKind::ALL
+                .into_iter()
+                .filter(|on| !matches!(on, EventKind::Partly | EventKind::Alive))
+                .collect(),
             targets: vec![Pattern::any()],
-            way: Way::Run(Vec::new()),
+            way: DeliveryMethod::Run(Vec::new()),
             timeout: Duration::from_secs(30),
             repeat: None,
             group_wait: Duration::from_secs(30),
@@ -37,12 +40,12 @@ impl Default for AlertRule {
 impl Entry for AlertRule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name"]);
-        keys.means("the receiver's name");
+        keys.describe("the receiver's name");
         keys.name(&mut self.name);
-        keys.means("the events to send");
-        keys.texts("on", &mut self.on, On::ALL.len(), "an event in quotes");
-        keys.means("the targets to alert on: names or patterns");
-        keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe("the events to send");
+        keys.string_list("on", &mut self.on, EventKind::ALL.len(), "an event in quotes");
+        keys.describe("the targets to alert on: names or patterns");
+        keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
         // The `way` field is spread over four keys.
         let mut body = self.form().cloned().unwrap_or_default();
@@ -50,29 +53,29 @@ impl Entry for AlertRule {
         let mut webhook = None;
         let mut webhook_file = None;
         match self.way.clone() {
-            Way::Run(command) => run = Some(command),
-            Way::Webhook { url, .. } => webhook = Some(url),
-            Way::WebhookFile { file, .. } => webhook_file = Some(file),
+            DeliveryMethod::Run(command) => run = Some(command),
+            DeliveryMethod::Webhook { url, .. } => webhook = Some(url),
+            DeliveryMethod::WebhookFile { file, .. } => webhook_file = Some(file),
         }
-        keys.means("the program to run, and its arguments");
-        keys.texts::<String>("run", &mut run, RUN_ARGS_MAX, "text in quotes");
-        keys.means("the URL to post messages to, instead of `run`");
+        keys.describe("the program to run, and its arguments");
+        keys.string_list::<String>("run", &mut run, RUN_ARGS_MAX, "text in quotes");
+        keys.describe("the URL to post messages to, instead of `run`");
         keys.url("webhook", &mut webhook);
-        keys.means("a private file that contains the URL, instead of `webhook`");
+        keys.describe("a private file that contains the URL, instead of `webhook`");
         keys.path("webhook_file", &mut webhook_file);
-        keys.means("the format of a webhook's body: see Webhooks below");
+        keys.describe("the format of a webhook's body: see Webhooks below");
         keys.text("body", &mut body, "a format or a template in quotes");
         self.way = match (webhook, webhook_file) {
-            (Some(url), _) => Way::Webhook { url, body },
-            (None, Some(file)) => Way::WebhookFile { file, body },
-            _ => Way::Run(run.unwrap_or_default()),
+            (Some(url), _) => DeliveryMethod::Webhook { url, body },
+            (None, Some(file)) => DeliveryMethod::WebhookFile { file, body },
+            _ => DeliveryMethod::Run(run.unwrap_or_default()),
         };
 
-        keys.means("time limit of a delivery");
+        keys.describe("time limit of a delivery");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
-        keys.means("time between reminders while a problem lasts, and between `alive` messages");
+        keys.describe("time between reminders while a problem lasts, and between `alive` messages");
         keys.duration("repeat", &mut self.repeat, REPEAT);
-        keys.means("time to collect changes into one message; shorter outages are not reported");
+        keys.describe("time to collect changes into one message; shorter outages are not reported");
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
         keys.comment(&mut self.comment);
     }
@@ -83,26 +86,30 @@ impl Entry for AlertRule {
             object
                 .problem("an alert needs exactly one of \"run\", \"webhook\" and \"webhook_file\"");
         }
-        if let Way::Webhook { url, body } = &self.way {
+        if let DeliveryMethod::Webhook { url, body } = &self.way {
             if let Err(message) = body.check(url) {
-                object.problem_of("webhook", &message);
+                object.problem_at_key("webhook", &message);
             }
         }
 
-        let opens_incidents = self.on.contains(&On::Down) || self.on.contains(&On::Slow);
-        if opens_incidents && !self.on.contains(&On::Up) && self.has_incidents() {
-            object.problem_of("on", "\"up\" is missing: without it, incidents are never closed");
-        }
-        if self.on.contains(&On::Alive) && self.reminder().is_none() {
+        let opens_incidents =
+            self.on.contains(&EventKind::Down) || self.on.contains(&EventKind::Slow);
+        if opens_incidents && !self.on.contains(&EventKind::Up) && self.has_incidents() {
             object
-                .problem_of("on", "\"alive\" requires \"repeat\", which sets how often it is sent");
+                .problem_at_key("on", "\"up\" is missing: without it, incidents are never closed");
         }
-        if self.on.contains(&On::Alive) && self.form() == Some(&Form::PagerDuty) {
-            object.problem_of("on", "\"alive\" would open an incident that never ends");
+        if self.on.contains(&EventKind::Alive) && self.reminder().is_none() {
+            object.problem_at_key(
+                "on",
+                "\"alive\" requires \"repeat\", which sets how often it is sent",
+            );
+        }
+        if self.on.contains(&EventKind::Alive) && self.form() == Some(&PayloadFormat::PagerDuty) {
+            object.problem_at_key("on", "\"alive\" would open an incident that never ends");
         }
 
-        if matches!(&self.way, Way::Run(command) if has_unescaped_backslash(command)) {
-            object.problem_of("run", "write each backslash twice: C:\\\\tools\\\\notify.exe");
+        if matches!(&self.way, DeliveryMethod::Run(command) if has_unescaped_backslash(command)) {
+            object.problem_at_key("run", "write each backslash twice: C:\\\\tools\\\\notify.exe");
         }
     }
 }
@@ -144,17 +151,17 @@ impl Default for ExportRule {
 impl Entry for ExportRule {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name", "influx"]);
-        keys.means("the export's name");
+        keys.describe("the export's name");
         keys.name(&mut self.name);
-        keys.means("a URL that accepts the InfluxDB line protocol");
+        keys.describe("a URL that accepts the InfluxDB line protocol");
         keys.url("influx", &mut self.url);
-        keys.means("a file that contains the database's token");
+        keys.describe("a file that contains the database's token");
         keys.path("token_file", &mut self.token_file);
-        keys.means("the targets to export: names or patterns");
-        keys.texts("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
-        keys.means("how far back a new export begins; by default, now");
+        keys.describe("the targets to export: names or patterns");
+        keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe("how far back a new export begins; by default, now");
         keys.duration("since", &mut self.since, SINCE);
-        keys.means("time limit of a delivery");
+        keys.describe("time limit of a delivery");
         keys.duration("timeout", &mut self.timeout, EXPORT_TIMEOUT);
         keys.comment(&mut self.comment);
     }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::{Fleet, FleetTarget, Settings};
-use crate::model::{CERT_DAYS_USUAL, Name, Recheck, Rules, Want, Watched};
+use crate::model::{CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Want};
 
 /// Lower bound on the default time between rechecks.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// By default, rechecks run this many times as often as normal probes.
 const RECHECKS_PER_INTERVAL: u32 = 4;
 
-/// Lower bound on the result of [`Fleet::looks_back`].
+/// Lower bound on the result of [`Fleet::lookback`].
 const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
 
 /// Converts settings to rules, using the built-in defaults for any that are unset.
@@ -50,7 +50,7 @@ impl Fleet {
             up_after: Some(rules.up_after),
             retry_interval: Some(if recheck.is_zero() { resolved.interval } else { recheck }),
             down_when: Some(rules.down_when),
-            cert_days: rules.cert_days.or(Some(CERT_DAYS_USUAL)),
+            cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
             ..self.settings_of(target)
         };
         FleetTarget { settings, ..target.clone() }
@@ -69,7 +69,7 @@ impl Fleet {
     }
 
     /// Returns how much earlier history is needed to determine every target's state at a given time.
-    pub fn looks_back(&self) -> Duration {
+    pub fn lookback(&self) -> Duration {
         let mut lookback = LOOKBACK_MIN;
         for target in &self.targets {
             let rules = self.rules_of(target);
@@ -80,11 +80,11 @@ impl Fleet {
     }
 
     /// Returns the targets that `agent` probes, in file order, each with the history of its rules.
-    pub fn watched_by(&self, agent: &Name) -> Vec<Watched> {
+    pub fn watched_by(&self, agent: &Name) -> Vec<MonitoredTarget> {
         self.targets_for(agent)
             .into_iter()
             .zip(self.probed_by(agent))
-            .map(|(target, entry)| Watched { target, rules: self.rules_over_time(entry) })
+            .map(|(target, entry)| MonitoredTarget { target, rules: self.rules_over_time(entry) })
             .collect()
     }
 }

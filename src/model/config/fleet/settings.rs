@@ -32,31 +32,33 @@ pub struct Settings {
 impl Settings {
     /// Visits the keys that control how a target is probed.
     pub(super) fn visit_probe_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("time between probes");
+        keys.describe("time between probes");
         keys.duration("interval", &mut self.interval, INTERVAL);
-        keys.means("time limit of a probe, including retries; at most the interval");
+        keys.describe("time limit of a probe, including retries; at most the interval");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
-        keys.means("additional attempts within a probe");
+        keys.describe("additional attempts within a probe");
         keys.number("retries", &mut self.retries, RETRIES);
     }
 
     /// Visits the keys that control how results determine a target's state.
     pub(super) fn visit_rule_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.means("the latency above which a response is slow");
+        keys.describe("the latency above which a response is slow");
         keys.duration("slow", &mut self.slow, SLOW);
-        keys.means("packet loss that makes a target slow: a percentage of connections");
+        keys.describe("packet loss that makes a target slow: a percentage of connections");
         keys.number("loss", &mut self.loss, 1..=100);
-        keys.means("consecutive failures before a target is down");
+        keys.describe("consecutive failures before a target is down");
         keys.number("down_after", &mut self.down_after, RESULTS);
-        keys.means("consecutive successes before it is up again");
+        keys.describe("consecutive successes before it is up again");
         keys.number("up_after", &mut self.up_after, RESULTS);
-        keys.means(
+        keys.describe(
             "the interval while confirming a state change; by default a quarter of `interval`",
         );
         keys.duration("retry_interval", &mut self.retry_interval, INTERVAL);
-        keys.means("how many agents must see the target down; agents without results do not count");
+        keys.describe(
+            "how many agents must see the target down; agents without results do not count",
+        );
         keys.key("down_when", &mut self.down_when, read_down_when, write_down_when);
-        keys.means("days of warning before a certificate expires; by default at most a quarter of its lifetime; `0` disables it");
+        keys.describe("days of warning before a certificate expires; by default at most a quarter of its lifetime; `0` disables it");
         keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
     }
 
@@ -89,7 +91,7 @@ impl Entry for Defaults {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         self.settings.visit_probe_keys(keys);
         self.settings.visit_rule_keys(keys);
-        keys.means("the key file for agents without their own");
+        keys.describe("the key file for agents without their own");
         keys.path("key_file", &mut self.key_file);
         keys.comment(&mut self.comment);
     }
@@ -113,16 +115,16 @@ pub struct PageSettings {
 impl Entry for PageSettings {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         let expected = "text in quotes";
-        keys.means("the page's title");
-        keys.checked("title", &mut self.title, expected, |text| {
+        keys.describe("the page's title");
+        keys.validated_string("title", &mut self.title, expected, |text| {
             check_single_line(text, TITLE_LEN_MAX)
         });
-        keys.means("a line of text below the title");
-        keys.checked("note", &mut self.note, expected, |text| {
+        keys.describe("a line of text below the title");
+        keys.validated_string("note", &mut self.note, expected, |text| {
             check_single_line(text, NOTE_LEN_MAX)
         });
-        keys.means("targets that the public page does not show");
-        keys.texts("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
+        keys.describe("targets that the public page does not show");
+        keys.string_list("hide", &mut self.hide, PATTERNS_MAX, TARGETS_EXPECTED);
         keys.comment(&mut self.comment);
     }
 }
@@ -162,7 +164,7 @@ fn write_down_when(value: &DownWhen) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::config::schema::{changed, settings};
+    use crate::model::config::schema::{settings, with_setting};
 
     #[test]
     fn a_targets_own_settings_override_the_defaults() {
@@ -170,10 +172,10 @@ mod tests {
         let keys = settings(&Defaults::default()).into_iter().map(|[key, ..]| key);
         let mut whole = Defaults::default();
         for (key, value) in keys.zip(values) {
-            let one = changed(&Defaults::default(), &key, value).unwrap().settings;
+            let one = with_setting(&Defaults::default(), &key, value).unwrap().settings;
             assert_ne!(one, Settings::default(), "{key}");
             assert_eq!(one.or(Settings::default()), one, "{key}");
-            whole = changed(&whole, &key, value).unwrap();
+            whole = with_setting(&whole, &key, value).unwrap();
             assert_eq!(whole.settings.or(one), whole.settings);
         }
         assert_eq!(Settings::default().or(whole.settings), whole.settings);

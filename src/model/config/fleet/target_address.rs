@@ -1,8 +1,8 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
 //! also determine the script.
 
-use crate::base::units::{HostPort, dns_name};
-use crate::model::config::script::{Begin, Exchange, FleetScript, path as check_path};
+use crate::base::units::{HostPort, host_to_ascii};
+use crate::model::config::script::{Exchange, FleetScript, TlsMode, path as check_path};
 use crate::model::script::preset::{NAMES, Preset};
 
 /// The error for a line that is not recognizable as a target.
@@ -90,7 +90,9 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(HostPort, Exchange
     match parse_address(host) {
         Ok((address, exchange)) if address.port == port => Ok((address, exchange)),
         Ok((address, _)) => Err(format!("expected one port, not {} and {port}", address.port)),
-        Err(_) => Ok((HostPort { host: (&*dns_name(host)).into(), port }, Exchange::default())),
+        Err(_) => {
+            Ok((HostPort { host: (&*host_to_ascii(host)).into(), port }, Exchange::default()))
+        }
     }
 }
 
@@ -115,7 +117,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
 
     let mut exchange = Exchange::default();
     if defaults.uses_tls {
-        exchange.tls = Some(Begin::AtOnce);
+        exchange.tls = Some(TlsMode::Implicit);
     }
     if let Some(name) = NAMES.into_iter().find(|name| Some(*name) == defaults.preset) {
         let mut preset = Preset::new(name);
@@ -145,7 +147,7 @@ fn encode_path(path: &str) -> String {
 }
 
 /// Returns the default name for a target at `address`, such as `10.0.0.7-443`.
-pub fn name_of(address: &HostPort) -> String {
+pub fn default_target_name(address: &HostPort) -> String {
     format!("{}-{}", address.host, address.port).replace(':', "-")
 }
 

@@ -1,7 +1,7 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
 use super::settings::Settings;
-use super::target_address::name_of;
+use super::target_address::default_target_name;
 use crate::base::units::{Family, HostPort};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
@@ -23,7 +23,7 @@ pub struct FleetTarget {
     pub agents: Option<Vec<Name>>,
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
-    pub of_group: Option<Vec<Name>>,
+    pub group_agents: Option<Vec<Name>>,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -38,7 +38,7 @@ impl FleetTarget {
 
     /// Returns whether the target has the default name that is derived from its address.
     pub fn is_named_by_address(&self) -> bool {
-        name_of(&self.address) == self.name.as_str()
+        default_target_name(&self.address) == self.name.as_str()
     }
 }
 
@@ -46,9 +46,9 @@ impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["name", "address"]);
         let name = "a name in quotes";
-        keys.means("the target's name");
+        keys.describe("the target's name");
         keys.name(&mut self.name);
-        keys.means(
+        keys.describe(
             "the host and port. If the host has several addresses, one of them must respond",
         );
         keys.address(&mut self.address);
@@ -56,20 +56,22 @@ impl Entry for FleetTarget {
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
         self.settings.visit_rule_keys(keys);
-        keys.means("the agents that probe it; by default its group's agents, or else all agents");
-        keys.texts("agents", &mut self.agents, AGENTS_MAX, name);
-        keys.means("targets that this one is reached through");
-        keys.texts("depends_on", &mut self.depends_on, NAMES_MAX, name);
-        keys.means("the group that it belongs to: see `groups`");
+        keys.describe(
+            "the agents that probe it; by default its group's agents, or else all agents",
+        );
+        keys.string_list("agents", &mut self.agents, AGENTS_MAX, name);
+        keys.describe("targets that this one is reached through");
+        keys.string_list("depends_on", &mut self.depends_on, NAMES_MAX, name);
+        keys.describe("the group that it belongs to: see `groups`");
         keys.text::<Name>("group", &mut self.group, name);
-        keys.means("labels in reports and on the page");
-        keys.texts("tags", &mut self.tags, NAMES_MAX, name);
-        keys.means("the previous name; keeps the history when both name and address change");
+        keys.describe("labels in reports and on the page");
+        keys.string_list("tags", &mut self.tags, NAMES_MAX, name);
+        keys.describe("the previous name; keeps the history when both name and address change");
         keys.text::<Name>("was", &mut self.was, name);
         keys.comment(&mut self.comment);
     }
 
-    fn short(&mut self, cx: &mut ParseContext<'_, '_>) -> bool {
+    fn parse_shorthand(&mut self, cx: &mut ParseContext<'_, '_>) -> bool {
         let Some(text) = cx.value.str() else {
             return false;
         };

@@ -3,10 +3,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Contact, Fleet, FleetTarget, KeyRule, key_needed};
-use crate::base::units::duration_text;
+use super::{Contact, Fleet, FleetTarget, KeyRule, missing_key_message};
+use crate::base::units::format_duration;
 use crate::model::config::INTERVAL_DEFAULT;
-use crate::model::config::parse_context::{Problems, unknown};
+use crate::model::config::parse_context::{Problems, unknown_name_message};
 use crate::model::maintenance::Pattern;
 use crate::model::{DownWhen, Name};
 
@@ -59,7 +59,7 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
                 problems.report(format_args!("agents[{index}].address"), || {
                     format!(
                         "{}: remove this entry and run tcpmon-manager invite {name}, or add \"key_file\" here or in \"defaults\"",
-                        key_needed(address)
+                        missing_key_message(address)
                     )
                 });
             }
@@ -68,7 +68,7 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
         for (i, anchor) in agent.anchors.iter().enumerate() {
             let path = format!("agents[{index}].anchors[{i}]");
             match target_index.get(anchor).map(|target| &fleet.targets[*target]) {
-                None => problems.report(path, || fleet.unknown(anchor.as_str())),
+                None => problems.report(path, || fleet.no_match_message(anchor.as_str())),
                 Some(target) if !target.probed_by(name) => {
                     problems.report(path, || format!("this agent does not probe \"{anchor}\""));
                 }
@@ -85,15 +85,19 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         let interval = fleet.resolved(target).interval;
         if let Some(timeout) = target.settings.timeout.filter(|timeout| *timeout > interval) {
             problems.report(format_args!("targets[{index}].timeout"), || {
-                let timeout = duration_text(timeout);
-                format!("{timeout} is longer than the interval of {}", duration_text(interval))
+                let timeout = format_duration(timeout);
+                format!("{timeout} is longer than the interval of {}", format_duration(interval))
             });
         }
 
         for (i, agent) in target.probers().unwrap_or_default().iter().enumerate() {
             if !agents.contains(agent) {
                 problems.report(format_args!("targets[{index}].agents[{i}]"), || {
-                    unknown("agent", agent.as_str(), agents.iter().map(|name| name.as_str()))
+                    unknown_name_message(
+                        "agent",
+                        agent.as_str(),
+                        agents.iter().map(|name| name.as_str()),
+                    )
                 });
             }
         }
@@ -110,7 +114,7 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         for (i, parent) in target.depends_on.iter().enumerate() {
             if !target_index.contains_key(parent) {
                 problems.report(format_args!("targets[{index}].depends_on[{i}]"), || {
-                    fleet.unknown(parent.as_str())
+                    fleet.no_match_message(parent.as_str())
                 });
             }
         }
@@ -160,8 +164,10 @@ fn check_all_patterns(fleet: &Fleet, problems: &mut Problems) {
 /// Reports each pattern that matches no target or group. `*` is valid even in an empty fleet.
 fn check_patterns(fleet: &Fleet, path: &str, patterns: &[Pattern], problems: &mut Problems) {
     for (index, pattern) in patterns.iter().enumerate() {
-        if pattern.as_str() != "*" && !fleet.has(pattern) {
-            problems.report(format_args!("{path}[{index}]"), || fleet.unknown(pattern.as_str()));
+        if pattern.as_str() != "*" && !fleet.matches_any(pattern) {
+            problems.report(format_args!("{path}[{index}]"), || {
+                fleet.no_match_message(pattern.as_str())
+            });
         }
     }
 }

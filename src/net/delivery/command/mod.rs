@@ -16,7 +16,7 @@ use super::webhook_formats::value;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
-use crate::base::units::duration_text;
+use crate::base::units::format_duration;
 use crate::model::alert::{Notification, PLACEHOLDERS};
 use crate::sys::child_process::{kill, wait};
 use crate::sys::clock;
@@ -51,7 +51,7 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
         Some(status) => Err(Error::new(format!("{}: {status}", operation()))),
         None => {
             kill(&mut child);
-            Err(Error::new(format!("{}: killed after {}", operation(), duration_text(timeout))))
+            Err(Error::new(format!("{}: killed after {}", operation(), format_duration(timeout))))
         }
     }
 }
@@ -104,7 +104,7 @@ pub fn variables(message: &Notification) -> Vec<(String, String)> {
     let mut variables = Vec::new();
     for name in PLACEHOLDERS.iter().filter(|name| **name != "json") {
         let value = value(message, name).unwrap_or_default();
-        let value = text::cut(&value, VARIABLE_BYTES_MAX).to_string();
+        let value = text::truncate(&value, VARIABLE_BYTES_MAX).to_string();
         variables.push((format!("TCPMON_{}", name.to_uppercase()), value));
     }
     variables

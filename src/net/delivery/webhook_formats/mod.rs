@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::base::json::{self, Field, Object};
 use crate::base::text;
 use crate::base::units::{HttpUrl, timestamp};
-use crate::model::alert::{AlertEvent, Condition, Form, Notification, On, Subject};
+use crate::model::alert::{AlertEvent, Condition, EventKind, Notification, PayloadFormat, Subject};
 use crate::net::http::request::query_pairs;
 
 /// Maximum message size for ntfy, which accepts 4,096 bytes of text and twice as much JSON.
@@ -87,7 +87,7 @@ const TEAMS: ChatFormat = ChatFormat {
 
 /// An HTTP POST request to a webhook.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Post {
+pub struct WebhookRequest {
     pub url: HttpUrl,
     pub content_type: &'static str,
     pub body: String,
@@ -95,41 +95,45 @@ pub struct Post {
 
 /// Builds the requests that deliver `message` to `url`. PagerDuty needs one request per event;
 /// every other format needs exactly one.
-pub fn posts(message: &Notification, url: &HttpUrl, form: &Form) -> Vec<Post> {
+pub fn build_requests(
+    message: &Notification,
+    url: &HttpUrl,
+    form: &PayloadFormat,
+) -> Vec<WebhookRequest> {
     let mut url = url.clone();
     let bodies = match form {
-        Form::Json => vec![message.json()],
-        Form::Slack => vec![chat(message, SLACK)],
-        Form::Ntfy => {
+        PayloadFormat::Json => vec![message.json()],
+        PayloadFormat::Slack => vec![chat(message, SLACK)],
+        PayloadFormat::Ntfy => {
             let (root, topic) = topic(&url.target);
             url.target = root.into();
             vec![ntfy(message, &topic)]
         }
-        Form::Discord => {
+        PayloadFormat::Discord => {
             // Unversioned URLs use an old API that reports retry delays in milliseconds ("API
             // Versioning").
             url.target = url.target.replace("/api/webhooks/", "/api/v10/webhooks/").into();
             vec![chat(message, DISCORD)]
         }
-        Form::Teams => vec![chat(message, TEAMS)],
-        Form::Telegram => {
+        PayloadFormat::Teams => vec![chat(message, TEAMS)],
+        PayloadFormat::Telegram => {
             let fields = take_query_as_fields(&mut url);
             vec![prepend_fields(&fields, &chat(message, TELEGRAM))]
         }
-        Form::PagerDuty => {
+        PayloadFormat::PagerDuty => {
             let fields = take_query_as_fields(&mut url);
             incidents(message)
                 .map(|event| prepend_fields(&fields, &pagerduty(message, event)))
                 .collect()
         }
-        Form::Alertmanager => vec![alertmanager(message)],
-        Form::Template(template) => vec![fill(template, message)],
+        PayloadFormat::Alertmanager => vec![alertmanager(message)],
+        PayloadFormat::Template(template) => vec![fill(template, message)],
     };
     let content_type = match form {
-        Form::Template(template) if !is_json(template) => TEXT,
+        PayloadFormat::Template(template) if !is_json(template) => TEXT,
         _ => JSON,
     };
-    bodies.into_iter().map(|body| Post { url: url.clone(), content_type, body }).collect()
+    bodies.into_iter().map(|body| WebhookRequest { url: url.clone(), content_type, body }).collect()
 }
 
 /// Breaks up mentions and links with zero-width spaces.
@@ -225,7 +229,7 @@ fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
 /// Builds a PagerDuty event ("Send an Alert Event"). All events for a subject share a deduplication
 /// key, so a recovery resolves the incident and a retry does not open a second one.
 fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
-    let manager = text::cut(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
+    let manager = text::truncate(message.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let name = event.subject.name().as_str();
     let key = if message.test {
         // A unique key makes every test open a new incident.
@@ -269,7 +273,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
     let is_about_manager = matches!(event.subject, Subject::Manager(_));
     let (from, until) = if is_alive || message.test {
         (since, message.at.after(ALIVE_FIRING_FOR))
-    } else if event.is_well() {
+    } else if event.is_recovery() {
         (event.began(), event.is.since.before(CLOCK_SKEW_MARGIN).max(event.began()))
     } else if is_about_manager {
         (since, message.at.after(MANAGER_OFFLINE_FIRING_FOR))
@@ -310,8 +314,9 @@ fn topic(target: &str) -> (String, String) {
 
 /// Builds an ntfy JSON message, which must be posted to the server's root.
 fn ntfy(message: &Notification, topic: &str) -> String {
-    let all_healthy = message.events.iter().all(|event| event.is_well());
-    let down = message.events.iter().any(|event| event.on == On::Down && !event.is_well());
+    let all_healthy = message.events.iter().all(|event| event.is_recovery());
+    let down =
+        message.events.iter().any(|event| event.on == EventKind::Down && !event.is_recovery());
     let (priority, tag) = match (all_healthy, down) {
         (true, _) => (2, "green_circle"),
         (_, true) => (4, "red_circle"),
@@ -320,8 +325,8 @@ fn ntfy(message: &Notification, topic: &str) -> String {
     let title = title(message);
     object(|o| {
         o.str("topic", topic)
-            .str("title", text::cut(&title, NTFY_TITLE_BYTES_MAX))
-            .str("message", text::cut(&defuse_links(&message.text()), NTFY_BYTES_MAX))
+            .str("title", text::truncate(&title, NTFY_TITLE_BYTES_MAX))
+            .str("message", text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX))
             .u64("priority", priority)
             .field("tags", &vec![tag.to_string()]);
     })
@@ -368,8 +373,8 @@ pub fn value<'m>(message: &'m Notification, name: &str) -> Option<Cow<'m, str>> 
         "count" => message.events.len().to_string().into(),
         "kind" => event.on.as_str().into(),
         "target" => event.subject.name().as_str().into(),
-        "state" => event.is.condition.word(&event.subject).into(),
-        "was" => event.was.condition.word(&event.subject).into(),
+        "state" => event.is.condition.display_name(&event.subject).into(),
+        "was" => event.was.condition.display_name(&event.subject).into(),
         "why" => event.why.map_or("", |why| why.as_str()).into(),
         "since" => timestamp(event.is.since).into(),
         "json" => message.json().into(),

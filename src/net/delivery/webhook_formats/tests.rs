@@ -9,9 +9,9 @@ use crate::base::json::{Value, parse, quote};
 use crate::model::alert::PLACEHOLDERS;
 use crate::net::delivery::examples::{ALIVE, AWAY, DOWN, HOSTILE, MISSED, UP, example, message};
 
-fn posted(message: &Notification, form: &Form) -> Post {
+fn posted(message: &Notification, form: &PayloadFormat) -> WebhookRequest {
     let url = "http://10.0.0.2:8080/ops?chat_id=-1001&parse_mode=HTML&routing_key=01234567890123456789012345678901";
-    posts(message, &url.parse().unwrap(), form).remove(0)
+    build_requests(message, &url.parse().unwrap(), form).remove(0)
 }
 
 /// A message of one event with this text.
@@ -39,18 +39,18 @@ fn text_at(value: &Value<'_>, path: &str, max: usize) -> String {
 }
 
 /// Fails unless a request is as the service's documents want it. Returns the text that people see.
-fn checked(form: &Form, post: &Post) -> String {
+fn checked(form: &PayloadFormat, post: &WebhookRequest) -> String {
     assert_eq!(post.content_type, JSON);
     let body = parse(post.body.as_bytes()).expect(&post.body);
     match form {
-        Form::Slack => {
+        PayloadFormat::Slack => {
             let text = text_at(&body, "text", 4_000);
             assert!(text.split('&').skip(1).all(|part| part.starts_with('\u{200b}')), "{text}");
             assert!(!text.contains(['<', '>']), "{text}");
             assert_eq!(at(&body, "mrkdwn").bool(), Some(false));
             text.replace('‹', "<").replace('›', ">").replace("&\u{200b}", "&")
         }
-        Form::Discord => {
+        PayloadFormat::Discord => {
             let text = text_at(&body, "content", 2_000);
             let mut text = text.chars();
             assert_eq!(at(&body, "allowed_mentions.parse").array(), Some(Vec::new()));
@@ -62,7 +62,7 @@ fn checked(form: &Form, post: &Post) -> String {
             }
             shown
         }
-        Form::Teams => {
+        PayloadFormat::Teams => {
             assert!(post.body.len() <= 28 * 1024, "{}", post.body.len());
             assert_eq!(text_at(&body, "type", 9), "message");
             let card = "application/vnd.microsoft.card.adaptive";
@@ -79,13 +79,13 @@ fn checked(form: &Form, post: &Post) -> String {
             };
             lines.iter().map(line).collect::<Vec<_>>().join("\n")
         }
-        Form::Telegram => {
+        PayloadFormat::Telegram => {
             assert_eq!(post.url.to_string(), "http://10.0.0.2:8080/ops");
             assert!(post.body.contains(r#""chat_id":-1001,"#), "{}", post.body);
             assert!(body.get("parse_mode").is_none());
             text_at(&body, "text", 4_096)
         }
-        Form::PagerDuty => {
+        PayloadFormat::PagerDuty => {
             assert_eq!(post.url.to_string(), "http://10.0.0.2:8080/ops");
             assert_eq!(text_at(&body, "routing_key", 32).len(), 32);
             assert!(["trigger", "resolve"].contains(&&*text_at(&body, "event_action", 9)));
@@ -95,7 +95,7 @@ fn checked(form: &Form, post: &Post) -> String {
             assert!(severities.contains(&&*text_at(&body, "payload.severity", 9)));
             text_at(&body, "payload.summary", 1_024)
         }
-        Form::Alertmanager => {
+        PayloadFormat::Alertmanager => {
             let alerts = body.array().unwrap();
             for alert in &alerts {
                 text_at(alert, "labels.alertname", 99);
@@ -112,8 +112,14 @@ fn checked(form: &Form, post: &Post) -> String {
     }
 }
 
-const SERVICES: [Form; 6] =
-    [Form::Slack, Form::Discord, Form::Teams, Form::Telegram, Form::PagerDuty, Form::Alertmanager];
+const SERVICES: [PayloadFormat; 6] = [
+    PayloadFormat::Slack,
+    PayloadFormat::Discord,
+    PayloadFormat::Teams,
+    PayloadFormat::Telegram,
+    PayloadFormat::PagerDuty,
+    PayloadFormat::Alertmanager,
+];
 
 #[test]
 fn every_request_is_as_the_service_documents_it() {
@@ -130,7 +136,7 @@ fn every_request_is_as_the_service_documents_it() {
         }
         for letter in ["x", "🦀", "水", "&", "\"", "*", "@"] {
             let shown = checked(&form, &posted(&message_with_text(&letter.repeat(10_000)), &form));
-            let is_whole = form == Form::Alertmanager;
+            let is_whole = form == PayloadFormat::Alertmanager;
             assert!(is_whole || shown.ends_with('…'), "{form}: {letter}");
         }
         let short = UP.replace("mail up from all 2 agents after 15m", "a up after 5s");
@@ -143,7 +149,12 @@ fn every_request_is_as_the_service_documents_it() {
 #[test]
 fn nothing_from_outside_mentions_anybody_or_makes_a_link() {
     let text = "@channel @everyone @here <!channel> <@U1> <@&2> [x](http://h/) ![y](https://h/) <http://h|z>";
-    for form in [Form::Slack, Form::Discord, Form::Teams, Form::Telegram] {
+    for form in [
+        PayloadFormat::Slack,
+        PayloadFormat::Discord,
+        PayloadFormat::Teams,
+        PayloadFormat::Telegram,
+    ] {
         let shown = checked(&form, &posted(&message_with_text(text), &form));
         for live in ["@channel", "@everyone", "@here", "@U1", "http://", "https://", "]("] {
             assert!(!shown.contains(live), "{form}: {live} in {shown}");
@@ -159,7 +170,7 @@ fn an_incident_is_closed_by_the_end_of_its_problem() {
     let past = up.replace(r#""kind":"up""#, r#""kind":"down""#);
     let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
     let pages = |events: &[&str]| -> Vec<(String, String)> {
-        let posts = posts(&message(events), &url, &Form::PagerDuty);
+        let posts = build_requests(&message(events), &url, &PayloadFormat::PagerDuty);
         let bodies = posts.iter().map(|post| parse(post.body.as_bytes()).unwrap());
         let text = |body: &Value<'_>, key| text_at(body, key, 255);
         bodies.map(|body| (text(&body, "event_action"), text(&body, "dedup_key"))).collect()
@@ -171,7 +182,7 @@ fn an_incident_is_closed_by_the_end_of_its_problem() {
     assert_eq!(pages(&[DOWN, &past]), [page("trigger", "hq/target/db")]);
     assert_eq!(pages(&[&past]), []);
 
-    let alert = |message: &Notification| posted(message, &Form::Alertmanager).body;
+    let alert = |message: &Notification| posted(message, &PayloadFormat::Alertmanager).body;
     let labels = r#""labels":{"alertname":"tcpmon","manager":"hq","target":"db"}"#;
     // It was sent at 02:30:10.
     for (event, times) in [
@@ -185,7 +196,7 @@ fn an_incident_is_closed_by_the_end_of_its_problem() {
     // A test is seen, too.
     let test = Notification { test: true, ..message(&[&up]) };
     assert!(alert(&test).contains(r#""endsAt":"2025-11-25T02:40:10.000Z""#));
-    assert!(posted(&test, &Form::PagerDuty).body.contains("trigger"));
+    assert!(posted(&test, &PayloadFormat::PagerDuty).body.contains("trigger"));
 }
 
 /// For Alertmanager, a watchdog is an alert that always fires, under this name.
@@ -201,47 +212,47 @@ fn a_manager_is_named_once_and_alive_is_a_watchdog() {
             r#"[{"labels":{"alertname":"tcpmon","manager":"hq"},"annotations":{"summary":"manager hq is away for 5m, says attic"},"startsAt":"2025-11-25T02:25:10.000Z","endsAt":"2025-12-25T02:30:10.000Z"}]"#,
         ),
     ] {
-        assert_eq!(posted(&message(&[event]), &Form::Alertmanager).body, expected);
+        assert_eq!(posted(&message(&[event]), &PayloadFormat::Alertmanager).body, expected);
     }
 }
 
 #[test]
 fn a_webhooks_host_tells_its_form() {
     for (url, form) in [
-        ("https://ntfy.sh/topic", Form::Ntfy),
-        ("https://ntfy.example.org/topic", Form::Ntfy),
-        ("https://hooks.slack.com/services/T/B/x", Form::Slack),
-        ("https://discord.com/api/webhooks/1/x", Form::Discord),
-        ("https://api.telegram.org/bot1:x/sendMessage?chat_id=1", Form::Telegram),
-        ("https://events.eu.pagerduty.com/v2/enqueue?routing_key=x", Form::PagerDuty),
-        ("https://hc-ping.com/ntfy", Form::Json),
+        ("https://ntfy.sh/topic", PayloadFormat::Ntfy),
+        ("https://ntfy.example.org/topic", PayloadFormat::Ntfy),
+        ("https://hooks.slack.com/services/T/B/x", PayloadFormat::Slack),
+        ("https://discord.com/api/webhooks/1/x", PayloadFormat::Discord),
+        ("https://api.telegram.org/bot1:x/sendMessage?chat_id=1", PayloadFormat::Telegram),
+        ("https://events.eu.pagerduty.com/v2/enqueue?routing_key=x", PayloadFormat::PagerDuty),
+        ("https://hc-ping.com/ntfy", PayloadFormat::Json),
     ] {
-        assert_eq!(Form::of(&url.parse().unwrap()), form, "{url}");
+        assert_eq!(PayloadFormat::detect(&url.parse().unwrap()), form, "{url}");
     }
 }
 
-fn template(text: &str) -> Form {
-    Form::Template(text.to_string())
+fn template(text: &str) -> PayloadFormat {
+    PayloadFormat::Template(text.to_string())
 }
 
 #[test]
 fn bodies_are_as_documented() {
     let custom = r#"{"title":"{{subject}}","body":"{{text}}","tcpmon":{{json}}}"#;
     for (file, form) in [
-        ("json.json", Form::Json),
-        ("slack.json", Form::Slack),
-        ("ntfy.json", Form::Ntfy),
-        ("discord.json", Form::Discord),
-        ("teams.json", Form::Teams),
-        ("telegram.json", Form::Telegram),
-        ("pagerduty.json", Form::PagerDuty),
-        ("alertmanager.json", Form::Alertmanager),
+        ("json.json", PayloadFormat::Json),
+        ("slack.json", PayloadFormat::Slack),
+        ("ntfy.json", PayloadFormat::Ntfy),
+        ("discord.json", PayloadFormat::Discord),
+        ("teams.json", PayloadFormat::Teams),
+        ("telegram.json", PayloadFormat::Telegram),
+        ("pagerduty.json", PayloadFormat::PagerDuty),
+        ("alertmanager.json", PayloadFormat::Alertmanager),
         ("template.json", template(custom)),
     ] {
         let post = posted(&example(), &form);
         golden(file, &post.body);
         assert_eq!(post.content_type, JSON, "{file}");
-        let is_shown = form != Form::Json || documented().contains(&post.body);
+        let is_shown = form != PayloadFormat::Json || documented().contains(&post.body);
         assert!(is_shown, "{file} is not what docs/reference.md shows");
     }
 }
@@ -250,7 +261,7 @@ fn bodies_are_as_documented() {
 fn text_from_outside_is_escaped_in_every_form() {
     let message = message(&[HOSTILE]);
     let json_template = template(r#"{"a":"{{text}}","b":{{json}}}"#);
-    for form in [Form::Json, Form::Slack, Form::Ntfy, json_template] {
+    for form in [PayloadFormat::Json, PayloadFormat::Slack, PayloadFormat::Ntfy, json_template] {
         let post = posted(&message, &form);
         assert_eq!(post.body, text::escape(&post.body), "{form:?}");
         parse(post.body.as_bytes()).expect(&post.body);
@@ -260,9 +271,9 @@ fn text_from_outside_is_escaped_in_every_form() {
         let body = posted(&message, &form).body;
         parse(body.as_bytes()).unwrap().get(key).unwrap().str().unwrap().to_string()
     };
-    assert_eq!(of(Form::Ntfy, "message"), plain);
+    assert_eq!(of(PayloadFormat::Ntfy, "message"), plain);
     let chat = plain.replace('<', "‹").replace('>', "›").replace('&', "&\u{200b}");
-    assert_eq!(of(Form::Slack, "text"), format!("hq: web slow\n{chat}"));
+    assert_eq!(of(PayloadFormat::Slack, "text"), format!("hq: web slow\n{chat}"));
     assert_eq!(of(template(r#"{"a":"{{text}}"}"#), "a"), plain);
     assert_eq!(posted(&message, &template("{{text}}")).body, plain);
 }
@@ -328,10 +339,11 @@ fn an_ntfy_topic_is_the_last_part_of_the_path() {
         assert_eq!(topic(target), expected, "{target}");
     }
     let url = "http://10.0.0.2:8080/ops".parse().unwrap();
-    for (form, expected) in
-        [(Form::Ntfy, "http://10.0.0.2:8080/"), (Form::Slack, "http://10.0.0.2:8080/ops")]
-    {
-        assert_eq!(posts(&example(), &url, &form)[0].url.to_string(), expected);
+    for (form, expected) in [
+        (PayloadFormat::Ntfy, "http://10.0.0.2:8080/"),
+        (PayloadFormat::Slack, "http://10.0.0.2:8080/ops"),
+    ] {
+        assert_eq!(build_requests(&example(), &url, &form)[0].url.to_string(), expected);
     }
 }
 
@@ -345,7 +357,7 @@ fn ntfy_messages_have_a_priority_and_a_size_limit() {
         (vec![HOSTILE], 3, "warning"),
         (many, 4, "red_circle"),
     ] {
-        let body = posted(&message(&events), &Form::Ntfy).body;
+        let body = posted(&message(&events), &PayloadFormat::Ntfy).body;
         let value = parse(body.as_bytes()).unwrap();
         assert_eq!(value.get("priority").unwrap().u64(), Some(priority));
         let tags = value.get("tags").unwrap().array().unwrap();

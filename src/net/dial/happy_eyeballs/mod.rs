@@ -27,7 +27,7 @@ static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_B
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
 /// A function that closes a connection that lost the race. It also gets the connect time.
-pub type Lose = fn(TcpStream, SocketAddr, Duration);
+pub type CloseSurplus = fn(TcpStream, SocketAddr, Duration);
 
 /// A finished connection attempt.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Race {
         addr: SocketAddr,
         deadline: Mono,
         connect: Connect,
-        close_surplus: Lose,
+        close_surplus: CloseSurplus,
     ) {
         let race = Arc::clone(self);
         let started = POOL.run(move || {
@@ -96,7 +96,7 @@ impl Race {
         }
     }
 
-    fn finish_attempt(&self, attempt: Attempt, close_surplus: Lose) {
+    fn finish_attempt(&self, attempt: Attempt, close_surplus: CloseSurplus) {
         let mut state = lock(&self.state);
         if !state.is_over {
             state.finished.push(attempt);
@@ -113,7 +113,7 @@ pub fn race(
     addrs: &[SocketAddr],
     deadline: Mono,
     connect: Connect,
-    close_surplus: Lose,
+    close_surplus: CloseSurplus,
 ) -> RaceOutcome {
     let race = Arc::new(Race::default());
     let start = clock::mono();
@@ -157,7 +157,7 @@ fn choose_outcome(
     tried: &[SocketAddr],
     mut attempts: Vec<Attempt>,
     elapsed: Duration,
-    close_surplus: Lose,
+    close_surplus: CloseSurplus,
 ) -> RaceOutcome {
     // Attempts that are still running count as timed out.
     for addr in tried {

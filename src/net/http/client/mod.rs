@@ -4,9 +4,9 @@
 use std::io;
 use std::time::Duration;
 
-use super::reply::reason;
-use crate::base::error::{Context, Error, Result, plain};
-use crate::base::units::{HttpUrl, duration_text, micros, parse_http_date, parse_seconds};
+use super::reply::reason_phrase;
+use crate::base::error::{Context, Error, Result, tidy_os_message};
+use crate::base::units::{HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
 use crate::model::Wall;
 use crate::net::connection::Connection;
 use crate::net::dial::dial_once;
@@ -23,45 +23,45 @@ const PAUSE_MAX: Duration = Duration::from_secs(3600);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
     /// Retry the same message after this delay.
-    Again(Duration),
+    After(Duration),
     /// The message is too large. A shorter or different one may be accepted.
-    Less,
+    Shorter,
     /// The message was permanently rejected. A different one may be accepted.
-    SomethingElse,
+    SkipMessage,
     /// The receiver no longer exists, so nothing more should be sent.
-    Nothing,
+    Never,
 }
 
 /// A delivery that failed or could not be confirmed.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Failed {
+pub struct DeliveryError {
     pub error: Error,
-    pub next: Retry,
+    pub retry: Retry,
 }
 
-impl From<Error> for Failed {
-    fn from(error: Error) -> Failed {
-        Failed { error, next: Retry::Again(Duration::ZERO) }
+impl From<Error> for DeliveryError {
+    fn from(error: Error) -> DeliveryError {
+        DeliveryError { error, retry: Retry::After(Duration::ZERO) }
     }
 }
 
 /// The status codes that a service documents as permanent failures.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Refusals {
+pub struct PermanentStatuses {
     /// Codes that reject this particular message.
     pub content: &'static [u16],
     /// Codes that reject every message to this URL.
     pub everything: &'static [u16],
 }
 
-impl Refusals {
+impl PermanentStatuses {
     fn retry_policy(self, status: u16, pause: Duration) -> Retry {
         match status {
-            _ if self.everything.contains(&status) => Retry::Nothing,
+            _ if self.everything.contains(&status) => Retry::Never,
             // RFC 9110, section 15.5.14.
-            413 => Retry::Less,
-            _ if self.content.contains(&status) => Retry::SomethingElse,
-            _ => Retry::Again(pause),
+            413 => Retry::Shorter,
+            _ if self.content.contains(&status) => Retry::SkipMessage,
+            _ => Retry::After(pause),
         }
     }
 }
@@ -78,8 +78,8 @@ pub fn post(
     headers: &[(&str, &str)],
     body: &[u8],
     timeout: Duration,
-    refusals: Refusals,
-) -> Result<(), Failed> {
+    refusals: PermanentStatuses,
+) -> Result<(), DeliveryError> {
     let operation = || format!("post to {}", url.origin());
     let request = [head(url, headers, body.len()).as_bytes(), body].concat();
     let response = exchange(resolver, url, &request, timeout).context(operation)?;
@@ -88,10 +88,10 @@ pub fn post(
     if status / 100 == 2 {
         return Ok(());
     }
-    let text = format!("{}: answered {status} {}", operation(), reason(status));
+    let text = format!("{}: answered {status} {}", operation(), reason_phrase(status));
     let error = Error::new(text.trim_end().to_string() + &describe_redirect(&response, url));
     let next = refusals.retry_policy(status, pause(&response, clock::wall()));
-    Err(Failed { error, next })
+    Err(DeliveryError { error, retry: next })
 }
 
 fn head(url: &HttpUrl, headers: &[(&str, &str)], body_len: usize) -> String {
@@ -119,7 +119,9 @@ fn exchange(
     let dialled = dial_once(resolver, &url.address, deadline);
     let mut connection = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
     if url.is_secure {
-        connection.begin_trusted(&url.address.host.to_string()).map_err(|failure| failure.text)?;
+        connection
+            .start_trusted_tls(&url.address.host.to_string())
+            .map_err(|failure| failure.text)?;
     }
     let sent = connection.send(request);
     let mut response = Vec::new();
@@ -140,15 +142,15 @@ fn exchange(
         // The status is already known, so a truncated response is good enough.
         let _ = read_until(&mut connection, &mut response, |_| false);
     }
-    let _ = connection.end();
+    let _ = connection.shutdown();
     connection.stream.finish();
     Ok(response)
 }
 
 fn describe_io_error(error: &io::Error, timeout: Duration) -> String {
     match error.kind() {
-        io::ErrorKind::TimedOut => format!("timed out after {}", duration_text(timeout)),
-        _ => plain(&error.to_string()),
+        io::ErrorKind::TimedOut => format!("timed out after {}", format_duration(timeout)),
+        _ => tidy_os_message(&error.to_string()),
     }
 }
 
@@ -220,7 +222,7 @@ fn read_until(
     enough: impl Fn(&[u8]) -> bool,
 ) -> io::Result<()> {
     while !enough(response) && response.len() < RESPONSE_BYTES_MAX {
-        match connection.hear()? {
+        match connection.receive()? {
             bytes if bytes.is_empty() => break,
             bytes => response.extend(bytes),
         }

@@ -40,7 +40,7 @@ fn request(stream: &mut TcpStream) -> String {
 fn posted(url: &HttpUrl, body: &[u8], timeout: Duration) -> std::result::Result<(), String> {
     let resolver = Resolver::with(|_| Ok(vec!["127.0.0.1".parse().unwrap()]));
     let headers = [("Content-Type", "application/json")];
-    let accepted = post(&resolver, url, &headers, body, timeout, Refusals::default());
+    let accepted = post(&resolver, url, &headers, body, timeout, PermanentStatuses::default());
     accepted.map_err(|failed| {
         let start = format!("post to {}: ", url.origin());
         let error = failed.error.to_string();
@@ -191,8 +191,10 @@ fn an_error_names_the_server_that_cannot_be_reached() {
     assert_eq!(posted(&url, b"{}", LONG), refused);
     let nowhere = Resolver::with(|_| Err(io::Error::other("Name does not resolve")));
     let url: HttpUrl = "http://nowhere.example/x".parse().unwrap();
-    let error =
-        post(&nowhere, &url, &[], b"", LONG, Refusals::default()).unwrap_err().error.to_string();
+    let error = post(&nowhere, &url, &[], b"", LONG, PermanentStatuses::default())
+        .unwrap_err()
+        .error
+        .to_string();
     assert_eq!(
         error,
         "post to http://nowhere.example: resolve nowhere.example: there is no such name"
@@ -202,18 +204,18 @@ fn an_error_names_the_server_that_cannot_be_reached() {
 /// What a service says of itself decides, and else only that something is too large.
 #[test]
 fn what_follows_depends_on_the_status_and_the_service() {
-    let service = Refusals { content: &[400], everything: &[404] };
+    let service = PermanentStatuses { content: &[400], everything: &[404] };
     let pause = Duration::from_secs(7);
-    let again = Retry::Again(pause);
+    let again = Retry::After(pause);
     for (status, of_service, of_others) in [
-        (400, Retry::SomethingElse, again),
-        (404, Retry::Nothing, again),
-        (413, Retry::Less, Retry::Less),
+        (400, Retry::SkipMessage, again),
+        (404, Retry::Never, again),
+        (413, Retry::Shorter, Retry::Shorter),
         (429, again, again),
         (502, again, again),
     ] {
-        let next =
-            [service, Refusals::default()].map(|refusals| refusals.retry_policy(status, pause));
+        let next = [service, PermanentStatuses::default()]
+            .map(|refusals| refusals.retry_policy(status, pause));
         assert_eq!(next, [of_service, of_others], "{status}");
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::reply::Reply;
 use crate::base::keyword::words;
-use crate::base::text::disturbs;
+use crate::base::text::needs_escaping;
 
 /// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
@@ -105,7 +105,7 @@ impl Request {
         find_value(&self.headers, name)
     }
 
-    pub fn only_reads(&self) -> bool {
+    pub fn is_read_only(&self) -> bool {
         matches!(self.method, Method::Get | Method::Head)
     }
 
@@ -121,7 +121,7 @@ impl Request {
 
     /// Returns whether another site's page is embedding or timing the response. Following a link
     /// doesn't count, because it opens a separate document.
-    pub fn is_for_another_site(&self) -> bool {
+    pub fn is_cross_site_embed(&self) -> bool {
         let site = self.header("sec-fetch-site");
         matches!(site, Some("cross-site" | "same-site"))
             && self.header("sec-fetch-dest") != Some("document")
@@ -140,7 +140,7 @@ fn bad_request(message: &str) -> Reply {
 fn parse_header(line: &str) -> Option<(String, String)> {
     let (name, value) = line.split_once(':')?;
     let value = value.trim();
-    if name.contains(' ') || value.contains(disturbs) {
+    if name.contains(' ') || value.contains(needs_escaping) {
         return None;
     }
     Some((name.to_ascii_lowercase(), value.to_string()))
@@ -152,7 +152,7 @@ fn find_value<'p>(pairs: &'p [(String, String)], name: &str) -> Option<&'p str> 
 }
 
 pub fn method_not_allowed() -> Reply {
-    Reply::text(405, "only GET and HEAD are allowed here").with("Allow", "GET, HEAD")
+    Reply::text(405, "only GET and HEAD are allowed here").with_header("Allow", "GET, HEAD")
 }
 
 /// Decodes a query string into names and values. Returns `None` if its encoding is invalid.
@@ -181,7 +181,7 @@ fn percent_decode(text: &str) -> Option<String> {
 }
 
 /// Percent-encodes text for use in a path or query.
-pub fn encoded(text: &str) -> String {
+pub fn percent_encode(text: &str) -> String {
     let mut output = String::new();
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {

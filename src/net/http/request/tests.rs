@@ -53,7 +53,7 @@ fn each_invalid_request_gets_the_right_status() {
 #[test]
 fn an_encoded_text_in_a_query_is_decoded() {
     for text in ["", "a b&c=d", "é/%?#+", "plain-._~"] {
-        let head = format!("GET /?q={} HTTP/1.1\r\n\r\n", encoded(text));
+        let head = format!("GET /?q={} HTTP/1.1\r\n\r\n", percent_encode(text));
         assert_eq!(read_all(&head).unwrap().query("q"), Some(text));
     }
 }

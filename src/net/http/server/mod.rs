@@ -13,7 +13,7 @@ use super::access::Access;
 use super::reply::{EVENTS, Reply};
 use super::request::{self, Method, Request};
 use crate::base::error::Result;
-use crate::net::connection_limiter::{ConnectionLimiter, Pass};
+use crate::net::connection_limiter::{ConnectionLimiter, Permit};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
@@ -43,7 +43,7 @@ pub enum Answer {
     Events(Box<EventSource>),
 }
 
-type EventSource = dyn FnOnce(&mut Events) -> io::Result<()>;
+type EventSource = dyn FnOnce(&mut EventStream) -> io::Result<()>;
 
 impl From<Reply> for Answer {
     fn from(reply: Reply) -> Answer {
@@ -52,9 +52,9 @@ impl From<Reply> for Answer {
 }
 
 /// An open stream of server-sent events.
-pub struct Events(TimedStream);
+pub struct EventStream(TimedStream);
 
-impl Events {
+impl EventStream {
     /// Sends one event. `data` may have several lines.
     pub fn send(&mut self, name: &str, data: &str) -> io::Result<()> {
         let data = data.replace('\n', "\ndata: ");
@@ -93,7 +93,7 @@ where
 
 fn handle_connection(
     stream: Arc<TcpStream>,
-    pass: &Pass,
+    pass: &Permit,
     access: &Access,
     state: &ServerState,
     handler: &dyn Fn(&Request) -> Answer,
@@ -103,7 +103,7 @@ fn handle_connection(
     let request = request::read(&mut source, pass.peer.ip());
     pass.set_idle(None);
     let has_token = request.as_ref().is_ok_and(|request| access.has_token(request));
-    pass.proved(has_token);
+    pass.record_authenticated(has_token);
     let (answer, method) = match request {
         Ok(request) => (handler(&request), request.method),
         Err(Some(refusal)) => (refusal.into(), Method::Get),
@@ -138,7 +138,7 @@ fn handle_connection(
         pass.set_idle(None);
         // Decrement the count before `events` closes the connection, so that the client can
         // reconnect immediately.
-        let mut events = Events(stream);
+        let mut events = EventStream(stream);
         let result = event_source(&mut events);
         state.streams.fetch_sub(1, Ordering::Relaxed);
         return result;

@@ -1,27 +1,27 @@
 //! An authenticated, encrypted connection between a manager and an agent.
 //!
-//! Either side may initiate it: [`dial`] runs the handshake as the initiator, and [`answer`] as the
+//! Either side may initiate it: [`dial`] runs the handshake as the initiator, and [`accept_handshake`] as the
 //! responder. An unauthenticated peer is limited to [`HELLO_BYTES_MAX`] bytes and
-//! [`HELLO_WITHIN_S`] seconds.
+//! [`HANDSHAKE_TIMEOUT_S`] seconds.
 
 use std::io::{self, ErrorKind::TimedOut, Write};
 use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::error::{Context, Error, plain};
+use crate::base::error::{Context, Error, tidy_os_message};
 use crate::base::text;
 use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
-use crate::net::link::protocol::encryption::{Direction, sealed_len};
+use crate::net::link::protocol::encryption::{CipherState, sealed_len};
 use crate::net::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::net::link::protocol::{
-    HELLO_BYTES_MAX, HELLO_WITHIN_S, Hello, Introduction, LINE_BYTES_MAX, Message, Open, Role,
-    SILENCE_MAX_S,
+    HANDSHAKE_TIMEOUT_S, HELLO_BYTES_MAX, Hello, IDLE_TIMEOUT_S, LINE_BYTES_MAX, Message, Open,
+    ProvenHello, Role,
 };
-use crate::net::stream::{TimedStream, timed_out};
+use crate::net::stream::{TimedStream, normalize_timeout};
 use crate::net::{dial::dial_once, resolve::Resolver};
 use crate::sys::clock;
 use crate::sys::files;
@@ -40,11 +40,11 @@ pub struct Channel {
     pub capabilities: Option<Capabilities>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
-    pub fresh: [u8; 32],
+    pub session_secret: [u8; 32],
     /// The time at which this side sent the message that the peer's hello answers.
-    pub asked: Mono,
+    pub hello_requested_at: Mono,
     /// The time at which the peer's hello arrived. The peer read its clock during this round trip.
-    pub heard: Mono,
+    pub hello_received_at: Mono,
     pub reader: ChannelReader,
     pub writer: ChannelWriter,
 }
@@ -55,14 +55,14 @@ impl Channel {
         let bye = Message::Bye { text: text.into() };
         // The peer may already have disconnected. The caller logs the reason in any case.
         let _ = self.writer.write(bye.line().as_bytes());
-        cut(&self.writer.stream);
+        shut_down(&self.writer.stream);
     }
 }
 
 /// The receiving half of a [`Channel`].
 pub struct ChannelReader {
     lines: LineReader<TimedStream>,
-    opener: Direction,
+    opener: CipherState,
     plain: Vec<u8>,
 }
 
@@ -77,19 +77,21 @@ impl ChannelReader {
     /// Fails if the connection is closed or idle for too long, or if a line cannot be decrypted.
     /// The channel must not be read again after an error.
     pub fn wait(&mut self, until: Mono, peer: &str) -> Result<bool, Error> {
-        let idle_timeout = Duration::from_secs(SILENCE_MAX_S);
-        self.stream().deadline = until.min(self.stream().heard.after(idle_timeout));
-        match self.lines.step() {
-            Ok(LineEnd::Whole) => {
+        let idle_timeout = Duration::from_secs(IDLE_TIMEOUT_S);
+        self.stream().deadline = until.min(self.stream().last_received.after(idle_timeout));
+        match self.lines.read_line() {
+            Ok(LineEnd::Complete) => {
                 self.opener.open(self.lines.line(), &mut self.plain)?;
                 Ok(true)
             }
-            Ok(LineEnd::End) => Err(Error::new(format!("closed by the {peer}"))),
-            Ok(LineEnd::Torn) => Err(Error::new(format!("closed by the {peer} within a line"))),
-            Err(error) if error.kind() != TimedOut => Err(Error::new(plain(&error.to_string()))),
+            Ok(LineEnd::Eof) => Err(Error::new(format!("closed by the {peer}"))),
+            Ok(LineEnd::Partial) => Err(Error::new(format!("closed by the {peer} within a line"))),
+            Err(error) if error.kind() != TimedOut => {
+                Err(Error::new(tidy_os_message(&error.to_string())))
+            }
             // A partial line may have arrived and reset the idle timer.
-            Err(_) if clock::mono() < self.stream().heard.after(idle_timeout) => Ok(false),
-            Err(_) => Err(Error::new(format!("silent for {SILENCE_MAX_S} s"))),
+            Err(_) if clock::mono() < self.stream().last_received.after(idle_timeout) => Ok(false),
+            Err(_) => Err(Error::new(format!("silent for {IDLE_TIMEOUT_S} s"))),
         }
     }
 
@@ -100,7 +102,7 @@ impl ChannelReader {
 
     /// Returns whether a complete line is already buffered.
     pub fn ready(&self) -> bool {
-        self.lines.ready()
+        self.lines.has_buffered_line()
     }
 
     pub fn stream(&mut self) -> &mut TimedStream {
@@ -111,7 +113,7 @@ impl ChannelReader {
 /// The sending half of a [`Channel`].
 pub struct ChannelWriter {
     pub stream: TcpStream,
-    sealer: Direction,
+    sealer: CipherState,
 }
 
 impl ChannelWriter {
@@ -122,7 +124,7 @@ impl ChannelWriter {
         while let Some(line) = lines.next() {
             self.sealer.seal(line.strip_suffix(b"\n").unwrap_or(line), &mut sealed);
             if lines.peek().is_none() || sealed.len() > LINE_BYTES_MAX {
-                self.stream.write_all(&sealed).map_err(timed_out)?;
+                self.stream.write_all(&sealed).map_err(normalize_timeout)?;
                 sealed.clear();
             }
         }
@@ -131,29 +133,29 @@ impl ChannelWriter {
 }
 
 /// Shuts down a connection in both directions, which wakes any thread that is blocked on it.
-pub fn cut(stream: &TcpStream) {
+pub fn shut_down(stream: &TcpStream) {
     // This fails only if the connection is already closed.
     let _ = stream.shutdown(Shutdown::Both);
 }
 
 /// The reason why an incoming connection did not become a channel.
 #[derive(Debug)]
-pub enum NoChannel {
+pub enum AcceptError {
     /// The peer closed the connection without sending anything, as port scans and TCP probes do.
-    Left,
+    ClosedEarly,
     Failed(Error),
     /// The peer was authenticated but not admitted.
     Refused(Error),
 }
 
-impl From<Error> for NoChannel {
-    fn from(error: Error) -> NoChannel {
-        NoChannel::Failed(error)
+impl From<Error> for AcceptError {
+    fn from(error: Error) -> AcceptError {
+        AcceptError::Failed(error)
     }
 }
 
 /// The local end of a link: its identity, role and name.
-pub struct Me<'m> {
+pub struct LocalEndpoint<'m> {
     pub identity: &'m Identity,
     pub role: Role,
     pub name: &'m Name,
@@ -161,7 +163,7 @@ pub struct Me<'m> {
     pub instance: Id,
 }
 
-impl Me<'_> {
+impl LocalEndpoint<'_> {
     /// Builds this side's hello. An agent with a key uses the name that the key was issued for.
     pub fn hello(&self, key: Option<&Key>) -> Hello {
         let name = match key.and_then(|key| key.agent.as_ref()) {
@@ -188,7 +190,7 @@ pub fn dial(
     address: &HostPort,
     keys: Option<Vec<Key>>,
     key_index: &mut usize,
-    me: &Me<'_>,
+    me: &LocalEndpoint<'_>,
 ) -> Result<Channel, Error> {
     let key = match keys {
         None => None,
@@ -206,17 +208,21 @@ pub fn dial(
             "{address} is not a loopback address here, and the link has no key"
         )));
     }
-    greet(stream, me, key)
+    initiate_handshake(stream, me, key)
         .inspect_err(|_| *key_index = key_index.wrapping_add(1))
         .context(|| format!("handshake with {address}"))
 }
 
 /// Runs the handshake as the initiator on an established connection.
-pub fn greet(stream: TimedStream, me: &Me<'_>, key: Option<Key>) -> Result<Channel, Error> {
+pub fn initiate_handshake(
+    stream: TimedStream,
+    me: &LocalEndpoint<'_>,
+    key: Option<Key>,
+) -> Result<Channel, Error> {
     let mut handshake = Handshake::new(stream);
     let hello = me.hello(key.as_ref());
     let agent = (me.role == Role::Agent).then_some(&hello.name);
-    let opening = Opening::new(Side::Dialler, agent, key.clone(), files::secret()?);
+    let opening = Opening::new(Side::Dialler, agent, key.clone(), files::random_secret()?);
     handshake.send(&opening.line)?;
     let line = handshake.read_line()?;
     let agreed = read_opening(&line).and_then(|open| opening.agree(&open, &line));
@@ -232,28 +238,28 @@ pub fn greet(stream: TimedStream, me: &Me<'_>, key: Option<Key>) -> Result<Chann
 /// accept the peer once it is authenticated, before it learns anything about this side. It is
 /// passed the peer's hello, the key and the session secret, and its result is returned with the
 /// channel.
-pub fn answer<T>(
+pub fn accept_handshake<T>(
     stream: impl Into<Arc<TcpStream>>,
-    me: &Me<'_>,
+    me: &LocalEndpoint<'_>,
     select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
     admit: impl FnOnce(&Hello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
-) -> Result<(Channel, T), NoChannel> {
+) -> Result<(Channel, T), AcceptError> {
     let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
     let Some(line) = handshake.read_first_line()? else {
-        return Err(NoChannel::Left);
+        return Err(AcceptError::ClosedEarly);
     };
     let open = handshake.or_refuse(read_opening(&line))?;
     let key = handshake.or_refuse(select_key(&open))?;
-    let opening = Opening::new(Side::Dialled, None, key.clone(), files::secret()?);
+    let opening = Opening::new(Side::Dialled, None, key.clone(), files::random_secret()?);
     let our_line = opening.line.clone();
     let secrets = handshake.or_refuse(opening.agree(&open, &line))?;
     handshake.send(&our_line)?;
     handshake.secrets = Some(secrets);
     handshake.asked = clock::mono();
     let peer = handshake.read_hello(me.role)?;
-    let fresh = handshake.secrets().fresh;
+    let fresh = handshake.secrets().session_secret;
     let admitted = admit(&peer.hello, key.as_ref(), &fresh);
-    let admitted = handshake.or_refuse(admitted).map_err(NoChannel::Refused)?;
+    let admitted = handshake.or_refuse(admitted).map_err(AcceptError::Refused)?;
     handshake.send_hello(me, key.as_ref())?;
     Ok((handshake.into_channel(peer, key)?, admitted))
 }
@@ -270,7 +276,7 @@ struct Handshake {
 impl Handshake {
     fn new(mut stream: TimedStream) -> Handshake {
         let now = clock::mono();
-        stream.deadline = now.after(Duration::from_secs(HELLO_WITHIN_S));
+        stream.deadline = now.after(Duration::from_secs(HANDSHAKE_TIMEOUT_S));
         Handshake {
             // The limit is shared between the peer's opening and its hello.
             lines: LineReader::new(stream, HELLO_BYTES_MAX / 2),
@@ -295,24 +301,26 @@ impl Handshake {
     /// Reads the peer's first line. Returns `None` if the peer disconnects without sending
     /// anything.
     fn read_first_line(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        match self.lines.step() {
-            Ok(LineEnd::End) => Ok(None),
+        match self.lines.read_line() {
+            Ok(LineEnd::Eof) => Ok(None),
             Err(error) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
             step => self.line_or_error(step).map(Some),
         }
     }
 
     fn read_line(&mut self) -> Result<Vec<u8>, Error> {
-        let step = self.lines.step();
+        let step = self.lines.read_line();
         self.line_or_error(step)
     }
 
     fn line_or_error(&self, step: io::Result<LineEnd>) -> Result<Vec<u8>, Error> {
         let message = match step {
-            Ok(LineEnd::Whole) => return Ok(self.lines.line().to_vec()),
-            Ok(LineEnd::End | LineEnd::Torn) => "closed before its hello".to_string(),
-            Err(error) if error.kind() == TimedOut => format!("no hello within {HELLO_WITHIN_S} s"),
-            Err(error) => format!("hello: {}", plain(&error.to_string())),
+            Ok(LineEnd::Complete) => return Ok(self.lines.line().to_vec()),
+            Ok(LineEnd::Eof | LineEnd::Partial) => "closed before its hello".to_string(),
+            Err(error) if error.kind() == TimedOut => {
+                format!("no hello within {HANDSHAKE_TIMEOUT_S} s")
+            }
+            Err(error) => format!("hello: {}", tidy_os_message(&error.to_string())),
         };
         Err(Error::new(message))
     }
@@ -324,18 +332,18 @@ impl Handshake {
                 // The peer may already have disconnected, and the refusal is the more useful error.
                 let _ = self.send(&Message::Bye { text }.line());
             }
-            Error::with_kind(refusal.kind, text::cut(&refusal.text, TEXT_LEN_MAX))
+            Error::with_kind(refusal.kind, text::truncate(&refusal.text, TEXT_LEN_MAX))
         })
     }
 
-    fn send_hello(&mut self, me: &Me<'_>, key: Option<&Key>) -> Result<(), Error> {
+    fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
         let line = self.secrets().introduce(&me.hello(key), me.identity);
         self.asked = clock::mono();
         self.send(&line)
     }
 
     /// Reads and verifies the peer's hello, which is its first encrypted line.
-    fn read_hello(&mut self, ours: Role) -> Result<Introduction, Error> {
+    fn read_hello(&mut self, ours: Role) -> Result<ProvenHello, Error> {
         let line = self.read_line()?;
         self.heard = clock::mono();
         if let Ok(Message::Bye { text }) = Message::parse(&line) {
@@ -345,11 +353,11 @@ impl Handshake {
         if self.secrets().opener.open(&line, &mut plain).is_err() {
             // Send the refusal in plaintext, because a peer with another key could not decrypt it.
             self.secrets = None;
-            return self.or_refuse(Err(Refusal::unauthentic(
+            return self.or_refuse(Err(Refusal::unauthenticated(
                 "its hello can't be decrypted: it has another key, or its first line was modified in transit",
             )));
         }
-        let hello = self.secrets().meet(&plain, ours);
+        let hello = self.secrets().verify_hello(&plain, ours);
         self.or_refuse(hello)
     }
 
@@ -357,20 +365,20 @@ impl Handshake {
         self.secrets.as_mut().expect("the openings have been exchanged")
     }
 
-    fn into_channel(mut self, peer: Introduction, key: Option<Key>) -> Result<Channel, Error> {
+    fn into_channel(mut self, peer: ProvenHello, key: Option<Key>) -> Result<Channel, Error> {
         let operation = || "set up the connection".to_string();
-        let stream = self.lines.source().handle().context(operation)?;
+        let stream = self.lines.source().try_clone_socket().context(operation)?;
         stream.set_write_timeout(Some(WRITE_TIMEOUT)).context(operation)?;
         self.lines.set_max(sealed_len(LINE_BYTES_MAX - 1));
-        let Secrets { opener, sealer, fresh, .. } =
+        let Secrets { opener, sealer, session_secret: fresh, .. } =
             self.secrets.expect("the openings have been exchanged");
         Ok(Channel {
             peer: peer.hello,
             capabilities: peer.capabilities,
             key,
-            fresh,
-            asked: self.asked,
-            heard: self.heard,
+            session_secret: fresh,
+            hello_requested_at: self.asked,
+            hello_received_at: self.heard,
             reader: ChannelReader { lines: self.lines, opener, plain: Vec::new() },
             writer: ChannelWriter { stream, sealer },
         })

@@ -12,7 +12,7 @@ fn without_a_key_localhost_must_resolve_to_loopback() {
     let port = listener.local_addr().unwrap().port();
     let resolver = Resolver::with(|_| Ok(vec![Ipv4Addr::UNSPECIFIED.into()]));
     let address = format!("localhost:{port}").parse().unwrap();
-    let me = Me {
+    let me = LocalEndpoint {
         identity: &Identity::new([1; 32]),
         role: Role::Agent,
         name: &"attic".parse().unwrap(),

@@ -13,7 +13,7 @@ mod parse;
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Object, object_fields};
 use crate::base::keyword::words;
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
@@ -46,11 +46,11 @@ pub const NOW_TARGETS_MAX: usize = 50;
 pub(crate) const STALE_TARGETS_MAX: usize = 50;
 
 /// Time limit for the handshake, in seconds.
-pub const HELLO_WITHIN_S: u64 = 5;
+pub const HANDSHAKE_TIMEOUT_S: u64 = 5;
 /// Interval between keepalives, in seconds.
-pub const BEAT_EVERY_S: u64 = 10;
+pub const KEEPALIVE_INTERVAL_S: u64 = 10;
 /// Idle timeout in seconds: a peer that sends nothing for this long is considered disconnected.
-pub const SILENCE_MAX_S: u64 = 30;
+pub const IDLE_TIMEOUT_S: u64 = 30;
 
 words! {
     pub enum Role {
@@ -91,7 +91,7 @@ object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
 
 /// A [`Hello`] together with proof that the sender owns its ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Introduction {
+pub struct ProvenHello {
     pub hello: Hello,
     /// What an agent can do. Managers and older agents do not send it.
     pub capabilities: Option<Capabilities>,
@@ -163,9 +163,9 @@ pub struct Status {
     /// `STALE_TARGETS_MAX`.
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
-    pub up: Option<Up>,
+    pub up: Option<HostUptime>,
     /// Whether the agent supports `"cert": "trusted"`. It only matters if one of the peers predates
-    /// [`Introduction::capabilities`].
+    /// [`ProvenHello::capabilities`].
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
@@ -177,13 +177,13 @@ object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX 
 
 /// The uptime of an agent's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Up {
+pub struct HostUptime {
     /// The host's boot ID, or an empty string on systems that have none.
     pub boot: String,
     pub up_ms: u64,
 }
 
-object_fields!(Up: boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX);
+object_fields!(HostUptime: boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX);
 
 /// The latest state of one target, as seen by an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -227,7 +227,7 @@ impl Offer {
         let mut remaining = Some(text);
         std::iter::from_fn(move || {
             let text = remaining.take()?;
-            let (part, rest) = text.split_at(cut(text, CONFIG_PART_BYTES).len());
+            let (part, rest) = text.split_at(truncate(text, CONFIG_PART_BYTES).len());
             let more = !rest.is_empty();
             if more {
                 remaining = Some(rest);
@@ -247,7 +247,7 @@ impl Offer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
     Open(Open),
-    Hello(Introduction),
+    Hello(ProvenHello),
     /// A periodic keepalive. An agent includes its status.
     Beat {
         at: Wall,
@@ -291,20 +291,20 @@ impl Message {
 
     fn write(&self, o: &mut Object<'_>) {
         match self {
-            Message::Open(open) => o.str("msg", "open").fields_of(open),
-            Message::Hello(Introduction { hello, capabilities, public, proof }) => o
+            Message::Open(open) => o.str("msg", "open").flatten(open),
+            Message::Hello(ProvenHello { hello, capabilities, public, proof }) => o
                 .str("msg", "hello")
-                .fields_of(hello)
+                .flatten(hello)
                 .field("capabilities", capabilities)
                 .field("public", public)
                 .field("proof", proof),
             Message::Beat { at, status } => {
                 o.str("msg", "beat").field("at", at);
                 if let Some(status) = status {
-                    o.fields_of(status);
+                    o.flatten(status);
                 }
                 if let Some(Status { up: Some(up), .. }) = status {
-                    o.fields_of(up);
+                    o.flatten(up);
                 }
                 o
             }
@@ -318,7 +318,7 @@ impl Message {
                 .field("epoch", epoch)
                 .field("seq", seq)
                 .field("targets", targets),
-            Message::Config(offer) => o.str("msg", "config").fields_of(offer),
+            Message::Config(offer) => o.str("msg", "config").flatten(offer),
             Message::Applied(revision) => o.str("msg", "applied").field("revision", revision),
             Message::Rejected { hash, problems, current } => o
                 .str("msg", "rejected")

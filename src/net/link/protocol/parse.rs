@@ -1,13 +1,13 @@
 //! Parses protocol messages from JSON. Every error names the message and the offending key.
 
 use super::{
-    EPOCHS_MAX, EpochRange, Hello, Introduction, Message, NOW_TARGETS_MAX, Offer, Open,
-    PROBLEMS_MAX, Status, TargetNow, Up,
+    EPOCHS_MAX, EpochRange, Hello, HostUptime, Message, NOW_TARGETS_MAX, Offer, Open, PROBLEMS_MAX,
+    ProvenHello, Status, TargetNow,
 };
 use crate::base::json::{self, Field, Value, at_most, object, string};
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::model::TEXT_LEN_MAX;
-use crate::model::key::{base64, secret_from};
+use crate::model::key::{base64, decode_secret};
 use crate::model::record::{SEQ_MAX, US_MAX};
 
 /// Maximum number of bytes of an unknown message name to quote in an error.
@@ -19,7 +19,7 @@ impl Message {
         let value = json::parse(line).map_err(|error| format!("not JSON: {error}"))?;
         let name: String = value.field("msg").map_err(|_| "not a message".to_string())?;
         let message = read_message(&name, &value).map_err(|text| format!("{name}: {text}"))?;
-        message.ok_or_else(|| format!("unknown message {:?}", cut(&name, NAME_SHOWN_MAX)))
+        message.ok_or_else(|| format!("unknown message {:?}", truncate(&name, NAME_SHOWN_MAX)))
     }
 }
 
@@ -27,7 +27,7 @@ impl Message {
 fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String> {
     Ok(Some(match name {
         "open" => Message::Open(Open::read(value)?),
-        "hello" => Message::Hello(Introduction {
+        "hello" => Message::Hello(ProvenHello {
             hello: Hello::read(value)?,
             capabilities: value.field("capabilities")?,
             public: value.field("public")?,
@@ -60,7 +60,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
 /// Keys and proofs are encoded in base64.
 impl Field for [u8; 32] {
     fn read(value: &Value<'_>) -> Result<[u8; 32], String> {
-        let bytes = secret_from(&String::read(value)?);
+        let bytes = decode_secret(&String::read(value)?);
         bytes.ok_or_else(|| "expected 32 bytes in base64".to_string())
     }
 
@@ -75,7 +75,7 @@ fn read_status(value: &Value<'_>) -> Result<Option<Status>, String> {
         return Ok(None);
     }
     let up = match value.get("up_ms") {
-        Some(_) => Some(Up::read(value)?),
+        Some(_) => Some(HostUptime::read(value)?),
         None => None,
     };
     Ok(Some(Status { up, ..Status::read(value)? }))

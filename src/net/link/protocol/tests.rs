@@ -13,7 +13,7 @@ pub fn revision() -> Revision {
 
 fn every_message() -> Vec<Message> {
     let hello = |role| {
-        Message::Hello(Introduction {
+        Message::Hello(ProvenHello {
             capabilities: Some(Capabilities::default()),
             hello: Hello {
                 role,
@@ -44,7 +44,7 @@ fn every_message() -> Vec<Message> {
         offline: Some(Wall(1_763_820_000_000)),
         unresolved: 12,
         stale: vec!["web".parse().unwrap()],
-        up: Some(Up { boot: "b".into(), up_ms: 4 }),
+        up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),
         verifies: true,
         version: None,
     };
@@ -142,7 +142,7 @@ fn the_largest_lists_fit_a_line() {
         offline: None,
         unresolved: u64::MAX,
         stale: vec!["x".repeat(crate::model::NAME_LEN_MAX).parse().unwrap(); STALE_TARGETS_MAX],
-        up: Some(Up { boot: "x".repeat(1000), up_ms: u64::MAX }),
+        up: Some(HostUptime { boot: "x".repeat(1000), up_ms: u64::MAX }),
         verifies: true,
         version: None,
     };

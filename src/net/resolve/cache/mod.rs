@@ -8,7 +8,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::base::error::plain;
+use crate::base::error::tidy_os_message;
 use crate::model::{FailureKind, Mono};
 
 /// How long an answer is used before the name is looked up again.
@@ -258,7 +258,7 @@ fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
             return Ok(answer);
         }
     }
-    Err(format!("{NO_ANSWER}: {}", plain(text)))
+    Err(format!("{NO_ANSWER}: {}", tidy_os_message(text)))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::cache::is_negative_answer;
-use crate::base::error::plain;
+use crate::base::error::tidy_os_message;
 use crate::net::dns::{self, Query, RecordType, Reply, ResponseCode};
 use crate::sys::clock;
 use crate::sys::files;
@@ -59,7 +59,7 @@ fn read_config(path: &str) -> io::Result<String> {
     if !files::exists(path) {
         return Ok(String::new());
     }
-    let bytes = files::read_start(path, CONFIG_BYTES_MAX).map_err(io::Error::other)?;
+    let bytes = files::read_prefix(path, CONFIG_BYTES_MAX).map_err(io::Error::other)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
@@ -153,7 +153,7 @@ impl ResolverConfig {
                 let cause = match exchange(*server, query, *timeout) {
                     Ok(reply) if accept_errors || is_definite(reply) => return Ok(reply),
                     Ok(reply) => reply.code.to_string(),
-                    Err(error) => plain(&error.to_string()),
+                    Err(error) => tidy_os_message(&error.to_string()),
                 };
                 problem = format!("name server {}: {cause}", server.ip());
             }

@@ -6,9 +6,9 @@
 use std::cmp::Reverse;
 
 use super::bytes::Bytes;
-use super::path_rules::broken_rule;
+use super::path_rules::first_violation;
 use super::x509::X509;
-use crate::base::text::cut;
+use crate::base::text::truncate;
 use crate::model::{Certificate, Flaw, Trust, Wall};
 
 /// Maximum number of signatures to verify per chain, which limits the work that a server can cause.
@@ -42,9 +42,9 @@ impl<'a> Chain<'a> {
     pub fn read(message: &'a [u8], is_tls13: bool) -> Option<Chain<'a>> {
         let mut body = Bytes(message);
         if is_tls13 {
-            body.sized(1);
+            body.length_prefixed(1);
         }
-        let mut list = Bytes(body.sized(3)?);
+        let mut list = Bytes(body.length_prefixed(3)?);
         let mut certificates = vec![X509::read(next_entry(&mut list, is_tls13)?)?];
         while let Some(der) = next_entry(&mut list, is_tls13) {
             if let Some(certificate) = X509::read(der) {
@@ -54,7 +54,7 @@ impl<'a> Chain<'a> {
         Some(Chain(certificates))
     }
 
-    pub fn own(&self) -> &X509<'a> {
+    pub fn leaf(&self) -> &X509<'a> {
         &self.0[0]
     }
 
@@ -67,7 +67,7 @@ impl<'a> Chain<'a> {
     pub fn may_be_from(&self, authority: &[u8]) -> bool {
         let subject = X509::read(authority).map(|authority| authority.subject);
         let is_issuer = self.0.iter().any(|certificate| Some(certificate.issuer) == subject);
-        is_issuer || self.own().whole == authority
+        is_issuer || self.leaf().whole == authority
     }
 
     /// Returns the best path to one of the trusted `authorities`, or else the best incomplete path.
@@ -80,7 +80,7 @@ impl<'a> Chain<'a> {
             budget: SIGNATURES_MAX,
             best: None,
         };
-        search.extend_path(&[*self.own()]);
+        search.extend_path(&[*self.leaf()]);
         search.best.expect("a search records at least one path")
     }
 
@@ -96,21 +96,21 @@ impl<'a> Chain<'a> {
             Some(Flaw::Expired)
         } else if from.max(authority_from) > now {
             Some(Flaw::NotYet)
-        } else if !host.is_empty() && !self.own().is_for(host) {
+        } else if !host.is_empty() && !self.leaf().is_for(host) {
             Some(Flaw::OtherName)
         } else {
             None
         };
-        let issuer = cut(&self.own().issuer_text(), ISSUER_LEN_MAX).to_string();
+        let issuer = truncate(&self.leaf().issuer_text(), ISSUER_LEN_MAX).to_string();
         Certificate { until, from: Some(from), issuer, flaw, trust: Some(trust) }
     }
 }
 
 /// Reads the next certificate from the list in a Certificate message, skipping its extensions.
 fn next_entry<'a>(list: &mut Bytes<'a>, is_tls13: bool) -> Option<&'a [u8]> {
-    let certificate = list.sized(3)?;
+    let certificate = list.length_prefixed(3)?;
     if is_tls13 {
-        list.sized(2)?;
+        list.length_prefixed(2)?;
     }
     Some(certificate)
 }
@@ -130,7 +130,7 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
         let last = path[path.len() - 1];
         // The leaf certificate itself may be in the trust store.
         if path.len() == 1 && self.authorities.iter().any(|known| known.whole == last.whole) {
-            return self.record_path(path, broken_rule(path).unwrap_or(Trust::Trusted), ALWAYS);
+            return self.record_path(path, first_violation(path).unwrap_or(Trust::Trusted), ALWAYS);
         }
         let is_self_issued = last.issuer == last.subject;
         let mut trust = match (is_self_issued, path.len()) {
@@ -155,7 +155,7 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
                     let longer = [path, &[*issuer]].concat();
                     found_issuer = true;
                     if is_authority {
-                        let trust = broken_rule(&longer).unwrap_or(Trust::Trusted);
+                        let trust = first_violation(&longer).unwrap_or(Trust::Trusted);
                         self.record_path(path, trust, [issuer.from, issuer.until]);
                     } else {
                         self.extend_path(&longer);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::units::parse_utc;
 use crate::model::script::unhex;
-use crate::net::tls::bytes::put_sized;
+use crate::net::tls::bytes::write_length_prefixed;
 
 /// These certificates of `certificates.txt`.
 fn named(names: &str) -> Vec<Vec<u8>> {
@@ -18,9 +18,9 @@ fn named(names: &str) -> Vec<Vec<u8>> {
 /// The list in a Certificate message of TLS 1.2.
 fn message(certificates: &[Vec<u8>]) -> Vec<u8> {
     let mut message = Vec::new();
-    put_sized(&mut message, 3, |out| {
+    write_length_prefixed(&mut message, 3, |out| {
         for certificate in certificates {
-            put_sized(out, 3, |out| out.extend(certificate));
+            write_length_prefixed(out, 3, |out| out.extend(certificate));
         }
     });
     message
@@ -109,7 +109,7 @@ fn a_changed_certificate_is_never_trusted() {
             let chain = Chain::read(&changed, false);
             match chain.filter(|chain| chain.path(&known).trust == Trust::Trusted) {
                 Some(chain) => {
-                    assert!(all.contains(&signed(chain.own().whole)), "{names} at {at}");
+                    assert!(all.contains(&signed(chain.leaf().whole)), "{names} at {at}");
                     trusted += 1;
                 }
                 None => refused += 1,

@@ -7,7 +7,7 @@
 //! - A CA must be marked as one in its basic constraints, unless it is a version 1 certificate. The
 //!   same applies to a leaf whose key usage allows signing certificates.
 
-use super::der::{BITS, BOOLEAN, SEQUENCE, only, parts};
+use super::der::{BITS, BOOLEAN, SEQUENCE, elements, first_with_tag};
 use super::names;
 use super::x509::X509;
 use crate::model::Trust;
@@ -26,7 +26,7 @@ const SIGNS_CERTIFICATES: u8 = 4;
 const HANDSHAKE_USAGES: u8 = 0x80 | 0x20 | 8;
 
 /// Returns the first violation in `path`, which runs from the leaf to a trusted certificate.
-pub fn broken_rule(path: &[X509<'_>]) -> Option<Trust> {
+pub fn first_violation(path: &[X509<'_>]) -> Option<Trust> {
     let is_pinned = path.len() == 1;
     for (index, certificate) in path.iter().enumerate() {
         let is_leaf = index == 0;
@@ -57,7 +57,7 @@ fn extension<'a>(certificate: &X509<'a>, number: u8) -> Option<&'a [u8]> {
 
 /// Returns the first byte of the key usage bits, or `None` if the extension is absent.
 fn usage(certificate: &X509<'_>) -> Option<u8> {
-    let usage = extension(certificate, KEY_USAGE).map(|usage| only(usage, BITS));
+    let usage = extension(certificate, KEY_USAGE).map(|usage| first_with_tag(usage, BITS));
     usage.map(|usage| usage.and_then(|usage| usage.get(1)).copied().unwrap_or_default())
 }
 
@@ -65,7 +65,8 @@ fn usage(certificate: &X509<'_>) -> Option<u8> {
 /// marked as a CA.
 fn max_path_len(certificate: &X509<'_>) -> Option<usize> {
     let constraints = extension(certificate, BASIC_CONSTRAINTS);
-    let mut constraints = parts(constraints.and_then(|c| only(c, SEQUENCE)).unwrap_or_default());
+    let mut constraints =
+        elements(constraints.and_then(|c| first_with_tag(c, SEQUENCE)).unwrap_or_default());
     constraints.next().filter(|part| part.0 == BOOLEAN && part.1 != [0])?;
     Some(constraints.next().map_or(usize::MAX, |(_, digits)| {
         digits.iter().fold(0usize, |number, digit| number << 8 | usize::from(*digit))
@@ -83,9 +84,10 @@ fn may_sign(certificate: &X509<'_>, below: usize) -> bool {
 
 /// Returns whether the certificate's key usages allow TLS server authentication.
 fn is_for_servers(certificate: &X509<'_>, is_leaf: bool) -> bool {
-    let uses = extension(certificate, EXTENDED_KEY_USAGE).map(|uses| only(uses, SEQUENCE));
+    let uses =
+        extension(certificate, EXTENDED_KEY_USAGE).map(|uses| first_with_tag(uses, SEQUENCE));
     let is_use =
-        |uses: Option<&[u8]>| parts(uses.unwrap_or_default()).any(|(_, tag)| tag == FOR_SERVERS);
+        |uses: Option<&[u8]>| elements(uses.unwrap_or_default()).any(|(_, tag)| tag == FOR_SERVERS);
     let allows_handshake = usage(certificate).is_none_or(|usage| usage & HANDSHAKE_USAGES != 0);
     uses.is_none_or(is_use) && (!is_leaf || allows_handshake)
 }
@@ -99,10 +101,10 @@ fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
     let ids: Vec<&[u8]> = certificate.extensions().map(|extension| extension.id).collect();
     let has_duplicate = (1..ids.len()).any(|at| ids[..at].contains(&ids[at]));
     // Only a CA may have name constraints, and they must not be empty.
-    let constraints =
-        extension(certificate, NAME_CONSTRAINTS).map(|constraints| only(constraints, SEQUENCE));
+    let constraints = extension(certificate, NAME_CONSTRAINTS)
+        .map(|constraints| first_with_tag(constraints, SEQUENCE));
     let has_valid_constraints = constraints.is_none_or(|constraints| {
-        !is_leaf && parts(constraints.unwrap_or_default()).any(|(_, trees)| !trees.is_empty())
+        !is_leaf && elements(constraints.unwrap_or_default()).any(|(_, trees)| !trees.is_empty())
     });
     is_unambiguous
         && !certificate.issuer.is_empty()
@@ -127,12 +129,12 @@ fn is_known_extension(id: &[u8]) -> bool {
 
 /// Returns whether a CA's name constraints (section 4.2.1.10) allow every name in `certificate`.
 fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
-    let constraints =
-        extension(authority, NAME_CONSTRAINTS).and_then(|constraints| only(constraints, SEQUENCE));
+    let constraints = extension(authority, NAME_CONSTRAINTS)
+        .and_then(|constraints| first_with_tag(constraints, SEQUENCE));
     let trees = |list: u8, kind: u8| {
-        let lists = parts(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list);
-        let trees = lists.flat_map(|(_, trees)| parts(trees));
-        trees.filter_map(|(_, tree)| parts(tree).next()).filter(move |(tag, _)| *tag == kind)
+        let lists = elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list);
+        let trees = lists.flat_map(|(_, trees)| elements(trees));
+        trees.filter_map(|(_, tree)| elements(tree).next()).filter(move |(tag, _)| *tag == kind)
     };
     names::all(certificate).all(|(kind, name)| {
         let is_below = |(_, tree): (u8, &[u8])| names::is_below(kind, name, tree);

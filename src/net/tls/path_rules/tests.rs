@@ -281,8 +281,8 @@ fn certificates_are_judged_as_the_table_says() {
         let (trusted, sent) = path.split_last().unwrap();
         let sent = if sent.is_empty() { &path } else { sent };
         let mut message = Vec::new();
-        bytes::put_sized(&mut message, 3, |out| {
-            sent.iter().for_each(|one| bytes::put_sized(out, 3, |out| out.extend(one)));
+        bytes::write_length_prefixed(&mut message, 3, |out| {
+            sent.iter().for_each(|one| bytes::write_length_prefixed(out, 3, |out| out.extend(one)));
         });
         let host = if words[0].contains("0.2.1") { "192.0.2.1" } else { "www.example.org" };
         let chain = Chain::read(&message, false).unwrap();

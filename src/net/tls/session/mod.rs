@@ -4,7 +4,7 @@ pub(super) mod tls12;
 
 use std::io::{self, Read, Write};
 
-use super::bytes::{Bytes, clear, message};
+use super::bytes::{Bytes, frame_record, message};
 use super::hello::{Client, ServerHello, VERSION_1_2, VERSION_1_3, X25519};
 use super::keys::{DATA, TrafficKeys, derive, secrets};
 use super::path::Chain;
@@ -12,8 +12,8 @@ use super::records::{ALERT, CHANGE_CIPHER, CLOSE_NOTIFY, HANDSHAKE, RecordLayer}
 use super::refusal::{FailedHandshake, blame_client_certificate};
 use super::signature::SCHEMES;
 use super::x509::X509;
-use super::{bad, unsupported};
-use crate::base::crypto::{Scheme, same};
+use super::{protocol_error, unsupported};
+use crate::base::crypto::{Scheme, constant_time_eq};
 use crate::model::Tls;
 
 const SERVER_HELLO: u8 = 2;
@@ -69,7 +69,7 @@ impl Client<'_> {
         let session = handshake.run(hello).map_err(|error| {
             let failed = FailedHandshake {
                 offer: handshake.client.offer,
-                may_need_name: handshake.seen.is_none() && !handshake.client.tells_name(),
+                may_need_name: handshake.seen.is_none() && !handshake.client.sends_sni(),
                 withheld_certificate: handshake.withheld_certificate,
             };
             failed.explain(error)
@@ -95,11 +95,13 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let answer = self.exchange_hellos(hello)?;
         let hello = server_hello(&answer)?;
         let (Some(version), Some((name, cipher))) = (hello.version_text(), hello.cipher()) else {
-            return Err(bad("the server chose a version or cipher that was not offered"));
+            return Err(protocol_error(
+                "the server chose a version or cipher that was not offered",
+            ));
         };
         self.seen = Some(Tls { version: version.to_string(), cipher: name, certificate: None });
         if hello.is_downgraded() {
-            return Err(bad("a TLS downgrade was detected"));
+            return Err(protocol_error("a TLS downgrade was detected"));
         }
         if hello.version != VERSION_1_3 {
             let next = self.message()?;
@@ -117,7 +119,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let cipher = cipher.ok_or_else(unusable_cipher)?;
         let (group, theirs) = hello.share();
         let Some(shared) = self.client.shared(group, theirs) else {
-            return Err(bad("the server's hello does not match the client's"));
+            return Err(protocol_error("the server's hello does not match the client's"));
         };
         let (handshake, master) = secrets(cipher.hash(), &shared);
         let keys = |secret: &[u8], label, hash: &[u8]| {
@@ -133,7 +135,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.transcript.extend_from_slice(&reply);
         reply.extend(message(FINISHED, &writing.finished(&self.transcript)));
         // Some middleboxes expect a ChangeCipherSpec record here (appendix D.4).
-        let mut records = clear([CHANGE_CIPHER, 3, 3], &[1]);
+        let mut records = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
         records.extend(writing.seal(HANDSHAKE, &reply));
         self.stream.write_all(&records)?;
         Ok(TlsSession {
@@ -145,7 +147,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
 
     /// Sends the ClientHello, repeating it after a HelloRetryRequest, and returns the ServerHello.
     fn exchange_hellos(&mut self, hello: Vec<u8>) -> io::Result<Vec<u8>> {
-        self.stream.write_all(&clear([HANDSHAKE, 3, 1], &hello))?;
+        self.stream.write_all(&frame_record([HANDSHAKE, 3, 1], &hello))?;
         self.transcript.clone_from(&hello);
         let first = self.message()?;
         let retry = server_hello(&first)?;
@@ -153,18 +155,18 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
             return Ok(first);
         }
         let Some((_, cipher)) = retry.cipher() else {
-            return Err(bad("the server chose a cipher that was not offered"));
+            return Err(protocol_error("the server chose a cipher that was not offered"));
         };
         let cipher = cipher.ok_or_else(unusable_cipher)?;
         let hash = message(MESSAGE_HASH, &cipher.hash().digest(&hello));
         let (group, _) = retry.share();
         let share = self.client.share(group)?;
         let hello = self.client.hello((group, &share), retry.cookie);
-        self.stream.write_all(&clear([HANDSHAKE, 3, 3], &hello))?;
+        self.stream.write_all(&frame_record([HANDSHAKE, 3, 3], &hello))?;
         self.transcript = [hash, first, hello].concat();
         let second = self.message()?;
         if server_hello(&second)?.is_retry() {
-            Err(bad("a second HelloRetryRequest"))
+            Err(protocol_error("a second HelloRetryRequest"))
         } else {
             Ok(second)
         }
@@ -185,19 +187,21 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                     self.verify_signature(&signed, Bytes(&next[4..]), true)?;
                 }
                 CERTIFICATE_REQUEST => {
-                    let context = Bytes(&next[4..]).sized(1).unwrap_or_default();
+                    let context = Bytes(&next[4..]).length_prefixed(1).unwrap_or_default();
                     answer =
                         message(CERTIFICATE, &[&[context.len() as u8], context, &[0; 3]].concat());
                 }
                 FINISHED if self.client.wants_proof && !self.certificate.is_empty() => {
-                    return Err(bad(
+                    return Err(protocol_error(
                         "the server did not prove that it has its certificate's private key",
                     ));
                 }
-                FINISHED if same(&next[4..], &keys.finished(&self.transcript[..before])) => {
+                FINISHED
+                    if constant_time_eq(&next[4..], &keys.finished(&self.transcript[..before])) =>
+                {
                     return Ok(answer);
                 }
-                FINISHED => return Err(bad("the handshake was modified in transit")),
+                FINISHED => return Err(protocol_error("the handshake was modified in transit")),
                 _ => {}
             }
         }
@@ -207,7 +211,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         if let (Some(seen), Some(chain)) = (&mut self.seen, Chain::read(&message[4..], is_tls13)) {
             let path = (self.client.judge)(&chain);
             seen.certificate = Some(chain.summary(self.client.name, self.client.now, path));
-            self.certificate = chain.own().whole.to_vec();
+            self.certificate = chain.leaf().whole.to_vec();
         }
     }
 
@@ -225,16 +229,18 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
             return Ok(());
         }
         let code = proof.number(2);
-        let signature = proof.sized(2).unwrap_or_default();
+        let signature = proof.length_prefixed(2).unwrap_or_default();
         let scheme = SCHEMES.iter().find(|(known, _)| Some(usize::from(*known)) == code);
         let scheme = scheme.filter(|(_, scheme)| !is_tls13 || !matches!(scheme, Scheme::Pkcs1(_)));
         let own = X509::read(&certificate);
         let is_valid = own
             .zip(scheme)
-            .and_then(|(own, (_, scheme))| own.has_signed(*scheme, signed, signature));
+            .and_then(|(own, (_, scheme))| own.verify_signature(*scheme, signed, signature));
         match is_valid {
             Some(true) => Ok(()),
-            Some(false) => Err(bad("the server's signature does not match its certificate")),
+            Some(false) => {
+                Err(protocol_error("the server's signature does not match its certificate"))
+            }
             None => Err(unsupported("the server uses an unsupported signature algorithm")),
         }
     }
@@ -245,7 +251,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                 self.transcript.extend_from_slice(&message);
                 Ok(message)
             }
-            Some(_) => Err(bad("data within the handshake")),
+            Some(_) => Err(protocol_error("data within the handshake")),
             None => Err(io::ErrorKind::UnexpectedEof.into()),
         }
     }
@@ -257,7 +263,7 @@ fn unusable_cipher() -> io::Error {
 
 fn server_hello(message: &[u8]) -> io::Result<ServerHello<'_>> {
     let body = message.strip_prefix(&[SERVER_HELLO]).and_then(|body| body.get(3..));
-    body.and_then(ServerHello::read).ok_or_else(|| bad("the server's hello is damaged"))
+    body.and_then(ServerHello::read).ok_or_else(|| protocol_error("the server's hello is damaged"))
 }
 
 impl TlsSession {
@@ -276,7 +282,7 @@ impl TlsSession {
                     self.may_be_refused = false;
                     return Ok(data);
                 }
-                Some(_) if self.writing.are_old() => {
+                Some(_) if self.writing.is_tls12() => {
                     return Err(unsupported("the server wants to renegotiate"));
                 }
                 Some((_, message)) if message[0] == KEY_UPDATE => {

@@ -6,11 +6,11 @@
 use std::io::{self, Read, Write};
 
 use super::{CERTIFICATE, CERTIFICATE_REQUEST, FINISHED, Handshake, TlsSession};
-use crate::base::crypto::{Hash, hmac, same};
-use crate::net::tls::bad;
-use crate::net::tls::bytes::{Bytes, clear, message, put_sized};
+use crate::base::crypto::{Hash, constant_time_eq, hmac};
+use crate::net::tls::bytes::{Bytes, frame_record, message, write_length_prefixed};
 use crate::net::tls::hello::ServerHello;
 use crate::net::tls::keys::{Cipher, TrafficKeys};
+use crate::net::tls::protocol_error;
 use crate::net::tls::records::{CHANGE_CIPHER, HANDSHAKE};
 
 const SERVER_KEY_EXCHANGE: u8 = 12;
@@ -37,13 +37,14 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         let finished = message(FINISHED, &secret.finished("client finished", &self.transcript));
         self.transcript.extend_from_slice(&finished);
         let expected = message(FINISHED, &secret.finished("server finished", &self.transcript));
-        self.reading.awaited = Some(reading);
-        let change = clear([CHANGE_CIPHER, 3, 3], &[1]);
+        self.reading.pending_keys = Some(reading);
+        let change = frame_record([CHANGE_CIPHER, 3, 3], &[1]);
         let finished = writing.seal(HANDSHAKE, &finished);
-        self.stream.write_all(&[clear([HANDSHAKE, 3, 3], &reply), change, finished].concat())?;
+        self.stream
+            .write_all(&[frame_record([HANDSHAKE, 3, 3], &reply), change, finished].concat())?;
         let answer = self.expect(FINISHED)?;
-        if self.reading.awaited.is_some() || !same(&answer, &expected) {
-            return Err(bad("the handshake was modified in transit"));
+        if self.reading.pending_keys.is_some() || !constant_time_eq(&answer, &expected) {
+            return Err(protocol_error("the handshake was modified in transit"));
         }
         Ok(TlsSession {
             reading: std::mem::take(&mut self.reading),
@@ -56,7 +57,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
     /// reply.
     fn exchange(&mut self, randoms: [&[u8]; 2]) -> io::Result<(Vec<u8>, Vec<u8>)> {
         let exchange = self.expect(SERVER_KEY_EXCHANGE)?;
-        let damaged = || bad("the server's key exchange is damaged");
+        let damaged = || protocol_error("the server's key exchange is damaged");
         let (group, theirs, proof) = share(&exchange[4..]).ok_or_else(damaged)?;
         let signed = &exchange[4..exchange.len() - proof.0.len()];
         self.verify_signature(&[&randoms.concat(), signed].concat(), proof, false)?;
@@ -72,7 +73,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.withheld_certificate = !answer.is_empty();
         let ours = self.client.share(group)?;
         let mut exchange = Vec::new();
-        put_sized(&mut exchange, 1, |out| out.extend(ours));
+        write_length_prefixed(&mut exchange, 1, |out| out.extend(ours));
         answer.extend(message(CLIENT_KEY_EXCHANGE, &exchange));
         Ok((self.client.shared(group, theirs).ok_or_else(damaged)?, answer))
     }
@@ -83,7 +84,7 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
 }
 
 fn unexpected() -> io::Error {
-    bad("unexpected TLS message")
+    protocol_error("unexpected TLS message")
 }
 
 /// Parses a ServerKeyExchange into the group, the server's key share and its signature.
@@ -91,7 +92,7 @@ fn share(exchange: &[u8]) -> Option<(usize, &[u8], Bytes<'_>)> {
     let mut exchange = Bytes(exchange);
     let kind = exchange.number(1)?;
     let group = exchange.number(2)?;
-    let share = exchange.sized(1)?;
+    let share = exchange.length_prefixed(1)?;
     (kind == NAMED_CURVE).then_some((group, share, exchange))
 }
 
@@ -132,7 +133,7 @@ impl MasterSecret {
         [0, 1].map(|side| {
             let key = &keys[side * key_len..];
             let iv = &ivs[side * iv_len..];
-            TrafficKeys::old(self.cipher, &key[..key_len], &iv[..iv_len])
+            TrafficKeys::for_tls12(self.cipher, &key[..key_len], &iv[..iv_len])
         })
     }
 

@@ -6,7 +6,7 @@ use std::io::{self, Cursor, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread::JoinHandle;
 
-use super::bytes::{clear, message};
+use super::bytes::{frame_record, message};
 use super::hello::{Client, Offer};
 use super::keys::{Cipher, DATA, TrafficKeys};
 use super::names::labels;
@@ -323,7 +323,8 @@ fn changed_bytes_of_tls_1_2_are_detected() {
 #[test]
 fn a_server_of_tls_1_2_has_to_encrypt_before_it_finishes() {
     let (mut stream, server) = connected(|stream| {
-        let in_clear = |_: &mut TrafficKeys, finished: &[u8]| clear([HANDSHAKE, 3, 3], finished);
+        let in_clear =
+            |_: &mut TrafficKeys, finished: &[u8]| frame_record([HANDSHAKE, 3, 3], finished);
         serve_old(stream, (0xc02f, Cipher::Aes128Gcm), true, in_clear).map(drop)
     });
     let (_, session) = Client::new("", &[1; 32], Wall(0), &alone).connect(&mut stream);
@@ -393,7 +394,7 @@ fn damaged_records_of_tls_1_2_never_crash_the_client() {
         let client = Client::new("", &[1; 32], Wall(0), &alone);
         assert!(client.connect_with(hello.clone(), &mut Replay::new(input.to_vec())).1.is_err());
     });
-    let keys = || TrafficKeys::old(Cipher::ChaCha20Poly1305, &[1; 32], &[2; 12]);
+    let keys = || TrafficKeys::for_tls12(Cipher::ChaCha20Poly1305, &[1; 32], &[2; 12]);
     let mut writing = keys();
     let mut sent = vec![20, 3, 3, 0, 1, 1];
     sent.extend(writing.seal(HANDSHAKE, &message(20, &[3; 12])));
@@ -401,9 +402,9 @@ fn damaged_records_of_tls_1_2_never_crash_the_client() {
     fuzz("encrypted TLS 1.2", &[sent], |input| {
         let mut stream = Replay::new(input.to_vec());
         let mut reading = RecordLayer::default();
-        reading.awaited = Some(keys());
+        reading.pending_keys = Some(keys());
         while let Ok(Some((kind, content))) = reading.next(&mut stream) {
-            assert!(reading.awaited.is_some() || kind == HANDSHAKE || content == b"welcome");
+            assert!(reading.pending_keys.is_some() || kind == HANDSHAKE || content == b"welcome");
         }
     });
 }
@@ -442,7 +443,7 @@ fn a_server_that_chooses_a_rare_cipher_is_unsupported() {
     for (suite, extensions) in [([0x00, 0x9e], &[][..]), ([0x13, 0x04], &tls_1_3)] {
         let hello = [&[3, 3][..], &[5; 32], &[0], &suite, &[0], extensions].concat();
         let flight = [message(2, &hello), message(14, &[])].concat();
-        let error = handshake_error(Offer::Full, clear([HANDSHAKE, 3, 3], &flight));
+        let error = handshake_error(Offer::Full, frame_record([HANDSHAKE, 3, 3], &flight));
         assert_eq!(error.to_string(), "the server chose an unsupported cipher");
     }
 }
@@ -462,7 +463,7 @@ fn any_refusal_after_a_certificate_request_is_unsupported_in_tls_1_2() {
         (&[], fatal_alert(42), io::ErrorKind::InvalidData),
         (&[], Vec::new(), io::ErrorKind::UnexpectedEof),
     ] {
-        let flight = clear([HANDSHAKE, 3, 3], &[messages, request, done].concat());
+        let flight = frame_record([HANDSHAKE, 3, 3], &[messages, request, done].concat());
         let error = handshake_error(Offer::Full, [&flight[..], &ending].concat());
         assert_eq!(error.kind(), kind, "{request:?} {ending:?}: {error}");
     }

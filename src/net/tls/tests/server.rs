@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use crate::base::crypto::{Hash, sha256};
 use crate::model::Wall;
 use crate::model::script::unhex;
-use crate::net::tls::bytes::{Bytes, clear, message, put_sized};
+use crate::net::tls::bytes::{Bytes, frame_record, message, write_length_prefixed};
 use crate::net::tls::hello::{Client, X25519};
 use crate::net::tls::keys::{Cipher, DATA, TrafficKeys, derive, secrets};
 use crate::net::tls::records::{CHANGE_CIPHER, HANDSHAKE, RecordLayer};
@@ -21,8 +21,8 @@ pub fn certificate(name: &str) -> Vec<u8> {
 /// The message with this certificate.
 pub fn certificate_message(certificate: &[u8]) -> Vec<u8> {
     let mut body = vec![0];
-    put_sized(&mut body, 3, |out| {
-        put_sized(out, 3, |out| out.extend(certificate));
+    write_length_prefixed(&mut body, 3, |out| {
+        write_length_prefixed(out, 3, |out| out.extend(certificate));
         out.extend([0, 0]);
     });
     message(11, &body)
@@ -32,7 +32,7 @@ pub fn certificate_message(certificate: &[u8]) -> Vec<u8> {
 pub fn old_greeting(suite: [u8; 2]) -> Vec<u8> {
     let hello = [&[3, 3][..], &[5; 32], &[0], &suite, &[0]].concat();
     let certificate = message(11, &certificate_message(&certificate("www"))[5..]);
-    clear([HANDSHAKE, 3, 3], &[message(2, &hello), certificate].concat())
+    frame_record([HANDSHAKE, 3, 3], &[message(2, &hello), certificate].concat())
 }
 
 /// The server's side of a connection.
@@ -47,11 +47,11 @@ pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Serv
     let mut reading = RecordLayer::default();
     let (_, hello) = reading.next(&mut stream)?.ok_or(io::ErrorKind::UnexpectedEof)?;
     let mut own = Client::new("", &[7; 32], Wall(0), &|chain| chain.path(&[]));
-    let session = Bytes(&hello[38..]).sized(1).unwrap_or_default();
+    let session = Bytes(&hello[38..]).length_prefixed(1).unwrap_or_default();
     own.session.copy_from_slice(session);
     let answer = {
         let mut body = [&[3, 3][..], &[5; 32], &[32], &own.session, &[0x13, 3, 0]].concat();
-        put_sized(&mut body, 2, |out| {
+        write_length_prefixed(&mut body, 2, |out| {
             out.extend([0, 43, 0, 2, 3, 4, 0, 51, 0, 36, 0, 29, 0, 32]);
             out.extend(own.share(X25519).expect("a share"));
         });
@@ -70,7 +70,7 @@ pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Serv
     transcript.extend(messages);
     let finished = message(20, &writing.finished(&transcript));
     let flight = writing.seal(HANDSHAKE, &[messages, &finished].concat());
-    stream.write_all(&[clear([HANDSHAKE, 3, 3], &answer), flight].concat())?;
+    stream.write_all(&[frame_record([HANDSHAKE, 3, 3], &answer), flight].concat())?;
     transcript.extend(finished);
     let hash = sha256(&transcript);
     while reading.next(&mut stream)?.is_some_and(|(_, message)| message[0] != 20) {}
@@ -80,7 +80,7 @@ pub fn serve<S: Read + Write>(mut stream: S, messages: &[u8]) -> io::Result<Serv
 
 /// The end of a server's handshake in TLS 1.2: from here on, all is encrypted.
 pub fn finish(keys: &mut TrafficKeys, finished: &[u8]) -> Vec<u8> {
-    [clear([CHANGE_CIPHER, 3, 3], &[1]), keys.seal(HANDSHAKE, finished)].concat()
+    [frame_record([CHANGE_CIPHER, 3, 3], &[1]), keys.seal(HANDSHAKE, finished)].concat()
 }
 
 /// Does the handshake of TLS 1.2 with this cipher suite. `is_extended`: with an extended master secret.
@@ -114,7 +114,7 @@ pub fn serve_old<S: Read + Write>(
         message(14, &[]),
     ];
     let flight = flight.concat();
-    stream.write_all(&clear([HANDSHAKE, 3, 3], &flight))?;
+    stream.write_all(&frame_record([HANDSHAKE, 3, 3], &flight))?;
     let exchange = next(&mut stream, &mut reading)?;
     let shared = own.shared(X25519, &exchange[5..]).expect("a shared secret");
     let mut transcript = [&hello[..], &flight, &exchange].concat();
@@ -122,7 +122,7 @@ pub fn serve_old<S: Read + Write>(
     let secret =
         MasterSecret::new(cipher, &shared, randoms, is_extended.then_some(&transcript[..]));
     let [theirs, mut writing] = secret.keys(randoms);
-    reading.awaited = Some(theirs);
+    reading.pending_keys = Some(theirs);
     let finished = next(&mut stream, &mut reading)?;
     assert_eq!(finished[4..], secret.finished("client finished", &transcript));
     transcript.extend(finished);

@@ -7,9 +7,9 @@ pub(crate) mod http_framing;
 
 use std::fmt::Display;
 
-use crate::base::text::cut;
-use crate::base::units::duration_text;
-use crate::model::script::{Expect, KEPT_BYTES_MAX, Script, StartTls, Step, escape};
+use crate::base::text::truncate;
+use crate::base::units::format_duration;
+use crate::model::script::{Expect, RESPONSE_BYTES_MAX, Script, StartTls, Step, escape};
 use crate::model::{Failure, FailureKind, Mono};
 use http_framing::ResponseDecoder;
 
@@ -25,7 +25,7 @@ pub enum RunnerStep<'s> {
     Send(&'s [u8]),
     /// Perform the TLS handshake, then call [`ScriptRunner::step_done`].
     Tls(&'s StartTls),
-    /// Read with this deadline, and pass any data to [`ScriptRunner::heard`].
+    /// Read with this deadline, and pass any data to [`ScriptRunner::record_received`].
     Read {
         until: Mono,
     },
@@ -103,17 +103,17 @@ impl<'s> ScriptRunner<'s> {
     }
 
     /// Returns whether only `send` steps remain, which serve to end the session.
-    pub fn is_leaving(&self) -> bool {
+    pub fn has_only_sends_left(&self) -> bool {
         self.steps.iter().all(|step| matches!(step, Step::Send(_)))
     }
 
     /// Records bytes received from the server.
-    pub fn heard(&mut self, bytes: &[u8]) {
+    pub fn record_received(&mut self, bytes: &[u8]) {
         self.undecoded.extend_from_slice(bytes);
     }
 
     /// Records that the server has closed the connection.
-    pub fn closed(&mut self) {
+    pub fn record_closed(&mut self) {
         self.closed = true;
     }
 
@@ -166,8 +166,10 @@ impl<'s> ScriptRunner<'s> {
     /// failure if a match is no longer possible.
     fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
         let response = &self.response;
-        if response.len() >= KEPT_BYTES_MAX {
-            return Err(self.mismatch(expect, &format!("got {KEPT_BYTES_MAX} bytes without it")));
+        if response.len() >= RESPONSE_BYTES_MAX {
+            return Err(
+                self.mismatch(expect, &format!("got {RESPONSE_BYTES_MAX} bytes without it"))
+            );
         }
 
         let may_still_match = response.is_empty()
@@ -189,7 +191,7 @@ impl<'s> ScriptRunner<'s> {
             return Ok(self.deadline);
         }
 
-        let waited = duration_text(self.deadline.since(self.step_started));
+        let waited = format_duration(self.deadline.since(self.step_started));
         if response.is_empty() {
             return Err(unmet(
                 expect,
@@ -290,7 +292,7 @@ fn describe_patterns(expect: &Expect) -> String {
             texts.push(excerpt(text));
         }
     }
-    cut(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
+    truncate(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 
 /// Returns the end offset of the earliest match. The first `searched` bytes are known not to

@@ -43,8 +43,8 @@ fn play(steps: Vec<Step>, arrives: &[(&str, u64)], deadline_ms: u64) -> (String,
                     arrives.next();
                     now = now.max(at(*ms));
                     match *text {
-                        "<end>" => runner.closed(),
-                        text => runner.heard(text.as_bytes()),
+                        "<end>" => runner.record_closed(),
+                        text => runner.record_received(text.as_bytes()),
                     }
                 }
                 _ => now = until,
@@ -164,7 +164,7 @@ fn timeout_mismatch_and_close_give_different_errors() {
 
 #[test]
 fn received_bytes_are_limited_and_escaped_in_errors() {
-    let flood = "x".repeat(KEPT_BYTES_MAX);
+    let flood = "x".repeat(RESPONSE_BYTES_MAX);
     let steps = vec![Step::Expect(expect(&["y"]))];
     assert_eq!(
         verdict(steps.clone(), &[(flood.as_str(), 1)]),
@@ -188,14 +188,14 @@ fn run_preset(preset: &Preset, replies: &[&[u8]], piece_len: usize) -> String {
         match runner.next(at(0)) {
             Ok(RunnerStep::Done) => return "up".to_string(),
             Err(failure) => return failure.text,
-            Ok(RunnerStep::Read { .. }) if unread.is_empty() => runner.closed(),
+            Ok(RunnerStep::Read { .. }) if unread.is_empty() => runner.record_closed(),
             Ok(RunnerStep::Read { .. }) => {
                 let (piece, rest) = unread.split_at(piece_len.min(unread.len()));
-                runner.heard(piece);
+                runner.record_received(piece);
                 unread = rest;
             }
             Ok(_) => {
-                if !runner.is_leaving() {
+                if !runner.has_only_sends_left() {
                     assert_eq!(escape(unread), "", "sent before the end of a reply");
                 }
                 unread = replies.next().copied().unwrap_or_default();

@@ -1,20 +1,20 @@
 //! A wall clock that ignores sudden steps of the host's clock.
 //!
-//! [`Steady`] normally follows the host's wall clock. When that clock steps relative to the
-//! monotonic clock, the step may be a mistake, so `Steady` continues from its previous time and
-//! adopts the new time only after it has been stable for [`HELD`]. The caller supplies all clock
+//! [`SteadyClock`] normally follows the host's wall clock. When that clock steps relative to the
+//! monotonic clock, the step may be a mistake, so `SteadyClock` continues from its previous time and
+//! adopts the new time only after it has been stable for [`STEP_SETTLE_TIME`]. The caller supplies all clock
 //! readings.
 
 use std::fmt;
 use std::time::Duration;
 
-use crate::base::units::age_text;
+use crate::base::units::format_age;
 use crate::model::{Mono, Wall};
 
 /// Differences above this many milliseconds are steps. Smaller ones are routine adjustments.
 const JUMP_MS: u64 = 500;
 /// How long the host's clock must be stable after a step before its time is adopted.
-pub const HELD: Duration = Duration::from_secs(300);
+pub const STEP_SETTLE_TIME: Duration = Duration::from_secs(300);
 /// The start of 2025. A clock that shows an earlier time has never been set.
 pub const NEVER_SET: Wall = Wall(1_735_689_600_000);
 /// How far a clock may lag behind the last persisted timestamp and still be trusted.
@@ -41,7 +41,7 @@ impl Reading {
 
 /// A wall clock that is derived from the monotonic clock and an offset.
 #[derive(Debug)]
-pub struct Steady {
+pub struct SteadyClock {
     /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
     /// While the host's clock is unset, the time that it must reach to count as set.
@@ -50,7 +50,7 @@ pub struct Steady {
     /// first seen.
     pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
-    /// The latest time that [`Steady::now`] has returned.
+    /// The latest time that [`SteadyClock::now`] has returned.
     latest: Wall,
 }
 
@@ -65,16 +65,16 @@ pub enum ClockChange {
     Set(i64),
 }
 
-impl Steady {
+impl SteadyClock {
     /// Creates a clock from a first reading.
     ///
     /// `last_saved` is the latest timestamp that the caller has persisted. If the host's clock is
     /// far behind it, the clock is assumed not to be set yet, and time continues from `last_saved`.
-    pub fn new(at: Reading, last_saved: Wall) -> Steady {
+    pub fn new(at: Reading, last_saved: Wall) -> SteadyClock {
         let earliest = last_saved.max(NEVER_SET);
         let is_unset = at.wall.after(BEHIND_MAX) < earliest;
         let wall = if is_unset { at.wall.max(last_saved) } else { at.wall };
-        Steady {
+        SteadyClock {
             zero_ms: Reading { wall, ..at }.zero_ms(),
             unset_until: is_unset.then_some(earliest),
             pending_step: None,
@@ -99,7 +99,7 @@ impl Steady {
     }
 
     /// Updates this clock from a reading of the host's clocks. Call it about once per second.
-    pub fn look(&mut self, at: Reading) -> Option<ClockChange> {
+    pub fn update(&mut self, at: Reading) -> Option<ClockChange> {
         let slept_ms = at.slept_ms.saturating_sub(self.slept_ms);
         if slept_ms >= SLEPT_MS_MIN {
             // Account for the time spent suspended, which the monotonic clock did not count.
@@ -120,7 +120,7 @@ impl Steady {
             Some((pending_ms, since)) if pending_ms.abs_diff(zero_ms) <= JUMP_MS => since,
             _ => at.mono,
         };
-        let has_held = at.mono.since(since) >= HELD && at.wall >= NEVER_SET;
+        let has_held = at.mono.since(since) >= STEP_SETTLE_TIME && at.wall >= NEVER_SET;
         if was_just_set || has_held {
             self.zero_ms = zero_ms;
             self.pending_step = None;
@@ -141,13 +141,13 @@ impl fmt::Display for ClockChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             ClockChange::Jumped(ms) => {
-                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let amount = format_age(Duration::from_millis(ms.unsigned_abs()));
                 let direction = if ms < 0 { "behind" } else { "ahead" };
                 write!(f, "this host's clock is {amount} {direction}, and is ignored for now")
             }
             ClockChange::Back => f.write_str("this host's clock is correct again"),
             ClockChange::Set(ms) => {
-                let amount = age_text(Duration::from_millis(ms.unsigned_abs()));
+                let amount = format_age(Duration::from_millis(ms.unsigned_abs()));
                 let direction = if ms < 0 { "back" } else { "forward" };
                 write!(f, "this host's clock is used again: time moves {amount} {direction}")
             }

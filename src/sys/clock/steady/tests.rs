@@ -18,8 +18,8 @@ fn play(past: u64, plan: &[(u64, i64)], lasts: u64) -> (Vec<(u64, ClockChange)>,
         let off = plan.iter().rev().find(|(from, _)| *from <= second);
         (T0 + second * 1000).saturating_add_signed(off.map_or(0, |(_, off)| *off))
     };
-    let mut steady = Steady::new(reading(0, wall(0), 0), Wall(past));
-    let look = |second| Some((second, steady.look(reading(second, wall(second), 0))?));
+    let mut steady = SteadyClock::new(reading(0, wall(0), 0), Wall(past));
+    let look = |second| Some((second, steady.update(reading(second, wall(second), 0))?));
     let changes = (1..=lasts).filter_map(look).collect();
     let right = T0 + lasts * 1000;
     let off = steady.at(Mono(lasts * 1_000_000)).0 as i64 - right as i64;
@@ -98,23 +98,23 @@ fn a_clock_jump_is_adopted_after_five_minutes() {
 
 #[test]
 fn time_passes_while_the_host_sleeps() {
-    let mut steady = Steady::new(reading(0, T0, 40), Wall(T0));
+    let mut steady = SteadyClock::new(reading(0, T0, 40), Wall(T0));
     let woke = reading(5, T0 + 5_000 + 3_600_000, 3_600_050);
-    assert_eq!(steady.look(woke), None);
+    assert_eq!(steady.update(woke), None);
     assert_eq!(steady.at(woke.mono), woke.wall);
 }
 
 /// Otherwise what has just ended would go on for a moment.
 #[test]
 fn time_never_goes_back_unless_it_says_so() {
-    let mut steady = Steady::new(reading(0, T0, 0), Wall(T0));
+    let mut steady = SteadyClock::new(reading(0, T0, 0), Wall(T0));
     let second = |no: u64| Mono(no * 1_000_000);
     assert_eq!(steady.now(second(1)), Wall(T0 + 1_000));
-    assert_eq!(steady.look(reading(1, T0 + 700, 0)), None);
+    assert_eq!(steady.update(reading(1, T0 + 700, 0)), None);
     assert_eq!(steady.now(second(1)), Wall(T0 + 1_000));
     assert_eq!(steady.now(second(2)), Wall(T0 + 1_700));
     for no in 2..400 {
-        steady.look(reading(no, T0 + no * 1_000 - 90_000, 0));
+        steady.update(reading(no, T0 + no * 1_000 - 90_000, 0));
     }
     assert_eq!(steady.now(second(400)), Wall(T0 + 310_000));
 }

@@ -16,16 +16,16 @@ use std::path::Path;
 use crate::base::error::{Context, Error, Result};
 
 /// The control socket's name in the data directory.
-pub const CONTROL: &str = "control";
+pub const CONTROL_SOCKET: &str = "control";
 
-pub use system::{DirLock, is_on};
+pub use system::{DirLock, still_locks};
 
 /// Locks an existing directory. Fails without blocking if another process holds the lock.
 pub fn lock(dir: &Path) -> Result<DirLock> {
     match try_lock(dir)? {
         Some(lock) => Ok(lock),
         None => {
-            let dir = super::shown(dir);
+            let dir = super::display_path(dir);
             Err(Error::new(format!(
                 "data directory {dir} is in use by another process: stop it, or choose another directory with --data"
             )))
@@ -49,7 +49,7 @@ pub fn is_locked(dir: &Path) -> Result<bool> {
 
 #[cfg(target_os = "linux")]
 mod system {
-    use super::{CONTROL, Path, io};
+    use super::{CONTROL_SOCKET, Path, io};
     use std::fs::{self, Permissions};
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
@@ -71,7 +71,7 @@ mod system {
     }
 
     /// Returns whether `held` still locks the directory that `dir` currently refers to.
-    pub fn is_on(held: &DirLock, dir: &Path) -> bool {
+    pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
         if held.socket.is_some() {
             // If we are out of file descriptors and cannot check, assume that nothing has changed.
             return UnixDatagram::unbound()
@@ -127,7 +127,7 @@ mod system {
     /// control socket. Earlier releases bind only the control socket.
     fn has_listener(dir: &Path) -> bool {
         let lock = UnixDatagram::unbound().and_then(|socket| socket.connect(dir.join(LOCK)));
-        lock.is_ok() || UnixStream::connect(dir.join(CONTROL)).is_ok()
+        lock.is_ok() || UnixStream::connect(dir.join(CONTROL_SOCKET)).is_ok()
     }
 
     pub fn is_contended(cause: &io::Error) -> bool {
@@ -152,7 +152,7 @@ mod system {
 
     /// Returns whether `held` still locks the directory that `dir` currently refers to. This is
     /// always true on Windows, where a disk that is in use cannot be unmounted.
-    pub fn is_on(held: &DirLock, dir: &Path) -> bool {
+    pub fn still_locks(held: &DirLock, dir: &Path) -> bool {
         #[cfg(unix)]
         {
             use std::os::unix::fs::MetadataExt;

@@ -25,7 +25,7 @@ fn a_locked_directory_cannot_be_locked_again() {
 #[test]
 fn a_lock_in_another_network_namespace_is_noticed() {
     let dir = tempfile::tempdir().unwrap();
-    let socket = dir.path().join(CONTROL);
+    let socket = dir.path().join(CONTROL_SOCKET);
     let listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
     assert!(is_locked(dir.path()).unwrap());
     assert!(try_lock(dir.path()).unwrap().is_none());

@@ -9,14 +9,14 @@ use std::sync::{Arc, Mutex};
 use super::disk::FileMode;
 use super::{exists, sync_parent, write_new};
 use crate::base::error::{Context, Error, Result};
-use crate::base::units::size_text;
+use crate::base::units::format_size;
 use crate::model::Name;
 use crate::model::key::{self, Key, SECRET_LEN};
 use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Returns 32 cryptographically secure random bytes.
-pub fn secret() -> Result<[u8; SECRET_LEN]> {
+pub fn random_secret() -> Result<[u8; SECRET_LEN]> {
     #[cfg(test)]
     if crate::sys::clock::simulated::is_on() {
         let mut bytes = [0; SECRET_LEN];
@@ -98,7 +98,7 @@ pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
     let limit = max as u64;
     file.take(limit + 1).read_to_end(&mut bytes).context(operation)?;
     if bytes.len() > max {
-        Err(Error::new(format!("{kind} {shown}: larger than {}", size_text(limit))))
+        Err(Error::new(format!("{kind} {shown}: larger than {}", format_size(limit))))
     } else {
         Ok(bytes)
     }
@@ -112,7 +112,7 @@ pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
 pub(super) fn open_to_others(path: &Path, metadata: &std::fs::Metadata) -> Option<u32> {
     use std::os::unix::fs::MetadataExt;
     let mode = metadata.mode() & 0o777;
-    let is_credential = || metadata.uid() == 0 && metadata.is_file() && !super::may_change(path);
+    let is_credential = || metadata.uid() == 0 && metadata.is_file() && !super::is_writable(path);
     let is_private = mode & 0o077 == 0 || (mode & 0o007 == 0 && is_credential());
     if is_private { None } else { Some(mode) }
 }
@@ -133,25 +133,27 @@ pub fn write_keys(path: &Path, keys: &[Key]) -> Result<()> {
 
 /// The side of a link that uses a key file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Holder {
+pub enum KeyHolder {
     /// An agent, which may hold its own keys but never a master key.
     Agent,
     /// A manager, for its link to the named agent.
     ManagerOf(Name),
 }
 
-impl Holder {
+impl KeyHolder {
     /// Checks that the keys suit this holder, and derives the agent's keys from any master keys.
     fn link_keys(&self, path: &Path, keys: Vec<Key>) -> Result<Vec<Key>> {
         let shown = path.display();
         match (self, keys.first().map(|key| key.agent.as_ref())) {
-            (Holder::Agent, Some(None)) => Err(Error::new(format!(
+            (KeyHolder::Agent, Some(None)) => Err(Error::new(format!(
                 "key file {shown}: a master key, which never leaves its manager; create the agent's own key with tcpmon-manager keygen --agent NAME"
             ))),
-            (Holder::ManagerOf(name), Some(Some(other))) if name != other => Err(Error::new(
+            (KeyHolder::ManagerOf(name), Some(Some(other))) if name != other => Err(Error::new(
                 format!("key file {shown}: the key of agent {other}, not of {name}"),
             )),
-            (Holder::ManagerOf(name), _) => Ok(keys.iter().map(|key| key.of_agent(name)).collect()),
+            (KeyHolder::ManagerOf(name), _) => {
+                Ok(keys.iter().map(|key| key.derive_for_agent(name)).collect())
+            }
             _ => Ok(keys),
         }
     }
@@ -164,7 +166,7 @@ impl Holder {
 #[derive(Debug)]
 pub struct KeyFile {
     pub path: PathBuf,
-    holder: Holder,
+    holder: KeyHolder,
     state: Mutex<KeyFileState>,
 }
 
@@ -176,7 +178,7 @@ struct KeyFileState {
 
 impl KeyFile {
     /// Reads the file for the first time. Fails if it is unusable or contains no keys.
-    pub fn open(path: PathBuf, holder: Holder) -> Result<KeyFile> {
+    pub fn open(path: PathBuf, holder: KeyHolder) -> Result<KeyFile> {
         let keys = holder.link_keys(&path, read_keys(&path)?)?;
         let state = KeyFileState { keys, problem: None };
         Ok(KeyFile { path, holder, state: Mutex::new(state) })

@@ -63,11 +63,11 @@ fn key_files_are_read_again_and_invalid_ones_ignored() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("k");
     write_keys(&path, &[key(1)]).unwrap();
-    let holder = Holder::ManagerOf("attic".parse().unwrap());
+    let holder = KeyHolder::ManagerOf("attic".parse().unwrap());
     let file = KeyFile::open(path.clone(), holder).unwrap();
     let put = |text: &str| fs::write(&path, text).unwrap();
     let ids = |keys: Vec<Key>| keys.iter().map(Key::id).collect::<Vec<_>>();
-    let attic = |byte| key(byte).of_agent(&"attic".parse().unwrap()).id();
+    let attic = |byte| key(byte).derive_for_agent(&"attic".parse().unwrap()).id();
     put(&format!("{}{}", key(2).line(), key(1).line()));
     let (keys, line) = file.reread();
     assert_eq!((ids(keys), line), (vec![attic(2), attic(1)], None));
@@ -117,11 +117,11 @@ fn agents_and_managers_reject_keys_meant_for_others() {
         path
     };
     let master = put("master", key(1));
-    let own = put("own", key(1).of_agent(&attic));
-    let manager = |name: &str| Holder::ManagerOf(name.parse().unwrap());
+    let own = put("own", key(1).derive_for_agent(&attic));
+    let manager = |name: &str| KeyHolder::ManagerOf(name.parse().unwrap());
     for (path, holder, expected) in [
-        (&master, Holder::Agent, "a master key, which never leaves"),
-        (&own, Holder::Agent, ""),
+        (&master, KeyHolder::Agent, "a master key, which never leaves"),
+        (&own, KeyHolder::Agent, ""),
         (&master, manager("attic"), ""),
         (&own, manager("attic"), ""),
         (&own, manager("cellar"), "the key of agent attic, not of cellar"),
@@ -129,7 +129,7 @@ fn agents_and_managers_reject_keys_meant_for_others() {
         match KeyFile::open(path.clone(), holder.clone()) {
             Ok(file) => {
                 assert_eq!(expected, "", "{holder:?}");
-                assert_eq!(file.reread().0[0].id(), key(1).of_agent(&attic).id());
+                assert_eq!(file.reread().0[0].id(), key(1).derive_for_agent(&attic).id());
             }
             Err(error) => assert!(error.to_string().contains(expected), "{error}"),
         }
@@ -138,7 +138,7 @@ fn agents_and_managers_reject_keys_meant_for_others() {
 
 #[test]
 fn secrets_differ() {
-    for source in [secret, from_threads] {
+    for source in [random_secret, from_threads] {
         let (a, b) = (source().unwrap(), source().unwrap());
         assert_ne!(a, b);
         assert_ne!(a[..16], a[16..]);

@@ -12,11 +12,12 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
-use super::index::{Segment, UnderWay};
-use super::segment::{Base, Item, Scanner, gap_line};
+use super::index::{InFlight, Segment};
+use super::segment::{Item, Scanner, SegmentHeader, gap_line};
 use crate::base::error::{Context, Result};
 use crate::model::record::{
-    self, Body, GapReason, Record, SUMMED_MAX, SUMS_MAX, SUMS_WITHIN, SeqSpan, Sums,
+    self, Body, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX,
+    SeqSpan, TargetSummary,
 };
 use crate::model::{Name, Sample, Wall};
 use crate::sys::files::{self, disk};
@@ -35,7 +36,7 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 ///
 /// Up to `singles` isolated failures per target and window also start a new series. This preserves
 /// their end times at the cost of space. Readers can keep only 16 series in order.
-pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<String> {
+pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
     });
@@ -48,16 +49,17 @@ pub fn thin(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Option<S
 /// number is missing.
 pub fn shrink(path: &Path, text: &str) -> Result<()> {
     match files::replace(path, text.as_bytes()) {
-        Err(error) if error.is_of_full_disk() => disk::overwrite(path, text.as_bytes())
+        Err(error) if error.is_disk_full() => disk::overwrite(path, text.as_bytes())
             .and_then(|file| file.set_len(text.len() as u64))
             .context(|| format!("write {}", path.display())),
         done => done,
     }
 }
 
-fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result<String> {
+fn summarised(segment: &Segment, under_way: &[InFlight], singles: u32) -> Result<String> {
     let mut scanner = Scanner::open(&segment.path, segment.base.last + 1)?;
-    let mut compactor = Compactor::new(&Base { thinned: true, ..segment.base }, under_way, singles);
+    let mut compactor =
+        Compactor::new(&SegmentHeader { thinned: true, ..segment.base }, under_way, singles);
     loop {
         match scanner.item()? {
             Item::Line(span, line) => compactor.take(span, line),
@@ -73,7 +75,7 @@ fn summarised(segment: &Segment, under_way: &[UnderWay], singles: u32) -> Result
 }
 
 /// Compacts `lines` in memory, and returns the content of a segment with the header `base`.
-pub fn summary(base: &Base, lines: &[u8], under_way: &[UnderWay]) -> String {
+pub fn summary(base: &SegmentHeader, lines: &[u8], under_way: &[InFlight]) -> String {
     let mut compactor = Compactor::new(base, under_way, 0);
     for line in lines.split(|byte| *byte == b'\n') {
         if let Ok(span) = record::span(line) {
@@ -86,7 +88,7 @@ pub fn summary(base: &Base, lines: &[u8], under_way: &[UnderWay]) -> String {
 
 struct Compactor<'u> {
     out: String,
-    under_way: &'u [UnderWay],
+    under_way: &'u [InFlight],
     /// The last sequence number processed.
     before: u64,
     singles: u32,
@@ -114,7 +116,7 @@ enum Piece {
 }
 
 impl<'u> Compactor<'u> {
-    fn new(base: &Base, under_way: &'u [UnderWay], singles: u32) -> Compactor<'u> {
+    fn new(base: &SegmentHeader, under_way: &'u [InFlight], singles: u32) -> Compactor<'u> {
         Compactor {
             out: base.line(),
             under_way,
@@ -166,7 +168,7 @@ impl<'u> Compactor<'u> {
 
     fn plain(&mut self, seq: u64, sample: &Sample) {
         let is_in_window =
-            sample.at >= self.window.from && sample.at < self.window.from.after(SUMS_WITHIN);
+            sample.at >= self.window.from && sample.at < self.window.from.after(SUMMARY_SPAN_MAX);
         if !is_in_window && !self.window.rows.is_empty() {
             self.flush();
         }
@@ -181,7 +183,7 @@ impl<'u> Compactor<'u> {
         let target = &sample.target;
         if let Some(&index) = window.series_index.get(target) {
             let results = &window.rows[index].1;
-            if results.len() as u64 == SUMMED_MAX || is_after_pause(results, sample.at) {
+            if results.len() as u64 == SUMMARY_RESULTS_MAX || is_after_pause(results, sample.at) {
                 window.series_index.remove(target);
             }
         }
@@ -198,9 +200,9 @@ impl<'u> Compactor<'u> {
         let sums = window.rows.into_iter().map(|(target, mut results)| {
             // The wall clock may have been set back by less than a window.
             results.sort_by_key(|result| result.0);
-            Sums::of(target, &results)
+            TargetSummary::from_results(target, &results)
         });
-        let sums: Vec<Sums> = sums.collect();
+        let sums: Vec<TargetSummary> = sums.collect();
         let mut batches = batches(&sums).into_iter();
         for piece in &window.kept {
             match piece {
@@ -223,7 +225,7 @@ impl<'u> Compactor<'u> {
         }
     }
 
-    fn summary(&mut self, span: SeqSpan, at: Wall, batch: Option<&[Sums]>) {
+    fn summary(&mut self, span: SeqSpan, at: Wall, batch: Option<&[TargetSummary]>) {
         let body = Body::Summary { first: span.first, of: batch.unwrap_or_default().to_vec() };
         record::write_line(&mut self.out, span, at, &body);
     }
@@ -231,17 +233,17 @@ impl<'u> Compactor<'u> {
 
 fn is_plain(sample: &Sample) -> bool {
     let is_prompt = sample.tries == 1 && sample.late_us == 0;
-    sample.ok() && is_prompt && !sample.is_resent() && sample.tls.is_none()
+    sample.ok() && is_prompt && !sample.is_syn_retransmitted() && sample.tls.is_none()
 }
 
 /// Splits statistics into batches that each fit in one summary line.
-fn batches(mut rest: &[Sums]) -> Vec<&[Sums]> {
+fn batches(mut rest: &[TargetSummary]) -> Vec<&[TargetSummary]> {
     let mut batches = Vec::new();
     while !rest.is_empty() {
         let mut results = 0;
-        let fits = rest.iter().take(SUMS_MAX).take_while(|sums| {
+        let fits = rest.iter().take(SUMMARY_TARGETS_MAX).take_while(|sums| {
             results += sums.count;
-            results <= SUMMED_MAX
+            results <= SUMMARY_RESULTS_MAX
         });
         let (batch, more) = rest.split_at(fits.count());
         batches.push(batch);

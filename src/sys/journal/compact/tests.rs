@@ -3,12 +3,12 @@
 use super::*;
 use crate::model::{Epoch, Failure, FailureKind, Id, Phases};
 use crate::sim::setting;
-use crate::sys::clock::simulated::Dice;
-use crate::sys::journal::{Appender, Base, Depth, Follower, Index, Totals};
+use crate::sys::clock::simulated::SeededRng;
+use crate::sys::journal::{Appender, Depth, Follower, Index, SegmentHeader, Totals};
 use std::path::Path;
 use std::sync::Mutex;
 
-const BASE: Base = Base {
+const BASE: SegmentHeader = SegmentHeader {
     agent: Id(1),
     epoch: Epoch(0xe),
     order: 1,
@@ -62,16 +62,16 @@ fn results(rows: &[(&str, &str)]) -> Vec<(u64, Body)> {
 /// Summarises the oldest segment and reads it. `under_way` has two numbers for each manager: the
 /// last that it has acknowledged, and the last that it was sent.
 fn thinned(dir: &Path, index: &mut Index, under_way: &[(u64, u64)]) -> Vec<Record> {
-    let segment = index.oldest_whole(None).unwrap().clone();
+    let segment = index.oldest_uncompacted(None).unwrap().clone();
     let under_way = under_way
         .iter()
-        .map(|(acknowledged, sent)| UnderWay { acknowledged: *acknowledged, sent: *sent });
+        .map(|(acknowledged, sent)| InFlight { acknowledged: *acknowledged, sent: *sent });
     let text = summarised(&segment, &under_way.collect::<Vec<_>>(), 12).unwrap();
     crate::sys::files::replace(&segment.path, text.as_bytes()).unwrap();
-    index.note_thinned(&segment, Some(&text)).unwrap();
+    index.mark_compacted(&segment, Some(&text)).unwrap();
     let (again, notes) = Index::open(dir, Depth::Everything).unwrap();
     assert_eq!(notes, Vec::<String>::new());
-    assert!(again.oldest_whole(None).is_none(), "not recognised as summarised");
+    assert!(again.oldest_uncompacted(None).is_none(), "not recognised as summarised");
     assert_eq!(again.bytes(), index.bytes());
     read(index, 1)
 }
@@ -123,7 +123,7 @@ fn many_results_become_several_summaries() {
         _ => &[],
     });
     let counts: Vec<u64> = of.map(|sums| sums.count).collect();
-    assert_eq!(counts, [SUMMED_MAX, SUMMED_MAX, 1000]);
+    assert_eq!(counts, [SUMMARY_RESULTS_MAX, SUMMARY_RESULTS_MAX, 1000]);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn no_summarised_result_is_between_a_failure_and_the_next_answer() {
         Body::Summary { of, .. } => of.as_slice(),
         _ => &[],
     });
-    let seconds = sums.flat_map(Sums::results).map(|(at, _)| at.0 / 1000 - 1000);
+    let seconds = sums.flat_map(TargetSummary::results).map(|(at, _)| at.0 / 1000 - 1000);
     let answers = rows[0].1.bytes().zip(0..).filter(|(answer, _)| *answer == b'.');
     assert_eq!(seconds.collect::<Vec<_>>(), answers.map(|(_, at)| at).collect::<Vec<_>>());
 }
@@ -186,7 +186,7 @@ fn a_reader_that_starts_within_a_summary_gets_a_gap_for_the_rest() {
 fn a_summary_ends_at_an_acknowledged_record_before_a_damaged_line() {
     let dir = tempfile::tempdir().unwrap();
     let mut index = written(dir.path(), &results(&[("a", "................")]));
-    let path = index.oldest_whole(None).unwrap().path.clone();
+    let path = index.oldest_uncompacted(None).unwrap().path.clone();
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, text.replace("\"seq\":9,", "\"seq\":x,")).unwrap();
     assert_eq!(shown(&thinned(dir.path(), &mut index, &[(8, 8)])), "S1-8:1 g9-9:damaged S10-16:1");
@@ -215,8 +215,8 @@ fn figures_for_many_targets_are_spread_over_several_summaries() {
 fn a_segment_that_would_hardly_shrink_is_not_summarised() {
     let dir = tempfile::tempdir().unwrap();
     let index = written(dir.path(), &results(&[("a", "f.f.f.f.f.f.f.f")]));
-    let segment = index.oldest_whole(None).unwrap();
-    assert_eq!(thin(segment, &[], 12), None);
+    let segment = index.oldest_uncompacted(None).unwrap();
+    assert_eq!(compact(segment, &[], 12), None);
 }
 
 /// Every number occurs once, in order. Records that are kept are unchanged, and the summaries have
@@ -224,7 +224,7 @@ fn a_segment_that_would_hardly_shrink_is_not_summarised() {
 #[test]
 fn whatever_is_thinned_adds_up_to_the_same_totals() {
     for seed in 0..setting("TCPMON_THINNED", 60) {
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let mut at = 1_000_000;
         let count = 200 + dice.below(400);
         let records: Vec<(u64, Body)> = (0..count)

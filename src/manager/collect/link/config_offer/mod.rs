@@ -38,7 +38,7 @@ impl AgentConfig {
 
 impl Link {
     /// Sets the agent's targets. If they have changed, they are offered once the agent is connected.
-    pub fn want(&self, targets: Vec<Target>) {
+    pub fn set_targets(&self, targets: Vec<Target>) {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Hashing a large configuration takes a while, so it is done without the lock.
         let capabilities = lock(&self.inner).capabilities.clone();
@@ -52,7 +52,7 @@ impl Link {
         inner.set_config(config);
         drop(inner);
 
-        self.bell.ring();
+        self.notifier.notify();
         self.publish();
     }
 
@@ -74,7 +74,7 @@ impl Link {
             self.end_after_leaving("it is not connected, so it keeps probing");
             return;
         }
-        self.want(Vec::new());
+        self.set_targets(Vec::new());
 
         // The link's own threads may be blocked on an agent that neither reads nor sends.
         let link = Arc::clone(self);
@@ -152,7 +152,7 @@ impl Link {
             self.end_after_leaving("it has stopped probing");
         }
         // If an edit was undone while its offer was in flight, another offer is due now.
-        self.bell.ring();
+        self.notifier.notify();
         self.publish();
     }
 
@@ -180,7 +180,7 @@ impl Link {
         }
         drop(inner);
 
-        self.bell.ring();
+        self.notifier.notify();
         self.publish();
     }
 }

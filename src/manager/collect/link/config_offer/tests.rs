@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::*;
-use crate::base::units::Reach;
+use crate::base::units::AddressFilter;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::{Epoch, Id, Wall};
 use crate::net::link::protocol::{EpochRange, Hello, Role, Status};
@@ -58,8 +58,9 @@ impl Fixture {
             r#"{{"targets":[{{"name":"{name}","address":"h:1","interval_ms":1000,"timeout_ms":500,
             "retries":0,"script":[{{"tls":"h","cert":"trusted"}}]}}]}}"#
         );
-        let targets = config::parse_agent_config(text.as_bytes(), &Reach::default()).unwrap();
-        self.session.link.want(targets);
+        let targets =
+            config::parse_agent_config(text.as_bytes(), &AddressFilter::default()).unwrap();
+        self.session.link.set_targets(targets);
         self.next_offer()
     }
 }
@@ -134,6 +135,6 @@ fn the_configuration_follows_the_hello_or_else_the_status() {
         let offer = fixture.assign("web").unwrap();
         assert_eq!(offer.text.contains("required"), is_downgraded, "{}", offer.text);
         assert_eq!(offer.revision.hash, protocol::content_hash(&offer.text));
-        assert_eq!(fixture.session.link.shown().troubles().next().is_some(), is_downgraded);
+        assert_eq!(fixture.session.link.shown().problems().next().is_some(), is_downgraded);
     }
 }

@@ -11,12 +11,12 @@ use std::time::Duration;
 use super::store::Store;
 use super::{BACKLOG_SYNC_INTERVAL, Inner, Link, NEVER, SYNC_INTERVAL, lock};
 use crate::base::error::{Error, Result};
-use crate::base::text::cut;
-use crate::base::units::count_text;
+use crate::base::text::truncate;
+use crate::base::units::format_count;
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::config::Capabilities;
 use crate::model::record::{self, Record};
-use crate::model::{Epoch, Id, Mono, NamesSeen, Revision, TEXT_LEN_MAX, Wall};
+use crate::model::{Epoch, Id, Mono, NameInterner, Revision, TEXT_LEN_MAX, Wall};
 use crate::net::link::channel::ChannelReader;
 use crate::net::link::protocol::{EpochRange, Message, Status};
 use crate::sys::clock;
@@ -51,7 +51,7 @@ pub(super) struct Intake {
     unsynced: usize,
     /// Arrival times of recent keepalives and replies, for rate limiting.
     beats: VecDeque<Mono>,
-    names: NamesSeen,
+    names: NameInterner,
 }
 
 impl Intake {
@@ -66,7 +66,7 @@ impl Intake {
             sync_at: None,
             unsynced: 0,
             beats: VecDeque::new(),
-            names: NamesSeen::default(),
+            names: NameInterner::default(),
         }
     }
 
@@ -132,8 +132,8 @@ impl Intake {
                     link.rewind(epoch, seq);
                 }
                 let now = link.manager.now();
-                link.manager.board().now_message(&link.name, epoch, seq, &targets, now);
-                link.manager.bell.ring();
+                link.manager.board().apply_latest_results(&link.name, epoch, seq, &targets, now);
+                link.manager.notifier.notify();
                 lock(&link.inner).unsaved = true;
             }
             Message::Applied(revision) => link.handle_applied(revision),
@@ -141,7 +141,7 @@ impl Intake {
                 link.handle_rejected(hash, &problems, current);
             }
             Message::Bye { text } => {
-                let text = cut(&text, TEXT_LEN_MAX);
+                let text = truncate(&text, TEXT_LEN_MAX);
                 return Err(Error::new(format!("the agent closed the session: {text}")));
             }
             _ => return Err(Error::new("the agent sent a message that only managers send")),
@@ -179,7 +179,7 @@ impl Intake {
         let mut was_clock_set = false;
         let clocks = self.link.with(|inner| {
             for record in &records {
-                was_clock_set |= inner.state.note(epoch, record);
+                was_clock_set |= inner.state.record_clock_evidence(epoch, record);
             }
             inner.unsaved |= was_clock_set;
             Clocks::new(&inner.state, inner.state.id.unwrap_or(Id(0)))
@@ -260,7 +260,7 @@ impl Intake {
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
             }
             for fork in &status.forks {
-                inner.state.note_fork(fork);
+                inner.state.record_fork(fork);
             }
             is_first
         });
@@ -272,11 +272,11 @@ impl Intake {
         let mut new = status.epochs.clone();
         new.retain(|range| self.listed.insert(range.epoch) || asked == Some(range.epoch));
         if self.listed.len() > RUNS_MAX {
-            let limit = count_text(RUNS_MAX as u64);
+            let limit = format_count(RUNS_MAX as u64);
             return Err(Error::new(format!("the agent lists more than {limit} runs")));
         }
         self.store.run(move |store| store.compare(&status, &new, continuing, is_first));
-        self.link.bell.ring();
+        self.link.notifier.notify();
         self.link.publish();
         Ok(())
     }
@@ -317,8 +317,8 @@ impl Inner {
         let first = !std::mem::replace(&mut self.shown.connected, true);
         if first {
             self.shown.since = now;
-            self.shown.text.clear();
-            self.state.came(now);
+            self.shown.last_error.clear();
+            self.state.record_reconnect(now);
         }
         // Offer the configuration again if it was rejected, because the cause may be gone. If another
         // manager has replaced it, the resulting rejection will name that manager.
@@ -328,7 +328,7 @@ impl Inner {
         }
         self.applied.clone_from(&status.revision);
         self.shown.last_seen = Some(now);
-        self.shown.spool = status.trouble.clone().unwrap_or_default();
+        self.shown.spool_error = status.trouble.clone().unwrap_or_default();
         self.shown.offline = status.offline;
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);

@@ -88,7 +88,7 @@ fn send(session: &mut SimLink, seq: u64) {
 /// What all histories take on disk.
 fn on_disk() -> u64 {
     let root = Path::new(DATA).join("history");
-    let dirs = files::names_in(&root).unwrap().into_iter().map(|id| root.join(id));
+    let dirs = files::list_dir(&root).unwrap().into_iter().map(|id| root.join(id));
     let segments = dirs.flat_map(|dir| {
         let names = list_segments(&dir).unwrap().into_iter();
         names.filter_map(move |segment| files::stamp(&dir.join(segment.name)))
@@ -116,7 +116,7 @@ fn an_agent_can_change_its_id_only_every_five_minutes() {
     let (_time, _disk) = (time::start(1), disk::start());
     let manager = manager(u64::MAX);
     let link = begin(&manager, "greedy", 1).link;
-    let key = Key::master([7; 32], Rights::Own).of_agent(&link.name);
+    let key = Key::master([7; 32], Rights::Own).derive_for_agent(&link.name);
     for (minute, id, is_accepted) in
         [(0, 1, true), (0, 2, true), (0, 2, true), (4, 3, false), (4, 2, true), (5, 3, true)]
     {
@@ -261,7 +261,7 @@ fn at_the_limit_good_results_are_summarised_first() {
         let failed = (from + 1..=count).filter(|seq| fails(*seq)).count() as u64;
         assert_eq!((more, failures, answers), (Ok(false), failed, count - from - failed));
         // The last record of a segment stays as it is.
-        let whole_since = replay::whole_since(Path::new(DATA)).unwrap();
+        let whole_since = replay::uncompacted_since(Path::new(DATA)).unwrap();
         assert_eq!(whole_since, Wall((summarised + 1) * 1_000));
     }
 }

@@ -73,7 +73,7 @@ impl Store {
         let work = move || work(&store).unwrap_or_else(|error| store.end(&error));
         #[cfg(test)]
         let work = move || crate::sys::files::simulated::beside(work);
-        let queued = self.link.lane.run(work).context(|| "store records".to_string());
+        let queued = self.link.disk_queue.run(work).context(|| "store records".to_string());
         if let Err(error) = queued {
             self.end(&error);
         }
@@ -107,9 +107,9 @@ impl Store {
         };
         self.run(move |store| {
             let file = store.link.manager.data().join(format!(".{}.tmp", store.link.name));
-            let tried = files::jot(&file, &[0; TEST_WRITE_BYTES]);
+            let tried = files::write_unsynced(&file, &[0; TEST_WRITE_BYTES]);
             if files::remove(&file).and(tried).is_err() {
-                store.link.manager.make_way(&store.link.name, &error);
+                store.link.manager.handle_storage_error(&store.link.name, &error);
                 return Ok(());
             }
             let is_current = store.is_current();
@@ -126,7 +126,7 @@ impl Store {
         }
         *trouble = Some((error.clone(), clock::mono().after(TEST_WRITE_INTERVAL)));
         drop(trouble);
-        self.link.manager.make_way(&self.link.name, error);
+        self.link.manager.handle_storage_error(&self.link.name, error);
         let since = timestamp(self.link.manager.now());
         self.link.with(|inner| {
             let unstored = &mut inner.shown.unstored;
@@ -161,14 +161,14 @@ impl Store {
         }
         self.with_history(|history| {
             for (record, line) in records.iter().zip(lines.split_inclusive('\n')) {
-                history.take(epoch, record, line)?;
+                history.push(epoch, record, line)?;
             }
             Ok(())
         })?;
         let saved = if was_clock_set { self.link.save_if_changed() } else { Ok(()) };
         let written = saved.and_then(|()| self.with_history(History::write));
         match written {
-            Ok(true) => self.link.manager.retain(),
+            Ok(true) => self.link.manager.enforce_retention(),
             Ok(false) => {}
             Err(error) => self.handle_disk_error(&error),
         }
@@ -235,7 +235,7 @@ impl Store {
             inner.outbox.push_back(message);
         }
         drop(inner);
-        self.link.bell.ring();
+        self.link.notifier.notify();
     }
 
     /// Stores the remaining records and the run's last sequence number at the end of the session,

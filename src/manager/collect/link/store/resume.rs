@@ -47,7 +47,7 @@ impl Store {
                     }
                     None if status.more => unlisted.push(before),
                     _ => {
-                        history.give_up(before.epoch, before.last, GapReason::Vanished, now)?;
+                        history.append_gap(before.epoch, before.last, GapReason::Vanished, now)?;
                         history.store()?;
                         has_lost = true;
                     }
@@ -56,7 +56,7 @@ impl Store {
             Ok(has_lost)
         })?;
         if has_lost {
-            self.link.manager.retain();
+            self.link.manager.enforce_retention();
         }
         let surplus = unlisted.len().saturating_sub(UNLISTED_MAX);
         ranges.splice(0..0, unlisted.drain(surplus..));

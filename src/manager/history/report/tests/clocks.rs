@@ -19,7 +19,7 @@ fn a_clock_that_is_off_is_corrected() {
     };
     check(&state, 100);
     // In this epoch the clock was right, although it is wrong now.
-    let set = ClockSet {
+    let set = ClockSetting {
         epoch: Epoch(0xe7),
         seq: 1,
         boot: "b".into(),

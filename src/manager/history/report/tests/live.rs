@@ -126,7 +126,13 @@ fn play(phase: impl Fn(&str, &str) -> u64, faults: &[Fault]) -> (Board, Report, 
                 board.set_link(&agent.name, link, at);
                 if !away {
                     let entries = agent.now(&fleet);
-                    board.now_message(&agent.name, E, agent.records.len() as u64, &entries, at);
+                    board.apply_latest_results(
+                        &agent.name,
+                        E,
+                        agent.records.len() as u64,
+                        &entries,
+                        at,
+                    );
                 }
             }
             if !away {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::base::units::timestamp;
-use crate::manager::store::agent_state::ClockSet;
+use crate::manager::store::agent_state::ClockSetting;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{
     self, NOW, ONE_SEGMENT, Writing, ago, began, called, ended, epoch, goes_on, result, save, start,
@@ -18,7 +18,7 @@ use crate::model::config::{FleetTarget, KeyRule, parse_fleet};
 use crate::model::maintenance::{Maintenance, Span};
 use crate::model::record::Body;
 use crate::model::{DownWhen, Epoch, Id, Tls, Want};
-use crate::sys::journal::{Depth, Index, thin};
+use crate::sys::journal::{Depth, Index, compact};
 
 const E: Epoch = Epoch(0xe);
 const S: u64 = 1_000;
@@ -327,7 +327,7 @@ fn reports_match_the_golden_files() {
 /// Outages: how many, seconds of the longest, how many ended, and the seconds of those.
 type Down = (u64, u64, u64, u64);
 
-fn down(numbers: &Numbers) -> Down {
+fn down(numbers: &ReportStats) -> Down {
     crate::manager::history::uptime::tests::sums(&numbers.uptime)
 }
 
@@ -534,7 +534,7 @@ fn groups_and_tags_are_the_sums_of_their_targets() {
         fleet.targets[target].tags = tags.split(' ').map(made::name).collect();
     }
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
-    let shown = |(name, n): &(Name, Numbers)| {
+    let shown = |(name, n): &(Name, ReportStats)| {
         let ok = n.counted.latencies.count();
         let text = format!("{name} {ok}/{} {:?}", n.counted.probes, down(n));
         (text, n.uptime.mttr_ms().map(|ms| ms / S), n.scheduled_ms / S)
@@ -642,11 +642,11 @@ fn too_much_excluded_maintenance_is_an_error() {
 /// Replaces the plain results of a history by summaries.
 fn compact_history(h: &Writing) {
     let mut index = Index::open(&h.dir, Depth::Everything).unwrap().0;
-    let segment = index.oldest_whole(None).unwrap().clone();
-    let text = thin(&segment, &[], 12).expect("worth it");
+    let segment = index.oldest_uncompacted(None).unwrap().clone();
+    let text = compact(&segment, &[], 12).expect("worth it");
     assert!(text.len() < segment.bytes as usize / 3);
     crate::sys::files::replace(&segment.path, text.as_bytes()).unwrap();
-    index.note_thinned(&segment, Some(&text)).unwrap();
+    index.mark_compacted(&segment, Some(&text)).unwrap();
 }
 
 #[test]

@@ -13,10 +13,10 @@ use super::{Contact, Defaults, Fleet, FleetAgent, FleetTarget, Settings};
 use crate::base::text::replace_words;
 use crate::base::units::HostPort;
 use crate::model::config::parse_context::parse;
-use crate::model::config::schema::{Entry, Keys, line};
+use crate::model::config::schema::{Entry, Keys, to_json_line};
 use crate::model::config::{AGENTS_MAX, MAINTENANCE_MAX, TARGETS_MAX};
-use crate::model::maintenance::{Called, Maintenance, Span};
-use crate::model::{ByName, Name, Rules, Timed, Until, Wall, Want};
+use crate::model::maintenance::{Maintenance, Span, TargetAndGroup};
+use crate::model::{ByName, Name, Rules, Until, Versioned, Wall, Want};
 
 /// What a name means that is forgotten with all that was measured.
 pub(super) const FORGOTTEN: &str = "forgotten-with-its-data";
@@ -40,7 +40,7 @@ pub struct Edits {
     anchors: HashMap<Name, Vec<(Wall, Vec<Name>)>>,
     pub maintenance: Vec<(Wall, Vec<Maintenance>)>,
     /// The rules of the fleet's targets, worked out once for all that are alike.
-    rules: HashMap<Alike, Timed<Rules>>,
+    rules: HashMap<Alike, Versioned<Rules>>,
 }
 
 /// What targets with the same rules at all times have in common. One that was edited is like no other.
@@ -67,7 +67,12 @@ pub struct Renamed {
 impl Entry for Edit {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.number("until", &mut self.until.0, 0..=u64::MAX);
-        keys.key("defaults", &mut self.defaults, |spot| Some(spot.entry::<Defaults>()), line);
+        keys.key(
+            "defaults",
+            &mut self.defaults,
+            |spot| Some(spot.entry::<Defaults>()),
+            to_json_line,
+        );
         keys.entries("targets", &mut self.targets, TARGETS_MAX);
         keys.entries("agents", &mut self.agents, AGENTS_MAX);
         keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
@@ -241,7 +246,7 @@ fn prepend<T>(list: &mut Vec<T>, item: T) {
 }
 
 fn text_of(edit: &Edit) -> String {
-    line(edit).replace('\n', " ") + "\n"
+    to_json_line(edit).replace('\n', " ") + "\n"
 }
 
 impl Edits {
@@ -293,7 +298,7 @@ impl Edits {
         fleet: &Fleet,
         target: &FleetTarget,
         seen: &mut HashMap<Rules, Arc<Rules>>,
-    ) -> Timed<Rules> {
+    ) -> Versioned<Rules> {
         let own = self.targets.get(&target.name).map_or(&[][..], |all| all);
         let ends = own.iter().map(|was| was.0).chain(self.defaults.iter().map(|was| was.0));
         let (now, mut earlier) = (fleet.rules_of(target), Vec::<Until<Rules>>::new());
@@ -306,7 +311,7 @@ impl Edits {
             }
         }
         earlier.reverse();
-        Timed::new(now, earlier)
+        Versioned::new(now, earlier)
     }
 
     /// Without what else was otherwise, as for a trial of other rules.
@@ -315,7 +320,7 @@ impl Edits {
     }
 
     /// What a target of now was called then, and which group it was in.
-    pub fn was<'n>(&'n self, is: Called<'n>, then: Wall) -> Called<'n> {
+    pub fn was<'n>(&'n self, is: TargetAndGroup<'n>, then: Wall) -> TargetAndGroup<'n> {
         let mut earlier = self.targets.get(is.0).into_iter().flatten();
         let was = earlier.find(|(until, _)| then < *until);
         was.map_or(is, |(_, was)| (&was.name, was.group.as_ref()))
@@ -349,7 +354,7 @@ impl Fleet {
         Edits::read(self.edits.text.clone() + &text_of(&edit), self, until)
     }
 
-    pub fn rules_over_time(&self, target: &FleetTarget) -> Timed<Rules> {
+    pub fn rules_over_time(&self, target: &FleetTarget) -> Versioned<Rules> {
         let known = self.edits.rules.get(&self.edits.alike(target)).cloned();
         known.unwrap_or_else(|| self.edits.work_out_rules(self, target, &mut HashMap::new()))
     }

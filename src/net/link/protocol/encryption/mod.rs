@@ -17,14 +17,14 @@ pub const fn sealed_len(len: usize) -> usize {
 
 /// The cipher state for one direction of a session: its key and line counter.
 #[derive(Clone)]
-pub struct Direction {
+pub struct CipherState {
     key: [u8; KEY_LEN],
     lines: u64,
 }
 
-impl Direction {
-    pub fn new(key: [u8; KEY_LEN]) -> Direction {
-        Direction { key, lines: 0 }
+impl CipherState {
+    pub fn new(key: [u8; KEY_LEN]) -> CipherState {
+        CipherState { key, lines: 0 }
     }
 
     /// Returns the next line's nonce: four zero bytes followed by the little-endian line counter,

@@ -3,7 +3,7 @@
 use super::*;
 
 fn sealed(lines: &[&str]) -> Vec<Vec<u8>> {
-    let mut sealer = Direction::new([3; 32]);
+    let mut sealer = CipherState::new([3; 32]);
     let seal = |line: &&str| {
         let mut out = Vec::new();
         sealer.seal(line.as_bytes(), &mut out);
@@ -16,7 +16,7 @@ fn sealed(lines: &[&str]) -> Vec<Vec<u8>> {
 
 /// Opens lines up to the first that cannot be opened.
 fn opened<L: AsRef<[u8]>>(lines: &[L]) -> Vec<String> {
-    let (mut opener, mut plain) = (Direction::new([3; 32]), Vec::new());
+    let (mut opener, mut plain) = (CipherState::new([3; 32]), Vec::new());
     let mut out = Vec::new();
     for line in lines {
         if opener.open(line.as_ref(), &mut plain).is_err() {
@@ -66,7 +66,7 @@ fn repeated_dropped_or_moved_lines_are_noticed() {
     ] {
         assert_eq!(opened(&lines).len(), opens);
     }
-    let other = &mut Direction::new([4; 32]);
+    let other = &mut CipherState::new([4; 32]);
     assert!(other.open(a, &mut Vec::new()).is_err());
 }
 

@@ -4,7 +4,7 @@
 //! queue behind all of it. Records, repeated states and configuration parts are therefore held back
 //! while a full window is unacknowledged. When an acknowledgement arrives promptly, the window
 //! grows to four times the data that was in flight. When one arrives late, the window shrinks to
-//! the amount that the link carries in [`SOON`].
+//! the amount that the link carries in [`PROMPT_ACK`].
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,9 +17,9 @@ pub const WINDOW_START: u64 = 64 * 1024;
 pub const WINDOW_MIN: u64 = 16 * 1024;
 /// An acknowledgement that arrives within this time lets the window grow. It allows for the half
 /// second by which a manager delays acknowledgements even on a fast link.
-pub const SOON: Duration = Duration::from_secs(2);
+pub const PROMPT_ACK: Duration = Duration::from_secs(2);
 /// An acknowledgement that takes longer than this shrinks the window.
-pub const LATE: Duration = Duration::from_secs(4);
+pub const LATE_ACK: Duration = Duration::from_secs(4);
 /// Data sent within this interval is tracked as a single batch.
 const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -39,7 +39,7 @@ struct Batch {
 
 /// The send window of one session.
 #[derive(Debug)]
-pub struct Flow {
+pub struct SendWindow {
     window: u64,
     /// The total number of bytes sent.
     sent: u64,
@@ -50,17 +50,23 @@ pub struct Flow {
     probe: Option<(Mono, Batch)>,
 }
 
-impl Default for Flow {
-    fn default() -> Flow {
-        Flow { window: WINDOW_START, sent: 0, arrived: 0, batches: VecDeque::new(), probe: None }
+impl Default for SendWindow {
+    fn default() -> SendWindow {
+        SendWindow {
+            window: WINDOW_START,
+            sent: 0,
+            arrived: 0,
+            batches: VecDeque::new(),
+            probe: None,
+        }
     }
 }
 
-impl Flow {
+impl SendWindow {
     /// Returns the number of bytes that may be sent now.
     ///
     /// To avoid small writes, this is 0 until at least a quarter of the window is free.
-    pub fn room(&self) -> u64 {
+    pub fn available(&self) -> u64 {
         let in_flight = self.in_flight();
         if in_flight > self.window * 3 / 4 { 0 } else { self.window - in_flight }
     }
@@ -80,7 +86,7 @@ impl Flow {
         if self.batches.is_empty() { 0 } else { self.sent - self.arrived }
     }
 
-    /// Returns the number of bytes sent since the last [`Flow::mark`]. No pending acknowledgement
+    /// Returns the number of bytes sent since the last [`SendWindow::mark`]. No pending acknowledgement
     /// covers them.
     pub fn unmarked(&self) -> u64 {
         self.sent - self.batches.back().map_or(self.arrived, |batch| batch.sent)
@@ -106,8 +112,8 @@ impl Flow {
     /// Handles the acknowledgement of all records up to `seq`, and adjusts the window.
     ///
     /// Returns whether this reopened a window that was full.
-    pub fn acknowledged(&mut self, epoch: Epoch, seq: u64, now: Mono) -> bool {
-        let was_full = self.room() == 0;
+    pub fn acknowledge(&mut self, epoch: Epoch, seq: u64, now: Mono) -> bool {
+        let was_full = self.available() == 0;
         let newest =
             self.batches.iter().rposition(|batch| batch.epoch == epoch && batch.seq <= seq);
         let Some(index) = newest else {
@@ -118,17 +124,18 @@ impl Flow {
         self.arrived = if self.batches.is_empty() { self.sent } else { batch.sent };
 
         let round_trip = now.since(batch.at);
-        if round_trip <= SOON {
+        if round_trip <= PROMPT_ACK {
             self.window = self.window.max(batch.in_flight.saturating_mul(4));
-        } else if round_trip > LATE {
-            let carried = u128::from(batch.in_flight) * SOON.as_millis() / round_trip.as_millis();
+        } else if round_trip > LATE_ACK {
+            let carried =
+                u128::from(batch.in_flight) * PROMPT_ACK.as_millis() / round_trip.as_millis();
             self.window = u64::try_from(carried).unwrap_or(u64::MAX).max(WINDOW_MIN);
         }
-        was_full && self.room() > 0
+        was_full && self.available() > 0
     }
 
     /// Starts a window probe if one is due, and returns whether it did. The caller must then send
-    /// a request that the peer answers, and report the answer with [`Flow::end_probe`].
+    /// a request that the peer answers, and report the answer with [`SendWindow::end_probe`].
     ///
     /// A manager whose disk has failed still shows the records it receives, but acknowledges none.
     /// Without probes, the window would stay full and its targets would go stale.
@@ -136,7 +143,7 @@ impl Flow {
         let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
             return false;
         };
-        if self.probe.is_some() || self.room() > 0 || now.since(oldest.at) <= LATE {
+        if self.probe.is_some() || self.available() > 0 || now.since(oldest.at) <= LATE_ACK {
             return false;
         }
         self.probe = Some((now, *newest));
@@ -150,8 +157,8 @@ impl Flow {
         };
         // After a prompt answer, the window keeps its size: the link was not the cause of the delay.
         let window = self.window;
-        self.acknowledged(batch.epoch, batch.seq, now);
-        if now.since(sent_at) <= SOON {
+        self.acknowledge(batch.epoch, batch.seq, now);
+        if now.since(sent_at) <= PROMPT_ACK {
             self.window = window;
         }
     }

@@ -9,17 +9,17 @@ const RUN: Epoch = Epoch(1);
 /// second. Each piece is acknowledged `late` ms after it has arrived. Returns the window at the
 /// end, and the longest time in ms that a piece took to arrive, from second `warm` on.
 fn simulate_link(rate: u64, late: u64, seconds: u64, warm: u64) -> (u64, u64) {
-    let mut flow = Flow::default();
+    let mut flow = SendWindow::default();
     let (mut free_at, mut seq, mut worst) = (0, 0, 0);
     let mut acks = VecDeque::new();
     for ms in 0..seconds * 1000 {
         let now = Mono(ms * MS);
         while acks.front().is_some_and(|(at, _)| *at <= ms) {
             let (_, acked) = acks.pop_front().unwrap();
-            flow.acknowledged(RUN, acked, now);
+            flow.acknowledge(RUN, acked, now);
         }
-        while flow.room() > 0 && acks.len() < 5000 {
-            let bytes = flow.room().min(64 * 1024);
+        while flow.available() > 0 && acks.len() < 5000 {
+            let bytes = flow.available().min(64 * 1024);
             seq += 1;
             free_at = free_at.max(ms) + bytes * 1000 / rate;
             flow.sent(bytes as usize);
@@ -52,28 +52,28 @@ fn the_window_fits_the_speed_of_the_link() {
 
 #[test]
 fn it_waits_only_if_an_acknowledgement_will_come() {
-    let mut flow = Flow::default();
+    let mut flow = SendWindow::default();
     // States alone are never acknowledged.
     flow.sent(10 * WINDOW_START as usize);
-    assert_eq!(flow.room(), WINDOW_START);
+    assert_eq!(flow.available(), WINDOW_START);
     assert_eq!(flow.unmarked(), 10 * WINDOW_START);
     flow.mark(RUN, 7, Mono(0));
-    assert_eq!((flow.room(), flow.unmarked()), (0, 0));
+    assert_eq!((flow.available(), flow.unmarked()), (0, 0));
     flow.sent(100);
     assert_eq!(flow.unmarked(), 100);
-    assert!(!flow.acknowledged(RUN, 6, Mono(MS)));
-    assert!(flow.acknowledged(RUN, 7, Mono(3000 * MS)));
-    assert_eq!((flow.room(), flow.unmarked()), (WINDOW_START, 0));
+    assert!(!flow.acknowledge(RUN, 6, Mono(MS)));
+    assert!(flow.acknowledge(RUN, 7, Mono(3000 * MS)));
+    assert_eq!((flow.available(), flow.unmarked()), (WINDOW_START, 0));
 }
 
 #[test]
 fn records_sent_within_50_ms_are_acknowledged_together() {
-    let mut flow = Flow::default();
+    let mut flow = SendWindow::default();
     for ms in 0..200 {
         flow.sent(10);
         flow.mark(RUN, ms, Mono(ms * MS));
     }
     assert_eq!(flow.batches.len(), 4);
-    assert!(!flow.acknowledged(RUN, 120, Mono(500 * MS)));
+    assert!(!flow.acknowledge(RUN, 120, Mono(500 * MS)));
     assert_eq!((flow.arrived, flow.batches.len()), (1000, 2));
 }

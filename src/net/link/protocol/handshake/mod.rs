@@ -14,20 +14,22 @@
 //!
 //! This module does no I/O, and takes its random numbers as arguments.
 
-use super::encryption::Direction;
-use super::{Hello, Introduction, Message, Open, Role, VERSION};
-use crate::base::crypto::{Hash, hkdf_expand, hmac_sha256, same, x25519_public, x25519_shared};
+use super::encryption::CipherState;
+use super::{Hello, Message, Open, ProvenHello, Role, VERSION};
+use crate::base::crypto::{
+    Hash, constant_time_eq, hkdf_expand, hmac_sha256, x25519_public, x25519_shared,
+};
 use crate::base::error::ErrorKind;
 use crate::base::json::{self, Value};
 use crate::base::keyword::words;
 use crate::model::Name;
 use crate::model::config::Capabilities;
-use crate::model::key::{Identity, Key, id_of};
+use crate::model::key::{Identity, Key, id_from_public_key};
 
 /// The only reply that a peer with the wrong key receives.
 ///
 /// The wording is part of the protocol, because a `bye` message has no error code.
-pub const UNAUTHENTIC: &str = "authentication failed";
+pub const AUTHENTICATION_FAILED: &str = "authentication failed";
 
 /// The reason why a handshake failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -41,24 +43,31 @@ pub struct Refusal {
 
 impl Refusal {
     /// Creates a refusal whose reason is also sent to the peer.
-    pub fn explained(text: String) -> Refusal {
+    pub fn with_reply(text: String) -> Refusal {
         Refusal { reply: Some(text.clone()), text, kind: ErrorKind::Other }
     }
 
-    /// Creates a refusal whose reason is only logged. The peer receives [`UNAUTHENTIC`].
-    pub fn unauthentic(text: impl Into<String>) -> Refusal {
-        Refusal { text: text.into(), reply: Some(UNAUTHENTIC.to_string()), kind: ErrorKind::Other }
+    /// Creates a refusal whose reason is only logged. The peer receives [`AUTHENTICATION_FAILED`].
+    pub fn unauthenticated(text: impl Into<String>) -> Refusal {
+        Refusal {
+            text: text.into(),
+            reply: Some(AUTHENTICATION_FAILED.to_string()),
+            kind: ErrorKind::Other,
+        }
     }
 
     /// Creates a refusal that sends nothing to the peer.
-    pub fn silent(text: impl Into<String>) -> Refusal {
+    pub fn without_reply(text: impl Into<String>) -> Refusal {
         Refusal { text: text.into(), reply: None, kind: ErrorKind::Other }
     }
 
     /// Classifies the text of a `bye` message that the peer sent during the handshake.
     pub(crate) fn from_peer(text: &str) -> Refusal {
-        let kind =
-            if text == UNAUTHENTIC { ErrorKind::AuthenticationFailed } else { ErrorKind::Other };
+        let kind = if text == AUTHENTICATION_FAILED {
+            ErrorKind::AuthenticationFailed
+        } else {
+            ErrorKind::Other
+        };
         Refusal { text: format!("refused: {text}"), reply: None, kind }
     }
 }
@@ -107,7 +116,7 @@ impl Opening {
     /// without the newline.
     pub fn agree(self, theirs: &Open, their_line: &[u8]) -> Result<Secrets, Refusal> {
         let shared = x25519_shared(&self.secret, &theirs.public);
-        let shared = shared.ok_or_else(|| Refusal::silent("its public key is invalid"))?;
+        let shared = shared.ok_or_else(|| Refusal::without_reply("its public key is invalid"))?;
         let our_line = self.line.trim_end().as_bytes();
         let openings = match self.side {
             Side::Dialler => [our_line, b"\n", their_line, b"\n"].concat(),
@@ -116,9 +125,9 @@ impl Opening {
         let key = self.key.as_ref().map_or([0; 32], Key::link_secret);
         let session = hmac_sha256(&key, &[&openings[..], &shared].concat());
         Ok(Secrets {
-            fresh: derive_key(&session, "key", Side::Dialler),
-            sealer: Direction::new(derive_key(&session, "lines", self.side)),
-            opener: Direction::new(derive_key(&session, "lines", self.side.other())),
+            session_secret: derive_key(&session, "key", Side::Dialler),
+            sealer: CipherState::new(derive_key(&session, "lines", self.side)),
+            opener: CipherState::new(derive_key(&session, "lines", self.side.other())),
             opening: self,
             their_public: theirs.public,
             openings,
@@ -137,9 +146,9 @@ fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
 /// The second stage of the handshake: the secrets that both sides have derived.
 pub struct Secrets {
     /// A secret unique to this session. When an agent joins, it becomes the agent's permanent key.
-    pub fresh: [u8; 32],
-    pub sealer: Direction,
-    pub opener: Direction,
+    pub session_secret: [u8; 32],
+    pub sealer: CipherState,
+    pub opener: CipherState,
     opening: Opening,
     their_public: [u8; 32],
     /// The transcript: both opening lines, the initiator's first.
@@ -149,8 +158,8 @@ pub struct Secrets {
 impl Secrets {
     /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
-        let shared = identity.shared_with(&self.their_public);
-        let introduction = Introduction {
+        let shared = identity.shared_secret(&self.their_public);
+        let introduction = ProvenHello {
             hello: hello.clone(),
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
             public: identity.public(),
@@ -163,16 +172,16 @@ impl Secrets {
 
     /// Parses the peer's decrypted hello, and verifies its ID, role and name. `ours` is this side's
     /// role.
-    pub fn meet(&self, line: &[u8], ours: Role) -> Result<Introduction, Refusal> {
+    pub fn verify_hello(&self, line: &[u8], ours: Role) -> Result<ProvenHello, Refusal> {
         let theirs = match Message::parse(line) {
             Ok(Message::Hello(theirs)) => theirs,
             Ok(Message::Bye { text }) => return Err(Refusal::from_peer(&text)),
-            Ok(_) => return Err(Refusal::silent("expected a hello, got another message")),
-            Err(text) => return Err(Refusal::silent(format!("expected a hello: {text}"))),
+            Ok(_) => return Err(Refusal::without_reply("expected a hello, got another message")),
+            Err(text) => return Err(Refusal::without_reply(format!("expected a hello: {text}"))),
         };
         if !self.proves_id(&theirs) {
             let id = theirs.hello.id;
-            return Err(Refusal::explained(format!("the id {id} is not its own")));
+            return Err(Refusal::with_reply(format!("the id {id} is not its own")));
         }
         let hello = &theirs.hello;
         if hello.role == ours {
@@ -181,24 +190,25 @@ impl Secrets {
                 Role::Manager => ("a manager", "agents"),
             };
             let text = format!("this is {this}: only {others} talk to it, not {ours}s");
-            return Err(Refusal::explained(text));
+            return Err(Refusal::with_reply(text));
         }
         let key_owner = self.opening.key.as_ref().and_then(|key| key.agent.as_ref());
         if hello.role == Role::Agent && key_owner.is_some_and(|owner| *owner != hello.name) {
             let name = &hello.name;
             let text = format!("the key is not that of an agent named {name}");
-            return Err(Refusal::explained(text));
+            return Err(Refusal::with_reply(text));
         }
         Ok(theirs)
     }
 
     /// Returns whether the peer holds the private key from which its claimed ID is derived.
-    fn proves_id(&self, theirs: &Introduction) -> bool {
+    fn proves_id(&self, theirs: &ProvenHello) -> bool {
         let Some(shared) = x25519_shared(&self.opening.secret, &theirs.public) else {
             return false;
         };
         let expected = self.proof(shared, self.opening.side.other());
-        id_of(&theirs.public) == theirs.hello.id && same(&expected, &theirs.proof)
+        id_from_public_key(&theirs.public) == theirs.hello.id
+            && constant_time_eq(&expected, &theirs.proof)
     }
 
     /// Computes the proof of `side`'s ID. It is bound to the transcript, so it cannot be replayed.
@@ -214,15 +224,15 @@ impl Secrets {
 /// Fails if the line is malformed, has another protocol version, or is a `bye` message.
 pub fn read_opening(line: &[u8]) -> Result<Open, Refusal> {
     if let Some(theirs) = other_version(line) {
-        return Err(Refusal::explained(format!(
+        return Err(Refusal::with_reply(format!(
             "protocol version {theirs} is not supported, expected {VERSION}"
         )));
     }
     match Message::parse(line) {
         Ok(Message::Open(open)) => Ok(open),
         Ok(Message::Bye { text }) => Err(Refusal::from_peer(&text)),
-        Ok(_) => Err(Refusal::silent("expected an open message, got another message")),
-        Err(text) => Err(Refusal::silent(format!("expected an opening: {text}"))),
+        Ok(_) => Err(Refusal::without_reply("expected an open message, got another message")),
+        Err(text) => Err(Refusal::without_reply(format!("expected an opening: {text}"))),
     }
 }
 
@@ -241,18 +251,18 @@ fn other_version(line: &[u8]) -> Option<u64> {
 /// key.
 ///
 /// `keys` is `None` if this side uses no key, and empty if none of its keys is still valid.
-pub fn pick(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
+pub fn select_key(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Refusal> {
     match (keys, theirs.key) {
         (None, None) => Ok(None),
-        (None, Some(_)) => Err(Refusal::unauthentic("has a key, but this side has none")),
+        (None, Some(_)) => Err(Refusal::unauthenticated("has a key, but this side has none")),
         (Some(_), None) => {
             let text = "has no key, but this side has one";
-            Err(Refusal::unauthentic(text))
+            Err(Refusal::unauthenticated(text))
         }
         (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {
             Some(key) => Ok(Some(key.clone())),
             None => {
-                Err(Refusal::unauthentic(format!("uses the key {id}, which is not known here")))
+                Err(Refusal::unauthenticated(format!("uses the key {id}, which is not known here")))
             }
         },
     }

@@ -17,7 +17,7 @@ fn master(byte: u8) -> Key {
 }
 
 fn key() -> Key {
-    master(7).of_agent(&name("attic"))
+    master(7).derive_for_agent(&name("attic"))
 }
 
 /// One side: its identity and its hello.
@@ -111,7 +111,7 @@ fn session(
     wire.post(opening.line.as_bytes());
     let line = next(&mut wire.to_dialled)?;
     let open = read_opening(&line).map_err(text)?;
-    let picked = pick(keys.as_deref(), &open).map_err(text)?;
+    let picked = select_key(keys.as_deref(), &open).map_err(text)?;
     let answer = Opening::new(Side::Dialled, None, picked, [randoms[1]; 32]);
     wire.post(answer.line.as_bytes());
     let mut secrets_two = answer.agree(&open, &line).map_err(text)?;
@@ -121,12 +121,12 @@ fn session(
     let hello = secrets_one.introduce(&one.hello, &one.identity);
     wire.seal(&mut secrets_one, &hello);
     let line = opened(&mut secrets_two, &next(&mut wire.to_dialled)?)?;
-    let met = secrets_two.meet(&line, two.hello.role).map_err(text)?.hello;
+    let met = secrets_two.verify_hello(&line, two.hello.role).map_err(text)?.hello;
     assert_eq!(met, one.hello);
     let hello = secrets_two.introduce(&two.hello, &two.identity);
     wire.seal(&mut secrets_two, &hello);
     let line = opened(&mut secrets_one, &next(&mut wire.to_dialler)?)?;
-    let met = secrets_one.meet(&line, one.hello.role).map_err(text)?.hello;
+    let met = secrets_one.verify_hello(&line, one.hello.role).map_err(text)?.hello;
     assert_eq!(met, two.hello);
     for (at, said) in SAID.iter().enumerate() {
         let from = if at < 2 { &mut secrets_one } else { &mut secrets_two };
@@ -176,7 +176,7 @@ fn another_session() -> Vec<Vec<u8>> {
 #[test]
 fn either_side_can_dial_with_or_without_a_key() {
     assert_eq!(with(&untouched), Ok(()));
-    let keys = Some(vec![master(9).of_agent(&name("attic")), key()]);
+    let keys = Some(vec![master(9).derive_for_agent(&name("attic")), key()]);
     let key_said = format!(",\"key\":\"{}\"", key().id());
     let attic_said = ",\"agent\":\"attic\"".to_string();
     for (dialler, dialled, said) in [
@@ -312,8 +312,8 @@ fn a_side_cannot_decrypt_its_own_lines() {
 /// The dialled side logs the reason, and does not send its opening.
 #[test]
 fn a_caller_without_the_right_key_gets_no_opening() {
-    let of = |byte, agent: &str| master(byte).of_agent(&name(agent));
-    let read = Key::master([7; 32], Rights::Read).of_agent(&name("attic"));
+    let of = |byte, agent: &str| master(byte).derive_for_agent(&name(agent));
+    let read = Key::master([7; 32], Rights::Read).derive_for_agent(&name("attic"));
     let edited: Key = read.line().trim_end().replace(" read ", " own ").parse().unwrap();
     let nobody = "which is not known here";
     for (dialler, dialled, expected) in [
@@ -342,7 +342,7 @@ fn agents_name_themselves_only_to_callers_with_the_key() {
     let opening = Opening::new(Side::Dialler, None, Some(master(8)), [1; 32]);
     let forged = opening.line.replace(&master(8).id().to_string(), &key().id().to_string());
     let open = read_opening(forged.trim_end().as_bytes()).unwrap();
-    let picked = pick(Some(&[key()]), &open).unwrap();
+    let picked = select_key(Some(&[key()]), &open).unwrap();
     let answer = Opening::new(Side::Dialled, Some(&name("attic")), picked, [2; 32]);
     assert!(!answer.line.contains("attic"));
     let line = answer.line.trim_end().to_string();
@@ -395,8 +395,8 @@ fn a_hello_is_valid_only_on_its_own_connection() {
     let ((one, two), (_, elsewhere)) = (secrets(2), secrets(3));
     let hello = one.introduce(&manager().hello, &manager().identity);
     let hello = hello.trim_end().as_bytes();
-    assert_eq!(two.meet(hello, Role::Agent).unwrap().hello, manager().hello);
-    let refusal = elsewhere.meet(hello, Role::Agent).unwrap_err();
+    assert_eq!(two.verify_hello(hello, Role::Agent).unwrap().hello, manager().hello);
+    let refusal = elsewhere.verify_hello(hello, Role::Agent).unwrap_err();
     assert!(refusal.text.ends_with("is not its own"), "{refusal:?}");
 }
 

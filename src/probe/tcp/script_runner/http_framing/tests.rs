@@ -4,7 +4,7 @@ use super::*;
 use crate::model::script::preset::Preset;
 use crate::model::script::{StartTls, Step};
 use crate::probe::tcp::script_runner::tests::{expect, send, start, verdict};
-use crate::sys::clock::simulated::Dice;
+use crate::sys::clock::simulated::SeededRng;
 
 const GET: &str = "GET / HTTP/1.1\r\nHost: h\r\n\r\n";
 const HEAD: &str = "HEAD / HTTP/1.1\r\nHost: h\r\n\r\n";
@@ -138,7 +138,7 @@ fn requests_are_recognised() {
 }
 
 /// The text in pieces of up to `longest` bytes.
-fn split<'t>(mut text: &'t str, longest: usize, dice: &mut Dice) -> Vec<&'t str> {
+fn split<'t>(mut text: &'t str, longest: usize, dice: &mut SeededRng) -> Vec<&'t str> {
     let mut pieces = Vec::new();
     while !text.is_empty() {
         let len = 1 + dice.below(longest as u64) as usize;
@@ -240,12 +240,12 @@ fn failures_show_what_has_arrived() {
     assert_eq!(wrong, "mismatch: expected \"HTTP/1.1 2\", got \"HTTP/1.1 404 Not\"");
 }
 
-fn one_of<'t>(dice: &mut Dice, texts: &[&'t str]) -> &'t str {
+fn one_of<'t>(dice: &mut SeededRng, texts: &[&'t str]) -> &'t str {
     texts[dice.below(texts.len() as u64) as usize]
 }
 
 /// A valid answer whose body is `text`.
-fn answer(text: &str, dice: &mut Dice) -> String {
+fn answer(text: &str, dice: &mut SeededRng) -> String {
     let end = one_of(dice, &["\r\n", "\n"]);
     let mut answer = String::new();
     for _ in 0..dice.below(3) {
@@ -271,7 +271,7 @@ fn answer(text: &str, dice: &mut Dice) -> String {
 
 #[test]
 fn an_answer_may_be_split_anywhere() {
-    let mut dice = Dice::new(1);
+    let mut dice = SeededRng::new(1);
     let ok = ["HTTP/1.1 2", "HTTP/1.0 2"];
     let steps = |text: &str| vec![send(GET), start(&ok), one("Server: x"), one(text)];
     for case in 0..CASES {
