@@ -107,7 +107,7 @@ fn the_audit_reports_results_that_are_missing_after_damage() {
             let stored = *stored.get_or_insert_with(|| results(&site));
             damage(&site.path("manager").join(name));
             let audit = run(&mut site.reading_command(&["audit"]));
-            let is_reported = audit.code != Some(0) || audit.stdout.contains("still to fetch");
+            let is_reported = audit.code != Some(0) || audit.stdout.contains("not been fetched");
             let shown = name.display();
             assert!(is_reported || results(&site) == stored, "{shown}, {what}: {}", audit.stdout);
         }

@@ -94,7 +94,7 @@ pub(super) fn read(summary: &Value<'_>) -> Result<Vec<TargetSummary>, String> {
     let results = rows.iter().fold(0u64, |sum, sums| sum.saturating_add(sums.count));
     if rows.len() > SUMMARY_TARGETS_MAX || results > SUMMARY_RESULTS_MAX {
         return Err(format!(
-            "the summary has more than {SUMMARY_TARGETS_MAX} rows or more than {SUMMARY_RESULTS_MAX} results"
+            "the summary has more than {SUMMARY_TARGETS_MAX} rows or a total count above {SUMMARY_RESULTS_MAX}"
         ));
     }
     Ok(rows)

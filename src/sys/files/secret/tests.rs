@@ -102,7 +102,7 @@ fn key_files_are_read_again_and_invalid_ones_ignored() {
     assert_eq!(ids(file.reread().0), [attic(1)]);
     fs::remove_file(&path).unwrap();
     let (keys, line) = file.reread();
-    assert!(keys.is_empty() && line.unwrap().contains("is gone"));
+    assert!(keys.is_empty() && line.unwrap().contains("was removed"));
     write_keys(&path, &[key(3)]).unwrap();
     assert_eq!(ids(file.reread().0), [attic(3)]);
 }
