@@ -231,7 +231,7 @@ impl Board {
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {
-            // Use the raw timelines, because `Verdicts::row` itself depends on the uplink's state.
+            // Use the raw timelines, because `FleetTimelines::row` itself depends on the uplink's state.
             let mut states = anchors.iter().map(|row| self.verdicts.measured[*row].state());
             let is_up = states.any(|state| state.is_responding() == Some(true));
             (is_up, self.verdicts.uplink_down(agent))

@@ -47,7 +47,7 @@ impl Scope {
         let mut targets = ByName::default();
         for (index, target) in fleet.targets.iter().chain(fleet.former_causes()).enumerate() {
             let scoped = ScopeTarget {
-                index: index,
+                index,
                 host: host_id(target),
                 rules: fleet.rules_over_time(target),
                 excluded: excluded(&exclusions, &fleet.edits, target)?,

@@ -30,7 +30,7 @@ pub fn host_no(host: &impl Hash) -> u64 {
 #[derive(Debug, Clone)]
 pub struct Silence<K> {
     pub target: K,
-    /// See [`host_id`].
+    /// See [`host_no`].
     pub host: u64,
     pub distance: AddressScope,
     pub began: Mono,
