@@ -19,7 +19,7 @@ use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 const DELETED_MAX: usize = 1000;
 /// Maximum size of the file, enough for more than 100,000 runs.
 const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Padding at the end of the file, for runs that have no line yet.
+/// Padding in the last line of the file, for runs that have no line yet.
 const PADDING_BYTES: usize = 1024;
 /// Additional padding per run, for the digits that a deletion adds to its line.
 const PADDING_BYTES_PER_RUN: usize = 32;
@@ -107,27 +107,41 @@ impl Runs {
         for run in self.oldest_first() {
             push_line(&mut text, &run);
         }
-        push_line(&mut text, &Trailer { runs: self.runs.len() as u64 });
         self.write_padded(&text)?;
         self.is_dirty = false;
         Ok(())
     }
 
-    /// Replaces the file with `text` followed by padding, or overwrites it in place on a full disk.
+    /// Replaces the file with `text` and a padded trailer, or overwrites it in place on a full disk.
     ///
     /// Deletions must be recorded even on a full disk, where the file cannot grow. Recording one
     /// makes the text longer, which the padding allows for.
     fn write_padded(&self, text: &str) -> Result<()> {
         let padded_len = text.len() + PADDING_BYTES + PADDING_BYTES_PER_RUN * self.runs.len();
-        match files::replace(&self.path, &pad(text, padded_len)) {
+        match files::replace(&self.path, &self.with_trailer(text, padded_len)) {
             Err(error) if error.is_disk_full() => {
                 let len = files::stamp(&self.path).map_or(0, |stamp| stamp.bytes as usize);
-                disk::overwrite(&self.path, &pad(text, len))
+                disk::overwrite(&self.path, &self.with_trailer(text, len))
                     .map(drop)
                     .context(|| format!("write {}", self.path.display()))
             }
             result => result,
         }
+    }
+
+    /// Returns `text` followed by the trailer, which is padded to make the result at least `len`
+    /// bytes long. The spaces are inside the JSON object, so every line of the file stays valid.
+    fn with_trailer(&self, text: &str, len: usize) -> Vec<u8> {
+        let trailer = Trailer { runs: self.runs.len() as u64 };
+        let mut line = String::new();
+        push_line(&mut line, &trailer);
+        let padding = " ".repeat(len.saturating_sub(text.len() + line.len()));
+
+        let mut content = text.to_string();
+        trailer.write(&mut content);
+        content.insert_str(content.len() - "}".len(), &padding);
+        record::add_checksum(&mut content, text.len());
+        content.into_bytes()
     }
 
     /// Drops the oldest fully deleted runs beyond [`DELETED_MAX`].
@@ -205,13 +219,6 @@ impl Runs {
         }
         Ok(())
     }
-}
-
-/// Extends `text` with spaces to at least `len` bytes.
-fn pad(text: &str, len: usize) -> Vec<u8> {
-    let mut bytes = text.as_bytes().to_vec();
-    bytes.resize(len.max(text.len()), b' ');
-    bytes
 }
 
 fn mark(base: &SegmentHeader) -> Mark {
