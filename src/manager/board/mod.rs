@@ -275,6 +275,7 @@ impl Board {
     /// Updates the state of an agent's connection, and emits an event if its condition changed.
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
         if let Some(agent) = self.agent_nos.get(agent).copied() {
+            self.log_repeated_disconnect(agent, &link, now);
             self.agents[agent].has_delivered &= link.connected;
             self.agents[agent].link = Some(link);
             self.update_uplink(agent);

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use super::LinkState;
 use super::announce::SubjectIndex;
 use super::live_row::LiveRow;
 use super::{Board, Condition, LiveAgent, State};
@@ -193,6 +194,18 @@ impl Board {
             if !agent.has_condition(before) {
                 agent.resumed_at = now;
             }
+        }
+    }
+
+    /// Logs the end of a session during which the agent still counted as away.
+    ///
+    /// The agent's condition doesn't change, so there is no event or alert, but the reason for the
+    /// disconnect is often the only clue to what is wrong with the link.
+    pub(super) fn log_repeated_disconnect(&mut self, index: AgentNo, link: &LinkState, now: Wall) {
+        let agent = &self.agents[index];
+        let was_connected = agent.link.as_ref().is_some_and(|previous| previous.connected);
+        if was_connected && !link.connected && agent.has_condition(Condition::Away) {
+            self.log_event(format!("agent {} away again: {}", agent.name, link.last_error), now);
         }
     }
 
