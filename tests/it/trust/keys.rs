@@ -115,7 +115,7 @@ fn an_agent_with_a_wrong_key_gets_no_session() {
         let asks = format!("agent {name} asks to join: ");
         let line = manager.stderr.line(&asks);
         // The side that connects chooses the id of the key, so the manager does not log that id.
-        let why = why.replace("which is", "its key is");
+        let why = why.replace("which is not known here", "its key is unknown");
         assert!(line.contains(&why), "{line}");
         assert_eq!(times(&mut manager, &asks), 1);
         assert_eq!(site.results(name), 0);

@@ -714,7 +714,7 @@ fn what_is_refused_for_good_is_not_sent_again() {
     play.change("mail up");
     play.until(9000);
     assert_eq!(play.tries.len(), 3);
-    assert!(play.notices[2].contains("refuses everything"), "{:?}", play.notices);
+    assert!(play.notices[2].contains("all messages are rejected"), "{:?}", play.notices);
     // With another URL, the state of then comes, and the end of what it may have heard of.
     play.line = Line::Works;
     let way = DeliveryMethod::Run(vec!["./other".to_string()]);
