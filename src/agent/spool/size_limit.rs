@@ -6,7 +6,8 @@
 //! If other programs fill the disk, the stored records stay, and new ones wait in memory. So that
 //! these survive a restart, a summary of them is periodically written over a **reserve**: a file
 //! that was allocated while there was space. The next start turns the reserve into a segment. Only
-//! if even the summary doesn't fit are older records sacrificed.
+//! if even the summary doesn't fit are older records sacrificed. A run that finds no reserve left
+//! waits an hour before it does so.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -54,6 +55,9 @@ pub(super) struct SpaceLimits {
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
+    /// Until this time, the lack of a reserve is no reason to sacrifice records. A restart resets
+    /// `next_sacrifice`, so a crash loop would otherwise cost one segment per start.
+    grace_until: Mono,
 }
 
 fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
@@ -116,6 +120,7 @@ impl SpaceLimits {
             own_reserve: None,
             next_reserve_write: Mono(0),
             next_sacrifice: Mono(0),
+            grace_until: clock::mono().after(SACRIFICE_EVERY),
         }
     }
 
@@ -170,7 +175,8 @@ impl Spool {
     }
 
     /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
-    /// summary also replaces the queued records. Returns whether both have space left.
+    /// summary also replaces the queued records. Returns whether both have space left. A missing
+    /// reserve counts as having space during the run's grace period.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -191,7 +197,8 @@ impl Spool {
         if queue.count > QUEUE_MAX / 2 {
             queue.summarise(last, &text[base.line().len()..]);
         }
-        fits && queue.count <= QUEUE_MAX / 2
+        let can_wait = room.own_reserve.is_none() && began < room.grace_until;
+        (fits || can_wait) && queue.count <= QUEUE_MAX / 2
     }
 
     /// Frees space until the spool is within its limit. `durable` is the current run's last durable

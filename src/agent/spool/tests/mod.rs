@@ -672,3 +672,29 @@ fn a_reused_reserve_contains_no_records_of_an_earlier_run() {
         assert_eq!(range.last, count);
     }
 }
+
+#[test]
+fn a_crash_loop_on_a_full_disk_leaves_stored_records_alone() {
+    let mut rig = Rig::new(64 << 20);
+    probe(&rig, 0..50, 10);
+    rig.pass(Duration::from_secs(20));
+    restart(&mut rig, 64 << 20);
+    let stored = files_of(&rig);
+    assert!(!stored.is_empty());
+
+    // The first few runs use up the reserves, and the others find none.
+    rig.fill_disk(true);
+    for run in 0..20 {
+        restart(&mut rig, 64 << 20);
+        rig.push(1);
+        rig.pass(100 * MS);
+        assert!(rig.spool.disk_error().is_some(), "run {run}");
+        assert!(files_of(&rig).starts_with(&stored), "run {run}");
+    }
+
+    // A run that has no reserve for an hour does free space.
+    rig.pass(Duration::from_secs(3500));
+    assert!(files_of(&rig).starts_with(&stored));
+    rig.pass(Duration::from_secs(200));
+    assert!(!files_of(&rig).starts_with(&stored));
+}
