@@ -17,7 +17,7 @@ use crate::net::link::protocol::EpochRange;
 use crate::sys::files;
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
-    shrink,
+    list_segments, shrink,
 };
 use crate::sys::log;
 
@@ -56,6 +56,20 @@ pub fn read_agent_name(dir: &Path) -> Option<Name> {
     std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
 }
 
+/// Adds the runs that have only unreadable segments to `runs`, with the order in their file names.
+///
+/// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
+/// a file. The run must keep its order so that the next write replaces the file. Otherwise, readers
+/// would find the run under two orders, and the audit would report the empty one as missing.
+fn reserve_orders(runs: &mut Runs, index: &Index, agent: Id) -> Result<()> {
+    for segment in list_segments(&index.dir)? {
+        if !runs.contains(segment.epoch) && index.epoch(segment.epoch).is_none() {
+            runs.record_end(&SegmentHeader::new(agent, segment.epoch, segment.order));
+        }
+    }
+    Ok(())
+}
+
 impl History {
     /// Opens or creates the history of agent `id` in the data directory, and records the agent's
     /// name.
@@ -83,6 +97,7 @@ impl History {
         files::ensure_dir(&data.join("runs"))?;
         let (mut runs, is_intact) = Runs::read(&path)?;
         runs.catch_up(&index, agent, is_intact)?;
+        reserve_orders(&mut runs, &index, agent)?;
         if !is_intact && index.epochs().len() > 0 {
             let path = path.display();
             log::line(format_args!(

@@ -198,6 +198,33 @@ fn retention_frees_a_full_disk_and_notes_what_it_deleted() {
 }
 
 #[test]
+fn a_run_keeps_its_order_after_its_first_segment_was_left_empty() {
+    let _disk = simulated::start();
+    let data = Path::new("/manager");
+    let mut history = open(data);
+    history.take_line(E, &line(1, 1)).unwrap();
+    history.write().unwrap();
+
+    // The failed write truncates the segment, because none of it was synced.
+    simulated::with(|disk| disk.fail(data, Some((0, Failing::Full))));
+    history.take_line(E, &line(2, 2)).unwrap();
+    assert!(history.write().is_err());
+    drop(history);
+    simulated::with(|disk| disk.fail(data, None));
+
+    // A fork of the run is registered before the agent resends the run's records.
+    let mut history = open(data);
+    assert_eq!(history.cursor(E), 0);
+    history.begin_after(F, 2).unwrap();
+    store(&mut history, E, 1, 2);
+    store(&mut history, F, 3, 4);
+
+    let segments = list_segments(&history.index.dir).unwrap();
+    let orders: Vec<_> = segments.iter().map(|segment| (segment.order, segment.epoch)).collect();
+    assert_eq!(orders, [(1, E), (2, F)]);
+}
+
+#[test]
 fn a_run_whose_files_are_lost_is_fetched_again() {
     let dir = tempfile::tempdir().unwrap();
     let mut history = open(dir.path());
