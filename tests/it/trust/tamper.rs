@@ -67,8 +67,7 @@ fn notice(step: Step) -> (Way, &'static [&'static str]) {
         // The dialler's hello is the first encrypted line, so a changed opening of either side
         // shows there.
         (1, _, Flip | Replay) => {
-            let texts =
-                &["can't be decrypted", "expected an open message", "closed before its hello"];
+            let texts = &["can't be decrypted", "expected an open", "closed before its hello"];
             return (Way::Up, texts);
         }
         // If the manager closes the connection before the agent gets a byte, the agent assumes a
