@@ -45,7 +45,7 @@ fn clients_with_the_token_can_set_and_lift_silences() {
         (r#"{"target":"t1","for":"99d"}"#, 400, "for: expected a duration from 1s to 30d"),
         (r#"{"target":"t*","for":"1h"}"#, 400, "target: expected the name"),
         (r#"{"target":"t7","for":"1h"}"#, 404, "no target is named t7"),
-        (&"x".repeat(4_097), 413, "at most 4096 bytes"),
+        (&"x".repeat(4_097), 413, "larger than 4096 bytes"),
     ] {
         post(http, &[BEARER], body).status(status).has(text);
     }
@@ -60,7 +60,7 @@ fn web_pages_and_clients_without_the_token_cannot_set_silences() {
     let (mut manager, http) = serve(&site, &[]);
     until("t1 is down", || get(http, "/").body.contains("refused").then_some(()));
     get(http, "/").lacks("Silence until");
-    post(http, &[], BODY).status(403).has("without --http-token-file");
+    post(http, &[], BODY).status(403).has("changes require --http-token-file");
     post(http, &[BEARER], BODY).status(403);
     manager.kill();
     let token = site.path("token");
