@@ -131,6 +131,7 @@ impl Board {
     fn evaluate_target(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         self.update_visibility(target, now);
         self.update_gaps(target, now, muted);
+        self.correct_last_recovery(target);
         let waits_for_backlog = self.record_finished_outages(target, now, muted);
         // Another outage may have begun since the announced one ended.
         self.announce_previous_recovery(target, now);

@@ -210,6 +210,32 @@ impl Board {
         self.events.push_back(Arc::new(Event { no, at, text, change }));
     }
 
+    /// Moves the end of a target's latest finished outage earlier if its timeline now says so.
+    ///
+    /// Agents can confirm a recovery in a different order than they first saw it, for example when
+    /// their probes were backing off. A message that is still waiting for `group_wait` then reports
+    /// the same duration as the report.
+    pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
+        let known = &mut self.targets[target];
+        let Some(recorded) = known.finished_outages.last_mut() else { return };
+        let outages = self.verdicts.target(target).outages();
+        let Some(outage) = outages.iter().find(|outage| outage.contains(recorded.from)) else {
+            return;
+        };
+        let has_later_outage =
+            outages.iter().any(|other| other.from > outage.from && other.from < recorded.until);
+        if outage.until >= recorded.until || has_later_outage {
+            return;
+        }
+
+        if let Some(announced) = &mut known.announced {
+            if announced.condition != Condition::Down && announced.since == recorded.until {
+                announced.since = outage.until;
+            }
+        }
+        recorded.until = outage.until;
+    }
+
     /// Records a target's newly finished outages, and returns whether any others must still wait
     /// for a backlog.
     pub(super) fn record_finished_outages(
