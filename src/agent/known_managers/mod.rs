@@ -231,7 +231,7 @@ impl KnownManagers {
         self.in_session(serial).is_some()
     }
 
-    /// Records that the session's manager has the records of `epoch` up to `seq`.
+    /// Records that the session's manager has acknowledged `epoch` up to `seq`.
     ///
     /// The first report in a session can move the cursor backwards. Later ones only advance it.
     pub fn record_acknowledged(&mut self, serial: u64, epoch: Epoch, seq: u64) {

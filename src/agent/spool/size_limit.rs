@@ -38,7 +38,7 @@ const RESERVE_EVERY: Duration = Duration::from_secs(5);
 /// A summary is appended to the preceding summary file up to this size, because every file occupies
 /// whole blocks.
 const MERGED_BYTES_MAX: usize = 32 * 1024;
-/// Minimum delay between sacrifices of old records on a full disk, because other programs may take
+/// Minimum time between deletions of old records on a full disk, because other programs may take
 /// the freed space.
 const SACRIFICE_EVERY: Duration = Duration::from_secs(3600);
 /// Terminates the text in a reserve. It makes readers skip the rest of the partly overwritten line.

@@ -35,7 +35,7 @@ pub(super) enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
     Agent(AgentNo),
-    /// Whether all agents agree about the target.
+    /// Whether the target is down for only some of its agents.
     PartialOutage(TargetNo),
 }
 

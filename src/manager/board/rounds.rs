@@ -15,7 +15,7 @@ use crate::model::Wall;
 #[doc(hidden)]
 pub use crate::compat::in_manager_board_rounds::*;
 
-/// Minimum time between two rounds.
+/// Minimum time between rounds.
 pub const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time between two rounds.
 pub const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(1);

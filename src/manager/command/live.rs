@@ -18,7 +18,7 @@ use crate::sys::clock;
 use crate::sys::terminal::{Lines, Screen, size};
 
 const FRAME_INTERVAL: Duration = Duration::from_millis(250);
-/// Number of frames between two checks of the terminal size.
+/// Number of frames between terminal size checks.
 const FRAMES_PER_SIZE_CHECK: usize = 4;
 /// Number of frames between two full redraws, which erase stray output such as kernel messages.
 const FRAMES_PER_REDRAW: usize = 120;

@@ -145,7 +145,7 @@ impl Tail {
                 }
             }
             for (epoch, span) in self.take_deleted(id, &seen)? {
-                // Ignore a break here, because there are only a few of these.
+                // Ignore a request to stop, because only a few such entries are emitted.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }

@@ -22,7 +22,7 @@ const SUB_BITS: u32 = 5;
 /// Values below 64 µs are exact. Above that, each power of two is divided into 32 buckets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// The counts of the buckets from the lowest to the highest one in use.
+    /// Bucket counts, from the lowest non-empty bucket to the highest.
     buckets: Vec<u64>,
     /// The bucket number of `buckets[0]`.
     first: u16,

@@ -14,7 +14,7 @@ use crate::sys::clock;
 
 /// While there is a backlog, changed states are sent at most this often.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// Minimum pause between full rounds of states during a backlog. On a slow link the pause is
+/// Minimum pause between sending full sets of states during a backlog. On a slow link the pause is
 /// longer, so that states use at most a fifth of the bandwidth.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 

@@ -27,8 +27,7 @@ const SLEPT_MS_MIN: u64 = 2_000;
 pub struct Reading {
     pub wall: Wall,
     pub mono: Mono,
-    /// The host's uptime that `mono` has not counted, in milliseconds. The monotonic clock may stop
-    /// while the host is suspended.
+    /// Time that the host spent suspended and that `mono` did not count, in milliseconds.
     pub slept_ms: u64,
 }
 

@@ -34,8 +34,9 @@ const SIZE_RATIO_MAX: (u64, u64) = (3, 4);
 /// Records in flight are preserved, and no summary crosses the edge of an in-flight range, so each
 /// manager has either all or none of a summary.
 ///
-/// Up to `singles` isolated failures per target and window also start a new series. This preserves
-/// their end times at the cost of space. Readers can keep only 16 series in order.
+/// A summary entry covers a run of one target's successes. The first `singles` isolated failures per
+/// target and window each start a new entry, which preserves the time at which they ended but costs
+/// space. `singles` must stay below 16, the number of entries that readers can keep in order.
 pub fn compact(segment: &Segment, under_way: &[InFlight], singles: u32) -> Option<String> {
     let text = summarised(segment, under_way, singles).inspect_err(|error| {
         log::line(format_args!("compact {}: {error}", segment.path.display()));
