@@ -7,7 +7,7 @@ use super::{Condition, LiveAgent, MAX_LISTED_NAMES, TimedCondition};
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
 use crate::model::config::Limitations;
-use crate::model::{Id, Name, Wall};
+use crate::model::{Id, Name, PathState, Wall};
 
 /// The clock skew, in milliseconds, above which it is displayed and the agent's timestamps are
 /// corrected.
@@ -43,6 +43,9 @@ pub struct LinkState {
     pub spool_error: String,
     /// When the agent lost its network, as in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
+    /// The state of the agent's LAN and line, with times by the agent's clock. Older agents do not
+    /// report it.
+    pub path: Option<PathState>,
     /// A description of since when and why the manager can't store the agent's results.
     pub unstored: Option<String>,
     /// The number of targets whose host names no name server resolves, including `stale` ones.

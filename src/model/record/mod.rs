@@ -19,8 +19,8 @@ use crate::base::json::{self, Member, Value, at_most, read_member};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
 use crate::model::{
-    Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, Phases, Sample, TEXT_LEN_MAX, Tls,
-    Wall, millis,
+    Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, PathState, Phases, Sample,
+    TEXT_LEN_MAX, Tls, Wall, millis,
 };
 
 pub use limits::*;
@@ -54,6 +54,9 @@ pub enum Body {
     /// Relates the wall clock to the host's uptime. Written at startup and whenever the clock is
     /// set.
     Clock { boot: String, up_ms: u64 },
+    /// The state of the agent's LAN or line changed. Older managers reject unknown events, so this
+    /// is written as a `clock` event with an additional key.
+    Path { boot: String, up_ms: u64, path: PathState },
     /// The agent began probing a target.
     Began {
         target: Name,
@@ -149,7 +152,7 @@ impl Record {
                 summaries.retain(|sums| is_selected(&sums.target));
                 true
             }
-            Body::Start { .. } | Body::Clock { .. } | Body::Gap { .. } => true,
+            Body::Start { .. } | Body::Clock { .. } | Body::Path { .. } | Body::Gap { .. } => true,
         }
     }
 }
@@ -220,6 +223,9 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
         Body::Start { version } => o.str("event", "start").str("version", version),
         Body::Clock { boot, up_ms } => {
             o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms)
+        }
+        Body::Path { boot, up_ms, path } => {
+            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path)
         }
         Body::Began { target, address, interval, resumed } => o
             .str("event", "began")
@@ -411,7 +417,14 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
     let number = |key: &str, max: u64| at_most(key, value.field(key)?, max);
     Ok(match text("event")?.as_str() {
         "start" => Body::Start { version: text("version")? },
-        "clock" => Body::Clock { boot: text("boot")?, up_ms: number("up_ms", Wall::LAST.0)? },
+        "clock" => {
+            let boot = text("boot")?;
+            let up_ms = number("up_ms", Wall::LAST.0)?;
+            match value.field("path")? {
+                Some(path) => Body::Path { boot, up_ms, path },
+                None => Body::Clock { boot, up_ms },
+            }
+        }
         "began" => {
             let interval = Duration::from_millis(number("interval_ms", millis(INTERVAL_MAX))?);
             if interval < INTERVAL_MIN {

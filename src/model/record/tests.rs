@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::model::{Certificate, FailureKind, Flaw, Trust};
+use crate::model::{PathEvidence, PathFault};
 
 fn name(text: &str) -> Name {
     text.parse().unwrap()
@@ -72,6 +73,16 @@ fn every_body() -> Vec<Body> {
         Body::Result(failed),
         Body::Start { version: "0.1.0".into() },
         Body::Clock { boot: "b-1".into(), up_ms: 7 },
+        Body::Path { boot: "b-1".into(), up_ms: 7, path: PathState::default() },
+        Body::Path {
+            boot: "b-1".into(),
+            up_ms: 7,
+            path: PathState {
+                lan: Some(PathFault { since: Wall(5), evidence: PathEvidence::Gateway }),
+                line: Some(PathFault { since: Wall(3), evidence: PathEvidence::Guess }),
+                guessing: true,
+            },
+        },
         Body::Began {
             target: name("web"),
             address: "[::1]:80".parse().unwrap(),

@@ -368,6 +368,7 @@ impl Agent {
             revision: lock(&self.config).revision.clone(),
             trouble: spool.disk_error().map(|text| truncate(&text, TEXT_LEN_MAX).to_string()),
             offline: self.prober.offline_since(),
+            path: None,
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),

@@ -19,7 +19,7 @@ use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
 use crate::model::record::SEQ_MAX;
 use crate::model::{
-    ContentHash, Epoch, FailureKind, Id, KeyId, Name, Revision, TEXT_LEN_MAX, Wall,
+    ContentHash, Epoch, FailureKind, Id, KeyId, Name, PathState, Revision, TEXT_LEN_MAX, Wall,
 };
 
 /// The protocol version, which must be the same on both sides.
@@ -157,6 +157,8 @@ pub struct Status {
     /// The time at which the agent's own network failed: 0 if the network works, `None` if its
     /// state is unknown.
     pub offline: Option<Wall>,
+    /// The state of the agent's LAN and line. Older agents do not send it.
+    pub path: Option<PathState>,
     /// The number of targets whose host names no name server resolves, including stale ones.
     pub unresolved: u64,
     /// Those of the unresolved targets that are still probed at cached addresses, up to
@@ -172,7 +174,7 @@ pub struct Status {
 }
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
-    trouble <= TEXT_LEN_MAX, offline, unresolved <= SEQ_MAX or 0,
+    trouble <= TEXT_LEN_MAX, offline, path, unresolved <= SEQ_MAX or 0,
     stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX; up);
 
 /// The uptime of an agent's host.

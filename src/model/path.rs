@@ -1,0 +1,45 @@
+//! What an agent knows about its own path to the internet: whether its LAN or its line is down.
+//!
+//! The agent writes a [`PathState`] into a record whenever the state changes, and includes the
+//! current one in every keepalive. Each run starts with nothing down.
+
+use super::Wall;
+use crate::base::json::object_fields;
+use crate::base::keyword::words;
+
+words! {
+    /// The evidence on which an agent concluded that its LAN or its line is down.
+    pub enum PathEvidence {
+        /// The gateway does not respond, and neither does any other host.
+        Gateway = "gateway",
+        /// The provider's first router does not respond, and neither does any public address.
+        Provider = "provider",
+        /// The provider's first router responds, but addresses in three different networks do not.
+        Networks = "networks",
+        /// The agent has no reference points, and three addresses stopped responding together.
+        Guess = "guess",
+    }
+}
+
+/// An ongoing failure of the LAN or the line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PathFault {
+    /// When the first unanswered probe or ping started, by the agent's clock.
+    pub since: Wall,
+    pub evidence: PathEvidence,
+}
+
+object_fields!(PathFault: since, evidence);
+
+/// The state of an agent's LAN and line. The two fail and recover independently, so both can be
+/// down at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PathState {
+    pub lan: Option<PathFault>,
+    pub line: Option<PathFault>,
+    /// Whether the agent talks to public addresses but has found no reference point beyond its
+    /// gateway, so that it can only guess whether its line is down.
+    pub guessing: bool,
+}
+
+object_fields!(PathState: lan, line, guessing or false);
