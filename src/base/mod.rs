@@ -6,6 +6,7 @@ pub mod crypto;
 pub mod error;
 pub mod json;
 pub mod keyword;
+pub(crate) mod secret;
 pub mod text;
 pub mod time_zone;
 pub mod units;

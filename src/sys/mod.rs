@@ -4,6 +4,7 @@
 pub(crate) mod child_process;
 pub mod cli;
 pub mod clock;
+pub(crate) mod environment;
 pub mod files;
 pub mod journal;
 pub mod line_reader;

@@ -6,6 +6,7 @@
 mod address;
 mod address_scope;
 mod cidr;
+mod percent;
 mod punycode;
 mod url;
 
@@ -16,6 +17,8 @@ use crate::base::json::{Field, Value};
 pub use address::{Family, Host, HostPort, is_host};
 pub use address_scope::AddressScope;
 pub use cidr::{AddressFilter, Cidr};
+pub(crate) use percent::percent_decode;
+pub use percent::percent_encode;
 pub use punycode::{HOST_LEN_MAX, host_to_ascii};
 pub use url::{HttpUrl, URL_LEN_MAX};
 

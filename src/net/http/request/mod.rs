@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use super::reply::Reply;
 use crate::base::keyword::words;
 use crate::base::text::needs_escaping;
+use crate::base::units::percent_decode;
+pub use crate::base::units::percent_encode;
 
 /// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
@@ -162,35 +164,6 @@ pub fn query_pairs(query: &str) -> Option<Vec<(String, String)>> {
     let parts = query.split('&').filter(|part| !part.is_empty());
     let pairs = parts.map(|part| part.split_once('=').unwrap_or((part, "")));
     pairs.map(|(name, value)| Some((percent_decode(name)?, percent_decode(value)?))).collect()
-}
-
-/// Decodes percent-encoding. Returns `None` for an invalid escape or invalid UTF-8.
-fn percent_decode(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        if byte == b'%' {
-            let high = char::from(rest.next()?).to_digit(16)?;
-            let low = char::from(rest.next()?).to_digit(16)?;
-            bytes.push((high * 16 + low) as u8);
-        } else {
-            bytes.push(byte);
-        }
-    }
-    String::from_utf8(bytes).ok()
-}
-
-/// Percent-encodes text for use in a path or query.
-pub fn percent_encode(text: &str) -> String {
-    let mut output = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            output.push(char::from(byte));
-        } else {
-            output += &format!("%{byte:02X}");
-        }
-    }
-    output
 }
 
 #[cfg(test)]

@@ -1,0 +1,62 @@
+//! The user name and password in a URL (RFC 3986, section 3.2.1).
+
+use super::Secret;
+use crate::base::crypto::base64_encode;
+use crate::base::units::percent_decode;
+
+/// A URL of any scheme, split around its `user:password`.
+pub(crate) struct SplitUrl<'a> {
+    /// The scheme and `://`.
+    pub(crate) before: &'a str,
+    pub(crate) user_info: &'a str,
+    /// Everything after the `@`.
+    pub(crate) after: &'a str,
+}
+
+/// Finds the `user:password` of a URL. As in browsers, the last `@` before the path ends it.
+pub(crate) fn split_user_info(url: &str) -> Option<SplitUrl<'_>> {
+    let (before, rest) = url.split_at(url.find("://")? + "://".len());
+    let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+    let at = rest[..authority_end].rfind('@')?;
+    Some(SplitUrl { before, user_info: &rest[..at], after: &rest[at + 1..] })
+}
+
+/// A decoded user name and password. Some services take a token as the user name, so both are
+/// secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Credentials {
+    pub(crate) user: Secret,
+    /// Empty if the URL has only a user name.
+    pub(crate) password: Secret,
+}
+
+impl Credentials {
+    /// Returns a URL of any scheme without its `user:password@`, and the credentials if it has any.
+    pub(crate) fn take_from(url: &str) -> (String, Option<Credentials>) {
+        match split_user_info(url) {
+            Some(url) => {
+                (format!("{}{}", url.before, url.after), Some(Credentials::parse(url.user_info)))
+            }
+            None => (url.to_string(), None),
+        }
+    }
+
+    /// Decodes `user:password`. A part that is not valid percent-encoding is taken literally,
+    /// because people paste passwords that contain `%`.
+    pub(crate) fn parse(user_info: &str) -> Credentials {
+        let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
+        Credentials { user: decode(user), password: decode(password) }
+    }
+
+    /// Returns the value of an `Authorization` or `Proxy-Authorization` header (RFC 7617).
+    pub(crate) fn basic_authorization(&self) -> Secret {
+        let pair = format!("{}:{}", self.user.expose(), self.password.expose());
+        let mut value = b"Basic ".to_vec();
+        base64_encode(pair.as_bytes(), &mut value);
+        Secret::new(String::from_utf8_lossy(&value))
+    }
+}
+
+fn decode(text: &str) -> Secret {
+    Secret(percent_decode(text).unwrap_or_else(|| text.to_string()))
+}

@@ -1,0 +1,40 @@
+//! Passwords, tokens and other text that must never be displayed.
+//!
+//! A configuration stores a [`Template`], which may refer to environment variables as `${NAME}`.
+//! Expanding it yields a [`Secret`]. Neither type implements `Display`, and their `Debug` output
+//! hides the text, so a secret can reach a message only through an explicit call.
+
+mod credentials;
+mod template;
+
+use std::fmt;
+
+pub(crate) use credentials::{Credentials, split_user_info};
+pub(crate) use template::{Environment, MissingVariable, Template};
+
+/// The text that is displayed in place of a secret.
+pub(crate) const HIDDEN: &str = "***";
+
+/// Text that may be sent to the peer that it is meant for, but never displayed.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub(crate) struct Secret(String);
+
+impl Secret {
+    pub(crate) fn new(text: impl Into<String>) -> Secret {
+        Secret(text.into())
+    }
+
+    /// Returns the text. The caller must keep it out of all messages.
+    pub(crate) fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(HIDDEN)
+    }
+}
+
+#[cfg(test)]
+mod tests;

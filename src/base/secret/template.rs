@@ -1,0 +1,154 @@
+//! Text that refers to environment variables as `${NAME}`.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::{HIDDEN, Secret, split_user_info};
+use crate::base::units::percent_encode;
+
+/// Looks up an environment variable. The programs pass `sys::environment::variable`.
+pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// A possibly secret value as it is written in a configuration.
+///
+/// `${NAME}` stands for an environment variable, and `$${` for a literal `${`. Any other `$` has no
+/// special meaning.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub(crate) struct Template(String);
+
+/// The name of an environment variable that a template needs, but that is unset or empty.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct MissingVariable(pub(crate) String);
+
+impl fmt::Display for MissingVariable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the environment variable {} is not set", self.0)
+    }
+}
+
+impl std::error::Error for MissingVariable {}
+
+impl FromStr for Template {
+    type Err = String;
+
+    /// Checks the syntax of the variable references. The error does not quote the text.
+    fn from_str(text: &str) -> Result<Template, String> {
+        match parse_parts(text) {
+            Some(_) => Ok(Template(text.to_string())),
+            None => Err("expected a variable such as ${API_TOKEN} after \"${\"; \
+                         write \"$${\" for these two characters themselves"
+                .to_string()),
+        }
+    }
+}
+
+impl Template {
+    /// Returns the text as it was written, for saving the configuration. It may contain a literal
+    /// secret, so it must not be displayed.
+    pub(crate) fn source(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns whether the text refers to any environment variable.
+    pub(crate) fn has_variables(&self) -> bool {
+        self.parts().iter().any(|part| matches!(part, Part::Variable(_)))
+    }
+
+    /// Returns text that is safe to display: the variable references, or `***` if there are none.
+    pub(crate) fn redacted(&self) -> String {
+        let mut text = String::new();
+        for part in self.parts() {
+            if let Part::Variable(name) = part {
+                text += &format!("${{{name}}}");
+            }
+        }
+        if text.is_empty() { HIDDEN.to_string() } else { text }
+    }
+
+    /// Replaces each variable with its value. The values themselves are not expanded again.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a variable is unset or empty. Container tools pass an unset variable on as an empty
+    /// one, and an empty token is never what the user meant.
+    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<Secret, MissingVariable> {
+        expand_text(&self.0, environment, str::to_string).map(Secret)
+    }
+
+    /// Expands a URL. Values between `://` and `@` are percent-encoded, so that a password from the
+    /// environment can contain any character.
+    pub(crate) fn expand_url(
+        &self,
+        environment: Environment<'_>,
+    ) -> Result<Secret, MissingVariable> {
+        let Some(url) = split_user_info(&self.0) else {
+            return self.expand(environment);
+        };
+        let mut text = expand_text(url.before, environment, str::to_string)?;
+        text += &expand_text(url.user_info, environment, percent_encode)?;
+        text.push('@');
+        text += &expand_text(url.after, environment, str::to_string)?;
+        Ok(Secret(text))
+    }
+
+    fn parts(&self) -> Vec<Part<'_>> {
+        parse_parts(&self.0).expect("a template is validated when it is created")
+    }
+}
+
+impl fmt::Debug for Template {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.redacted())
+    }
+}
+
+enum Part<'a> {
+    Literal(&'a str),
+    Variable(&'a str),
+}
+
+/// Splits text into literal parts and variables. Returns `None` if a reference is malformed.
+fn parse_parts(text: &str) -> Option<Vec<Part<'_>>> {
+    let mut parts = Vec::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("${") {
+        parts.push(Part::Literal(before));
+        if before.ends_with('$') {
+            parts.push(Part::Literal("{"));
+            rest = after;
+            continue;
+        }
+        let (name, after_name) = after.split_once('}')?;
+        if !is_variable_name(name) {
+            return None;
+        }
+        parts.push(Part::Variable(name));
+        rest = after_name;
+    }
+    parts.push(Part::Literal(rest));
+    Some(parts)
+}
+
+fn is_variable_name(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+/// Expands a valid template, or a piece of one that was cut outside its variable references.
+fn expand_text(
+    text: &str,
+    environment: Environment<'_>,
+    encode: fn(&str) -> String,
+) -> Result<String, MissingVariable> {
+    let mut expanded = String::new();
+    for part in parse_parts(text).expect("a template is validated when it is created") {
+        match part {
+            Part::Literal(literal) => expanded += literal,
+            Part::Variable(name) => match environment(name) {
+                Some(value) if !value.is_empty() => expanded += &encode(&value),
+                _ => return Err(MissingVariable(name.to_string())),
+            },
+        }
+    }
+    Ok(expanded)
+}
