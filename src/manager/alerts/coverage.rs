@@ -211,6 +211,9 @@ impl AgentReview {
         };
         let describe_open = |incident: &Incident, verb: &str| {
             let targets = incident.names(observer, |sight| sight == Visibility::Lost)?;
+            if incident.cause == Blindness::Unassigned {
+                return Some(format!("{targets} cannot be checked: {}", incident.reason));
+            }
             Some(format!("{agent} {verb} {targets}: {}", incident.reason))
         };
         let mut parts = Vec::new();

@@ -222,6 +222,7 @@ impl Board {
                 }
                 known.muted = cause;
             }
+            self.update_unassigned_mutes(muted, now);
             for agent in &mut self.agents {
                 agent.muted = agent.groups.iter().find_map(|group| muted.cause_of_group(group));
             }

@@ -24,8 +24,10 @@ mod live_row;
 mod partial_outage;
 mod reload;
 pub mod rounds;
+mod shared_agent;
 mod sight;
 mod snapshot;
+mod unassigned;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -52,10 +54,12 @@ pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS};
 pub use live_row::RowState;
 use live_row::{LiveRow, RowResult};
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
+pub(crate) use shared_agent::VisibleTrouble;
 pub(crate) use sight::{BlindSpot, Visibility};
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
+use unassigned::UnassignedTarget;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -102,6 +106,8 @@ pub struct Board {
     rows: Vec<LiveRow>,
     /// The announcement state of each target, sorted by name as in `plan`.
     targets: Vec<AnnouncedTarget>,
+    /// The targets that have no rows because no agent probes them, sorted by name.
+    unassigned: Vec<UnassignedTarget>,
     plan: FleetLayout,
     verdicts: FleetTimelines,
     dirty: DirtySet,
@@ -348,6 +354,7 @@ impl Board {
                 times.extend([&mut gap.from, &mut gap.until]);
             }
         }
+        times.extend(self.unassigned.iter_mut().map(|target| &mut target.since));
         for time in times {
             // Zero stands for "never".
             if *time >= since && *time > Wall(0) {

@@ -37,6 +37,7 @@ impl Board {
 
         self.rebuild_rows(fleet, old_rows, now);
         self.rebuild_targets(fleet, old_targets);
+        self.update_unassigned(fleet, now);
     }
 
     /// Removes all traces of names that were deleted with their data from the events and finished

@@ -79,6 +79,10 @@ impl Board {
                 spot.due = due;
             }
         }
+        // A history doesn't show when a target had no agent.
+        if !self.is_rehearsal {
+            spots.extend(self.unassigned_blind_spots());
+        }
         spots
     }
 
@@ -147,7 +151,7 @@ impl Board {
 
     pub(super) fn visibility(&self, name: &Name) -> Visibility {
         let Some(target) = self.plan.target_index(name) else {
-            return Visibility::Removed;
+            return self.unassigned_visibility(name);
         };
         let known = &self.targets[target];
         // After a restart, the state comes from the history until an agent confirms it.
@@ -299,6 +303,14 @@ impl LiveAgent {
 }
 
 impl LiveRow {
+    /// Returns the error message of the latest probe, or the reason why it was skipped.
+    pub(super) fn status_text(&self) -> Box<str> {
+        if self.is_skipped && self.is_stale {
+            return format!("agent {}: {}", self.agent, Blindness::Exhausted.description()).into();
+        }
+        self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
+    }
+
     fn latest_probe(&self, state: State) -> LatestProbe {
         let is_stale = state == State::Stale || self.is_stale;
         let current = if is_stale { None } else { self.last.as_ref() };

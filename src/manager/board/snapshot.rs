@@ -103,7 +103,10 @@ pub struct Snapshot {
     pub up: usize,
     pub slow: usize,
     pub down: usize,
+    /// The number of targets that at least one agent probes.
     pub total: usize,
+    /// The number of targets that no agent probes.
+    pub(crate) unassigned: usize,
 }
 
 /// The status of a target, combined across all its agents.
@@ -200,6 +203,7 @@ impl Board {
             slow: count_in(State::Slow),
             down: count_in(State::Down),
             total: targets.len(),
+            unassigned: self.unassigned.len(),
         }
     }
 
@@ -263,7 +267,7 @@ impl Board {
             at: last.map(|last| last.at),
             us: last.map(|last| last.us),
             why: last.and_then(|last| last.why),
-            text: last.map(|last| last.text.clone()).unwrap_or_default(),
+            text: row.status_text(),
             loss: row.current().loss().share(),
             recent: row.recent.iter().copied().collect(),
             certificate: row.certificate.clone(),

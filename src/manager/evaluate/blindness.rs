@@ -43,6 +43,7 @@ words! {
         NoNetwork = "no network",
         Undecided = "undecided",
         NoQuorum = "no quorum",
+        Unassigned = "unassigned",
     }
 }
 
@@ -58,6 +59,7 @@ impl Blindness {
             Blindness::NoNetwork => "its network is down",
             Blindness::Undecided => "its results are inconclusive",
             Blindness::NoQuorum => "its probes fail, but too few agents report to meet down_when",
+            Blindness::Unassigned => "no agent is assigned",
         }
     }
 }
@@ -140,7 +142,7 @@ fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     // Targets that were added together are first probed within this time of each other.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
-        Blindness::Away | Blindness::NoQuorum => Wall(0),
+        Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),
         Blindness::CannotProbe => first_result,
         Blindness::Exhausted => first_result.max(backlog),
         Blindness::NoResults => {

@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::json::object_fields;
 use crate::base::units::format_age;
-use crate::manager::board::{AlertSource, BlindSpot, Visibility};
+use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification, Subject,
@@ -404,6 +404,11 @@ impl Receiver {
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
+            if let VisibleTrouble::Restricted(text) =
+                self.visible_trouble(facts, &event.subject, event.is)
+            {
+                event.text = text;
+            }
             event.agents.retain(|view| self.part.has_agent(&view.name));
             event.text = self
                 .part
@@ -733,6 +738,9 @@ impl Receiver {
         let is = facts.fact(subject)?;
         let condition = match is.condition {
             _ if !self.concerns(subject) => Condition::Gone,
+            _ if self.visible_trouble(facts, subject, is) == VisibleTrouble::Unaffected => {
+                Condition::Fine
+            }
             Condition::Slow if !self.wants(EventKind::Slow) => Condition::Fine,
             Condition::Down if !facts.is_responding(subject) => Condition::Down,
             Condition::Down if self.known(subject) == Condition::Down => return None,
@@ -740,6 +748,21 @@ impl Receiver {
             other => other,
         };
         Some(condition.since(is.since))
+    }
+
+    /// Returns what this receiver may be told if `subject` is an agent that is in trouble.
+    fn visible_trouble(
+        &self,
+        facts: &impl AlertSource,
+        subject: &Subject,
+        is: TimedCondition,
+    ) -> VisibleTrouble {
+        match subject {
+            Subject::Agent(agent) if is.condition == Condition::Trouble => {
+                facts.visible_trouble(agent, &self.part)
+            }
+            _ => VisibleTrouble::All,
+        }
     }
 }
 

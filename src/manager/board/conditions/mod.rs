@@ -6,12 +6,12 @@
 
 use super::announce::SubjectIndex;
 use super::live_row::latest_result;
-use super::{BlindSpot, Board, Condition, TimedCondition, Visibility};
+use super::{BlindSpot, Board, Condition, TimedCondition, Visibility, VisibleTrouble};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::row::stale_after;
 use crate::model::alert::{AgentView, AlertEvent, Change, Subject};
-use crate::model::config::Edits;
+use crate::model::config::{Edits, Selection};
 use crate::model::{Name, Wall};
 
 /// The information that alert receivers need from the board. Tests provide a fake implementation.
@@ -37,6 +37,10 @@ pub trait AlertSource {
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target currently has a state.
     fn visibility(&self, target: &Name) -> Visibility;
+    /// Returns what a receiver of the targets in `selection` may be told about an agent's trouble.
+    fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
+        VisibleTrouble::All
+    }
 }
 
 /// A view of the board at time `now`, reflecting the last [`Board::settle`].
@@ -145,6 +149,10 @@ impl AlertSource for BoardView<'_> {
 
     fn visibility(&self, target: &Name) -> Visibility {
         self.board.visibility(target)
+    }
+
+    fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
+        self.board.visible_trouble(agent, selection)
     }
 
     fn event(&self, change: Change) -> AlertEvent {

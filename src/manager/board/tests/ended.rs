@@ -166,3 +166,17 @@ fn a_target_that_was_fine_before_a_restart_is_no_new_one() {
         assert_eq!(play.ended(120), expected);
     }
 }
+
+#[test]
+fn an_outage_ends_at_the_first_answer_even_if_another_agent_confirms_its_recovery_sooner() {
+    let mut play = Play::new(&["a", "b"], &["web"], "2");
+    play.at_once(0, "a", "+xxxxxxxxx");
+    play.at_once(0, "b", "+xxxxxxxxx");
+    play.settle(90);
+    play.one(100, "b", "web", true);
+    play.one(105, "a", "web", true);
+    play.one(106, "a", "web", true);
+    assert_eq!(play.ended(106), ["web 10-105"]);
+    play.one(116, "b", "web", true);
+    assert_eq!(play.ended(116), ["web 10-100"]);
+}

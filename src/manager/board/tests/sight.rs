@@ -225,3 +225,75 @@ fn excluded_maintenance_shortens_an_outage_in_its_event() {
     }
     assert_eq!(play.announced().last().unwrap(), "web up from a after 40s");
 }
+
+#[test]
+fn a_target_that_loses_its_last_agent_is_reported_until_it_gets_one() {
+    let mut scene = one_agent("");
+    scene.play.fleet.targets[1].agents = Some(Vec::new());
+    scene.play.show(100);
+    scene.run(100..300, &[("a", "+")]);
+    scene.restart(300);
+    scene.run(300..500, &[("a", "+")]);
+    assert_eq!(scene.told(), ["160 web cannot be checked: no agent is assigned"]);
+
+    scene.play.fleet.targets[1].agents = None;
+    scene.play.show(500);
+    scene.run(500..600, &[("a", "++")]);
+    assert_eq!(scene.told(), ["530 monitoring of web resumed after 6m"]);
+}
+
+#[test]
+fn an_unassigned_target_causes_no_message_while_it_is_muted() {
+    let mut scene = one_agent("");
+    scene.play.fleet.targets[0].agents = Some(Vec::new());
+    scene.play.muted = Some(Cause::Silence);
+    scene.play.show(100);
+    scene.run(100..300, &[("a", "+")]);
+    assert_eq!(scene.told(), [""; 0]);
+}
+
+#[test]
+fn a_target_waits_an_hour_for_an_invited_agent() {
+    let mut play = Play::new(&["a", "b"], &["db", "web"], MAJORITY).only("web", "b");
+    play.fleet.set_invited(|agent| agent.name == name("b"));
+    play.show(0);
+    let mut scene = Scene::new(play, "");
+    scene.run(0..3_700, &[("a", "+")]);
+    assert_eq!(scene.told(), ["3600 web cannot be checked: the invited agent has not joined"]);
+}
+
+#[test]
+fn a_skipped_target_shows_the_reason_in_its_row() {
+    let mut scene = one_agent("");
+    scene.run(100..200, &[("a", "s+")]);
+    let rows = scene.play.board.snapshot(at(200)).rows;
+    assert_eq!([&*rows[0].text, &*rows[1].text], [&format!("agent a: {NO_PORTS}"), ""]);
+}
+
+#[test]
+fn a_receiver_hears_only_of_those_problems_of_a_shared_agent_that_affect_its_targets() {
+    let rejected = |reason: &str| LinkState { rejected: Some(reason.into()), ..Default::default() };
+    let stale = |targets: &[&str]| LinkState {
+        unresolved: targets.len() as u64,
+        stale: targets.iter().map(|target| name(target)).collect(),
+        ..Default::default()
+    };
+    let unresolved = "agent a cannot resolve the names of 1 target: no name server responds; \
+                      still probing the last known addresses of db";
+    for (link, expected) in [
+        (rejected("web: 10.9.9.9 is denied"), Some("agent a rejected its configuration")),
+        (stale(&["db", "web"]), Some(unresolved)),
+        (stale(&["web"]), None),
+    ] {
+        let mut play = Play::new(&["a"], &["db", "web"], MAJORITY);
+        play.fleet.targets[0].address = "db.example.org:1".parse().unwrap();
+        play.show(0);
+        let mut scene = Scene::new(play, r#","repeat":"1m""#);
+        let rule = scene.receiver.rule.clone();
+        scene.receiver.set_rule(&rule, scene.play.fleet.select(&["db".parse().unwrap()]));
+        scene.run(0..100, &[("a", "++")]);
+        scene.play.board.set_link(&name("a"), LinkState { connected: true, ..link }, at(100));
+        scene.run(100..170, &[("a", "++")]);
+        assert_eq!(scene.told(), Vec::from_iter(expected.map(|text| format!("130 {text}"))));
+    }
+}

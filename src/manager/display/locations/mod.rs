@@ -270,11 +270,16 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
     notes.join(", ")
 }
 
-/// Describes the first agent that can't check `target` as configured, because it is too old or
-/// can't resolve the target's name.
+/// Describes the first agent that can't check `target` as configured, because it is too old, has
+/// rejected its configuration, or can't resolve the target's name.
 fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
     agents.iter().find_map(|agent| {
-        let caveat = agent.link.as_ref()?.caveat_for(target.name)?;
+        let link = agent.link.as_ref()?;
+        let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+        if link.rejected.is_some() && row.at.is_none() {
+            return Some(format!("{} rejected its configuration", agent.name));
+        }
+        let caveat = link.caveat_for(target.name)?;
         Some(format!("{} {caveat}", agent.name))
     })
 }

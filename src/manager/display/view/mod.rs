@@ -66,7 +66,9 @@ fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> Stri
     let (shown, next) = targets.split_at(targets.len().min(rows));
 
     let mut lines = vec![header(&snapshot), StyledLine::default()];
-    if snapshot.total == 0 {
+    if snapshot.total == 0 && snapshot.unassigned > 0 {
+        lines.push(vec![("Nothing to watch yet: no agent probes the targets.".to_string(), PLAIN)]);
+    } else if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
     } else {
         lines.extend(table::lines(&snapshot, shown, size.columns));

@@ -20,7 +20,8 @@ pub fn tables(
 ) -> String {
     let (unhealthy, healthy): (Vec<_>, Vec<_>) =
         snapshot.targets_by_severity().into_iter().partition(|target| target.needs_attention());
-    let empty_note = if snapshot.total == 0 { "The fleet has no targets.\n" } else { "" };
+    let empty_note =
+        if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
         targets_table(snapshot, &healthy, width),
         agents_table(snapshot),

@@ -1,0 +1,100 @@
+//! Tracks the targets that no agent is assigned to.
+//!
+//! Such a target has no rows, so it never gets a state and can't go down. It is reported as a blind
+//! spot instead, like any other target that can't be checked.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use super::{BlindSpot, Board, Visibility};
+use crate::manager::evaluate::blindness::Blindness;
+use crate::manager::silences::Muted;
+use crate::model::config::{Fleet, FleetTarget};
+use crate::model::{Name, Wall};
+
+/// How long a target may lack an agent, so that an operator can make an edit in several steps.
+const EDIT_GRACE: Duration = Duration::from_secs(60);
+/// How long a target may wait for an invited agent, which somebody has to install first.
+const JOIN_GRACE: Duration = Duration::from_secs(3600);
+const NOT_JOINED: &str = "the invited agent has not joined";
+
+/// The name that takes the place of an agent's in alerts about unassigned targets.
+static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a valid name"));
+
+#[derive(Debug)]
+pub(super) struct UnassignedTarget {
+    name: Name,
+    group: Option<Name>,
+    /// When the target was added or lost its last agent, or when the manager started.
+    pub since: Wall,
+    /// Whether an agent will probe the target once it has joined.
+    awaits_invited_agent: bool,
+    is_muted: bool,
+}
+
+impl Board {
+    /// Finds the targets of `fleet` that have no rows. The rows must already be up to date.
+    pub(super) fn update_unassigned(&mut self, fleet: &Fleet, now: Wall) {
+        let known: HashMap<Name, Wall> =
+            self.unassigned.drain(..).map(|target| (target.name, target.since)).collect();
+        for target in &fleet.targets {
+            if self.plan.target_index(&target.name).is_none() {
+                let since = known.get(&target.name).copied().unwrap_or(now);
+                self.unassigned.push(UnassignedTarget::new(fleet, target, since));
+            }
+        }
+        self.unassigned.sort_by(|a, b| a.name.cmp(&b.name));
+    }
+
+    pub(super) fn update_unassigned_mutes(&mut self, muted: &Muted<'_>, now: Wall) {
+        for target in &mut self.unassigned {
+            target.is_muted = muted.cause((&target.name, target.group.as_ref()), now).is_some();
+        }
+    }
+
+    /// Returns a blind spot for each unassigned target that is not muted.
+    pub(super) fn unassigned_blind_spots(&self) -> impl Iterator<Item = BlindSpot<'_>> {
+        self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
+    }
+
+    /// Returns the visibility of a target that has no rows.
+    pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
+        match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
+            Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,
+            Ok(_) => Visibility::Lost,
+            Err(_) => Visibility::Removed,
+        }
+    }
+}
+
+impl UnassignedTarget {
+    fn new(fleet: &Fleet, target: &FleetTarget, since: Wall) -> UnassignedTarget {
+        UnassignedTarget {
+            name: target.name.clone(),
+            group: target.group.clone(),
+            since,
+            awaits_invited_agent: fleet.invited.iter().any(|agent| target.probed_by(&agent.name)),
+            is_muted: false,
+        }
+    }
+
+    fn blind_spot(&self) -> BlindSpot<'_> {
+        let cause = Blindness::Unassigned;
+        let (reason, grace) = if self.awaits_invited_agent {
+            (NOT_JOINED, JOIN_GRACE)
+        } else {
+            (cause.description(), EDIT_GRACE)
+        };
+        BlindSpot {
+            target: &self.name,
+            agent: &NO_AGENT,
+            cause,
+            reason,
+            since: self.since,
+            due: self.since.after(grace),
+            fine_at: self.since,
+            is_explained: false,
+        }
+    }
+}
