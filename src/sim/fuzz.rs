@@ -15,6 +15,7 @@ use crate::manager::command::add;
 use crate::model::config::tests::cases as fleet_cases;
 use crate::model::config::{KeyRule, parse_agent_config, parse_fleet, parse_modules};
 use crate::model::record::{self, Record};
+use crate::net::http::exchange::Response;
 use crate::net::http::request::{self, BODY_BYTES_MAX};
 use crate::net::link::protocol::Message;
 use crate::net::link::protocol::encryption::CipherState;
@@ -217,6 +218,7 @@ fn accepted_requests_have_a_path_and_a_short_body() {
     let golden: Vec<Vec<u8>> = [
         "GET /?q=a%20b&state=down&by=day HTTP/1.1\r\nHost: localhost:80\r\nAccept: */*\r\n\r\n",
         "HEAD http://h/probe?target=[::1]:22&module=ssh HTTP/1.1\r\nHost: h\r\nConnection: close\r\nIf-None-Match: \"x\"\r\n\r\n",
+        "POST / HTTP/1.1\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n2;a\r\n{}\r\n0\r\n\r\n",
         "GET /target/web HTTP/1.0\nAuthorization: Basic YTpi\n\n",
     ]
     .map(|text| text.as_bytes().to_vec())
@@ -225,6 +227,32 @@ fn accepted_requests_have_a_path_and_a_short_body() {
         if let Ok(request) = request::read(&mut &*input, Ipv4Addr::LOCALHOST.into()) {
             assert!(request.path.starts_with('/') && request.body.len() <= BODY_BYTES_MAX);
         }
+    });
+}
+
+/// Returns the status and body of a response that arrives in pieces of `piece_len` bytes.
+fn read_response(input: &[u8], piece_len: usize) -> Option<(u16, Vec<u8>)> {
+    let source = std::io::BufReader::with_capacity(piece_len, input);
+    let mut response = Response::read(source, "GET").ok()?;
+    response.read_headers().ok()?;
+    let mut body = Vec::new();
+    response.body().ok()?.read_to_end(&mut body, input.len()).ok()?;
+    Some((response.status, body))
+}
+
+#[test]
+fn a_response_means_the_same_however_it_is_split() {
+    let golden: Vec<Vec<u8>> = [
+        "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nA: b,\r\n\tc\r\n\r\nhello",
+        "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 502\nServer: x\n\nuntil the end",
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\nhe\r\n3\r\nllo\r\n0\r\nT: 1\r\n\r\n",
+    ]
+    .map(|text| text.as_bytes().to_vec())
+    .into();
+    fuzz("responses", &golden, |input| {
+        let whole = read_response(input, 4096);
+        assert_eq!(read_response(input, 1), whole);
+        assert_eq!(read_response(input, 7), whole);
     });
 }
 

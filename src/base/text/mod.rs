@@ -5,6 +5,7 @@
 //! escapes the same characters in JSON's own syntax.
 
 pub mod encoding;
+pub(crate) mod http;
 pub mod table;
 
 use std::borrow::{Borrow, Cow};

@@ -50,13 +50,18 @@ impl HttpUrl {
     pub fn origin(&self) -> String {
         HttpUrl { target: "".into(), ..self.clone() }.to_string()
     }
+
+    /// Returns the host, and the port unless it is the default, as in a `Host` header.
+    pub(crate) fn authority(&self) -> String {
+        let address = self.address.to_string();
+        address.strip_suffix(default_port_suffix(self.is_secure)).unwrap_or(&address).to_string()
+    }
 }
 
 impl fmt::Display for HttpUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let address = self.address.to_string();
-        let address = address.strip_suffix(default_port_suffix(self.is_secure)).unwrap_or(&address);
-        write!(f, "http{}://{address}{}", if self.is_secure { "s" } else { "" }, self.target)
+        let scheme = if self.is_secure { "https" } else { "http" };
+        write!(f, "{scheme}://{}{}", self.authority(), self.target)
     }
 }
 

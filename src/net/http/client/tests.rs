@@ -69,8 +69,7 @@ fn the_host_header_has_the_port_unless_it_is_80() {
         ("http://[::1]/x", "[::1]"),
         ("http://[::1]:443/x", "[::1]:443"),
     ] {
-        let head = head(&url.parse().unwrap(), &[], 0);
-        assert!(head.contains(&format!("\r\nHost: {host}\r\n")), "{head}");
+        assert_eq!(url.parse::<HttpUrl>().unwrap().authority(), host);
     }
 }
 
@@ -129,7 +128,11 @@ fn a_server_can_ask_for_a_pause() {
         ("HTTP/1.1 429 Too Many Requests\r\nRetry-After: \r\n\r\n", 0),
     ] {
         let now = parse_utc("1999-12-31T23:59:50Z").unwrap();
-        assert_eq!(pause(answer.as_bytes(), now), Duration::from_secs(seconds), "{answer}");
+        let mut response = exchange::Response::read(answer.as_bytes(), "POST").unwrap();
+        response.read_headers().unwrap();
+        let body = response.body().unwrap().next_piece().unwrap().to_vec();
+        let receipt = Receipt { status: response.status, headers: response.headers, body };
+        assert_eq!(pause(&receipt, now), Duration::from_secs(seconds), "{answer}");
     }
 }
 
@@ -169,7 +172,8 @@ fn the_timeout_covers_sending_and_reading() {
 
     let (url, server) = serve(|s| {
         s.set_read_timeout(Some(Duration::from_millis(5))).unwrap();
-        while s.write_all(b"H").is_ok() && s.read(&mut [0]).is_err() {}
+        s.write_all(b"HTTP/1.1 200 ").unwrap();
+        while s.write_all(b"O").is_ok() && s.read(&mut [0]).is_err() {}
     });
     assert_eq!(posted(&url, b"{}", SHORT), late);
     server.join().unwrap();

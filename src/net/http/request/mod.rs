@@ -1,11 +1,13 @@
 //! Reads and parses HTTP requests, within size limits (RFC 9112, sections 2 to 6).
 
-use std::io::{BufRead, Read};
+use std::io::BufRead;
 use std::net::IpAddr;
 
+use super::message::{Body, Framing, Headers, MessageError, read_line};
 use super::reply::Reply;
 use crate::base::keyword::words;
-use crate::base::text::needs_escaping;
+use crate::base::text::escape;
+use crate::base::text::http::decode_header_value;
 use crate::base::units::percent_decode;
 pub use crate::base::units::percent_encode;
 
@@ -29,7 +31,7 @@ pub struct Request {
     pub path: String,
     /// The decoded query parameters, in order.
     pub query: Vec<(String, String)>,
-    /// The headers, with lowercase names.
+    /// The headers, with lowercase names, and with values that are safe to display.
     headers: Vec<(String, String)>,
     pub body: Vec<u8>,
     /// The client's address, if the request came over the network.
@@ -42,64 +44,136 @@ pub struct Request {
 ///
 /// Returns the error response to send, or `None` if the client disconnected or timed out.
 pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
-    let mut start = source.take(HEAD_BYTES_MAX as u64);
-    let mut head = Vec::new();
-    while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
-        match start.read_until(b'\n', &mut head) {
-            Ok(1..) => {}
-            Ok(0) if start.limit() == 0 => return Err(Some(Reply::text(431, "too many headers"))),
-            _ => return Err(None),
+    read_head(source)?.read_body(source, from)
+}
+
+/// A request whose body has not been read yet.
+pub(super) struct RequestHead {
+    request: Request,
+    framing: Framing,
+    /// Whether the client waits for `100 Continue` before it sends the body.
+    pub(super) expects_continue: bool,
+}
+
+/// Reads the request line and the headers. Errors are those of [`read`].
+pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<Reply>> {
+    let mut budget = HEAD_BYTES_MAX;
+    let mut line = Vec::new();
+    // Empty lines before the request line are ignored (section 2.2).
+    while line.is_empty() {
+        read_line(source, &mut line, &mut budget).map_err(refuse_head)?;
+    }
+    let mut headers = Headers::default();
+    headers.read_from(source, budget).map_err(refuse_head)?;
+
+    let request = parse_head(&line, &headers)?;
+    let framing = body_framing(&headers)?;
+    let expects_continue = !line.ends_with(b"HTTP/1.0")
+        && framing != Framing::Length(0)
+        && headers.list("expect").any(|item| item.eq_ignore_ascii_case(b"100-continue"));
+    Ok(RequestHead { request, framing, expects_continue })
+}
+
+impl RequestHead {
+    /// Reads the body and completes the request. Errors are those of [`read`].
+    pub(super) fn read_body(
+        self,
+        source: &mut dyn BufRead,
+        from: IpAddr,
+    ) -> Result<Request, Option<Reply>> {
+        let mut body = Vec::new();
+        Body::new(source, self.framing)
+            .read_to_end(&mut body, BODY_BYTES_MAX)
+            .map_err(refuse_body)?;
+        Ok(Request { body, from: Some(from.to_canonical()), ..self.request })
+    }
+}
+
+fn refuse_head(error: MessageError) -> Option<Reply> {
+    matches!(error, MessageError::TooLong).then(|| Reply::text(431, "too many headers"))
+}
+
+fn refuse_body(error: MessageError) -> Option<Reply> {
+    match error {
+        MessageError::Io(_) | MessageError::Truncated => None,
+        MessageError::Malformed(part) => Some(bad_request(&format!("expected a valid {part}"))),
+        MessageError::TooLong => {
+            let message = format!("the request body is larger than {BODY_BYTES_MAX} bytes");
+            Some(Reply::text(413, &message))
         }
     }
-    let mut request = Request::parse(&head)?;
-    source.read_exact(&mut request.body).map_err(|_| None)?;
-    Ok(Request { from: Some(from.to_canonical()), ..request })
+}
+
+/// Returns the framing of a request's body, or the error response if the body is unacceptable.
+fn body_framing(headers: &Headers) -> Result<Framing, Option<Reply>> {
+    if headers.list("transfer-encoding").any(|coding| !coding.eq_ignore_ascii_case(b"chunked")) {
+        return Err(Some(Reply::text(501, "the only supported transfer coding is chunked")));
+    }
+    match headers.framing().map_err(refuse_body)? {
+        Framing::Length(length) if length > BODY_BYTES_MAX as u64 => {
+            Err(refuse_body(MessageError::TooLong))
+        }
+        Framing::Unmarked => Ok(Framing::Length(0)),
+        framing => Ok(framing),
+    }
+}
+
+fn parse_head(request_line: &[u8], received: &Headers) -> Result<Request, Reply> {
+    let request_line = std::str::from_utf8(request_line)
+        .map_err(|_| bad_request("expected a request line in UTF-8"))?;
+    let words: Vec<&str> = request_line.split(' ').collect();
+    let [method, target, _] = words[..] else {
+        return Err(bad_request("expected METHOD TARGET HTTP/1.1"));
+    };
+    let method = Method::from_word(method).ok_or_else(method_not_allowed)?;
+
+    let mut headers = Vec::new();
+    let (target, query) = target.split_once('?').unwrap_or((target, ""));
+    let path = match split_absolute_url(target) {
+        Some((authority, path)) => {
+            // The URL's host takes precedence over a `Host` header (section 3.2.2).
+            headers.push(("host".to_string(), escape(authority).into_owned()));
+            path
+        }
+        None => target,
+    };
+    let path = match percent_decode(path) {
+        Some(path) if path.starts_with('/') => path,
+        _ => return Err(bad_request("expected a path")),
+    };
+    let query = query_pairs(query).ok_or_else(|| bad_request("expected a query"))?;
+
+    for header in received.iter() {
+        let Some(header) = header else {
+            return Err(bad_request("expected headers of the form Name: value"));
+        };
+        let name = String::from_utf8_lossy(header.name).to_ascii_lowercase();
+        let value = decode_header_value(header.value).replace('\t', " ");
+        headers.push((name, escape(&value).into_owned()));
+    }
+    Ok(Request { method, path, query, headers, body: Vec::new(), from: None })
+}
+
+/// Splits an HTTP URL without a query into its authority and its path.
+fn split_absolute_url(target: &str) -> Option<(&str, &str)> {
+    let (scheme, rest) = target.split_once("://")?;
+    if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
+        return None;
+    }
+    Some(rest.find('/').map_or((rest, "/"), |slash| rest.split_at(slash)))
 }
 
 impl Request {
-    /// Parses the request line and headers.
-    ///
-    /// The body is zero-filled to its announced length, for the caller to read into.
+    /// Parses the request line and headers. The body is left empty.
     ///
     /// # Errors
     ///
     /// Returns the error response to send.
-    pub fn parse(head: &[u8]) -> Result<Request, Reply> {
-        let text =
-            std::str::from_utf8(head).map_err(|_| bad_request("expected a request in UTF-8"))?;
-        let mut lines = text.lines();
-        let request_line = lines.next().unwrap_or_default();
-        let words: Vec<&str> = request_line.split(' ').collect();
-        let [method, target, _] = words[..] else {
-            return Err(bad_request("expected METHOD TARGET HTTP/1.1"));
-        };
-        let method = Method::from_word(method).ok_or_else(method_not_allowed)?;
-
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let path = match percent_decode(path) {
-            Some(path) if path.starts_with('/') => path,
-            _ => return Err(bad_request("expected a path")),
-        };
-        let query = query_pairs(query).ok_or_else(|| bad_request("expected a query"))?;
-
-        let mut headers = Vec::new();
-        for line in lines.take_while(|line| !line.is_empty()) {
-            let Some(header) = parse_header(line) else {
-                return Err(bad_request("expected headers of the form Name: value"));
-            };
-            headers.push(header);
+    pub fn parse(mut head: &[u8]) -> Result<Request, Reply> {
+        match read_head(&mut head) {
+            Ok(head) => Ok(head.request),
+            Err(reply) => Err(reply.unwrap_or_else(|| bad_request("expected a complete request"))),
         }
-
-        let body = match find_value(&headers, "content-length").unwrap_or("0").parse::<usize>() {
-            Ok(length) if length <= BODY_BYTES_MAX => vec![0; length],
-            _ => {
-                return Err(Reply::text(
-                    413,
-                    &format!("the request body is larger than {BODY_BYTES_MAX} bytes"),
-                ));
-            }
-        };
-        Ok(Request { method, path, query, headers, body, from: None })
     }
 
     /// Returns the value of a header. `name` must be lowercase.
@@ -136,16 +210,6 @@ impl Request {
 
 fn bad_request(message: &str) -> Reply {
     Reply::text(400, message)
-}
-
-/// Splits a header line into its lowercase name and its value. Returns `None` if it is malformed.
-fn parse_header(line: &str) -> Option<(String, String)> {
-    let (name, value) = line.split_once(':')?;
-    let value = value.trim();
-    if name.contains(' ') || value.contains(needs_escaping) {
-        return None;
-    }
-    Some((name.to_ascii_lowercase(), value.to_string()))
 }
 
 fn find_value<'p>(pairs: &'p [(String, String)], name: &str) -> Option<&'p str> {

@@ -26,8 +26,23 @@ fn a_request_is_parsed() {
 }
 
 #[test]
+fn unusual_but_valid_requests_are_accepted() {
+    let text = b"\r\nPOST HTTP://front:81?q=http://x/ HTTP/1.1\r\nHost: back\r\nCookie: a=\xe9;\tb=\x9b\r\n\
+                 Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n";
+    let got = read(&mut &text[..], FROM).unwrap();
+    assert_eq!((&*got.path, got.query("q")), ("/", Some("http://x/")));
+    assert_eq!(
+        (got.header("host"), got.header("cookie")),
+        (Some("front:81"), Some("a=é; b=\\x9b"))
+    );
+    assert_eq!(got.body, b"abc");
+}
+
+#[test]
 fn each_invalid_request_gets_the_right_status() {
     let long = format!("GET /{} HTTP/1.1\r\n\r\n", "x".repeat(HEAD_BYTES_MAX));
+    let large_chunk =
+        format!("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nffff\r\n{long}");
     for (head, status) in [
         ("", 0),
         ("GET / HTTP/1.1\r\nHost: a\r\n", 0),
@@ -42,7 +57,11 @@ fn each_invalid_request_gets_the_right_status() {
         ("GET /%ff HTTP/1.1\r\n\r\n", 400),
         ("BREW / HTTP/1.1\r\n\r\n", 405),
         ("POST / HTTP/1.1\r\nContent-Length: 4097\r\n\r\n", 413),
-        ("POST / HTTP/1.1\r\nContent-Length: -3\r\n\r\n", 413),
+        ("POST / HTTP/1.1\r\nContent-Length: -3\r\n\r\n", 400),
+        ("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", 400),
+        ("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n", 501),
+        ("GET ftp://h/ HTTP/1.1\r\n\r\n", 400),
+        (&large_chunk, 413),
         (&long, 431),
     ] {
         assert_eq!(read_all(head).unwrap_err(), status, "{:?}", head.get(..60));

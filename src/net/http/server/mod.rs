@@ -4,7 +4,7 @@
 //! Each connection has its own thread, so a slow client doesn't delay the others.
 
 use std::io::{self, BufReader, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -100,7 +100,7 @@ fn handle_connection(
 ) -> io::Result<()> {
     let stream = TimedStream::new(stream, clock::mono().after(REQUEST_TIMEOUT));
     let mut source = BufReader::new(stream);
-    let request = request::read(&mut source, pass.peer.ip());
+    let request = read_request(&mut source, pass.peer.ip());
     pass.set_idle(None);
     let has_token = request.as_ref().is_ok_and(|request| access.has_token(request));
     pass.record_authenticated(has_token);
@@ -145,6 +145,18 @@ fn handle_connection(
     }
     stream.finish();
     Ok(())
+}
+
+/// Reads a request, and asks for its body if the client waits for that (RFC 9110, section 10.1.1).
+fn read_request(
+    source: &mut BufReader<TimedStream>,
+    from: IpAddr,
+) -> Result<Request, Option<Reply>> {
+    let head = request::read_head(source)?;
+    if head.expects_continue {
+        source.get_mut().write_all(b"HTTP/1.1 100 Continue\r\n\r\n").map_err(|_| None)?;
+    }
+    head.read_body(source, from)
 }
 
 fn send(out: &mut TimedStream, bytes: &[u8]) -> io::Result<()> {

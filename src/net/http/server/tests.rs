@@ -39,6 +39,20 @@ fn only_the_first_request_of_a_connection_is_answered() {
 }
 
 #[test]
+fn a_client_that_expects_it_is_asked_for_its_body() {
+    for (version, length, start) in [
+        ("1.1", 2, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 "),
+        ("1.1", 5000, "HTTP/1.1 413 "),
+        ("1.0", 2, "HTTP/1.1 200 "),
+    ] {
+        let got = exchange(&format!(
+            "POST / HTTP/{version}\r\nExpect: 100-Continue\r\nContent-Length: {length}\r\n\r\nok"
+        ));
+        assert!(got.starts_with(start), "{got}");
+    }
+}
+
+#[test]
 fn events_are_sent_in_order() {
     let got = exchange("GET /events HTTP/1.1\r\nHost: x\r\n\r\n");
     let (head, events) = got.split_once("\r\n\r\n").unwrap();

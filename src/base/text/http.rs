@@ -1,0 +1,20 @@
+//! The characters that are allowed in the parts of an HTTP message (RFC 9110, section 5).
+
+/// Returns whether `text` is a valid method or header name.
+pub(crate) fn is_token(text: &[u8]) -> bool {
+    !text.is_empty()
+        && text.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_!#$%&'*+.^`|~".contains(byte))
+}
+
+/// Returns whether `text` is a valid header value, which excludes all control characters but tab.
+pub(crate) fn is_header_value(text: &[u8]) -> bool {
+    text.iter().all(|byte| *byte == b'\t' || !byte.is_ascii_control())
+}
+
+/// Decodes a header value as UTF-8 if it is valid, and otherwise as Latin-1.
+pub(crate) fn decode_header_value(value: &[u8]) -> String {
+    match std::str::from_utf8(value) {
+        Ok(text) => text.to_string(),
+        Err(_) => value.iter().copied().map(char::from).collect(),
+    }
+}

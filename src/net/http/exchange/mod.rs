@@ -1,0 +1,199 @@
+//! Sends one request on an open connection and reads its response. Checks, webhooks and exports all
+//! use this client.
+//!
+//! The response is read in stages: status, headers, body. A caller that stops after one stage never
+//! waits for the next. The connection's deadline bounds all of them.
+
+use std::io::{self, BufRead, Read};
+
+use super::message::{Body, Framing, Headers, MessageError, read_line};
+use crate::net::connection::Connection;
+
+/// Maximum size of a response's status line and headers, including any interim responses. This is
+/// also the limit of curl.
+pub(crate) const RESPONSE_HEAD_BYTES_MAX: usize = 300 * 1024;
+const VERSION_PREFIX: &[u8] = b"HTTP/1.";
+const USER_AGENT: &str = concat!("tcpmon/", env!("CARGO_PKG_VERSION"));
+
+/// A request to send. The caller must have checked that no part contains a line break.
+#[derive(Clone, Copy)]
+pub(crate) struct ClientRequest<'a> {
+    pub(crate) method: &'a str,
+    /// The path and query.
+    pub(crate) target: &'a str,
+    /// The value of the `Host` header.
+    pub(crate) host: &'a str,
+    /// Further headers. One named `Host`, `User-Agent` or `Connection` replaces the default.
+    pub(crate) headers: &'a [(&'a str, &'a str)],
+    /// With `None`, the request has no `Content-Length`.
+    pub(crate) body: Option<&'a [u8]>,
+}
+
+impl ClientRequest<'_> {
+    /// Serializes the request, so that it can be sent with one write.
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        let body = self.body.unwrap_or_default();
+        let mut head = String::with_capacity(256 + body.len());
+        head.extend([self.method, " ", self.target, " HTTP/1.1\r\n"]);
+        let defaults = [("Host", self.host), ("User-Agent", USER_AGENT), ("Connection", "close")];
+        for (name, default) in defaults {
+            let custom = self.headers.iter().find(|header| header.0.eq_ignore_ascii_case(name));
+            head.extend([name, ": ", custom.map_or(default, |header| header.1), "\r\n"]);
+        }
+        if self.body.is_some() {
+            head += &format!("Content-Length: {}\r\n", body.len());
+        }
+        for (name, value) in self.headers {
+            if !defaults.iter().any(|default| default.0.eq_ignore_ascii_case(name)) {
+                head.extend([name, ": ", value, "\r\n"]);
+            }
+        }
+        head += "\r\n";
+
+        let mut bytes = head.into_bytes();
+        bytes.extend_from_slice(body);
+        bytes
+    }
+}
+
+/// The reason that a request got no status.
+#[derive(Debug)]
+pub(crate) enum ExchangeError {
+    Send(io::Error),
+    Receive(MessageError),
+    /// The server answered with this line, or this start of a line, in another protocol.
+    NotHttp(Vec<u8>),
+}
+
+/// Sends `request`, and reads the response up to its status.
+pub(crate) fn send<'c>(
+    connection: &'c mut Connection,
+    request: ClientRequest<'_>,
+) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
+    let sent = connection.send(&request.to_bytes());
+    let reader = ConnectionReader { connection, buffer: Vec::new(), consumed: 0 };
+    // A server may reject a request and close before reading all of it, so a response takes
+    // precedence over a send error. So does a TLS alert that explains the rejection.
+    match (Response::read(reader, request.method), sent) {
+        (Err(ExchangeError::Receive(error)), Err(send_error)) if !is_unsupported(&error) => {
+            Err(ExchangeError::Send(send_error))
+        }
+        (response, _) => response,
+    }
+}
+
+fn is_unsupported(error: &MessageError) -> bool {
+    matches!(error, MessageError::Io(error) if error.kind() == io::ErrorKind::Unsupported)
+}
+
+/// A response whose status has been read.
+pub(crate) struct Response<S> {
+    pub(crate) status: u16,
+    /// Empty until [`Response::read_headers`] is called.
+    pub(crate) headers: Headers,
+    source: S,
+    /// The number of bytes that the headers may still take.
+    budget: usize,
+    has_body: bool,
+}
+
+impl<S: BufRead> Response<S> {
+    /// Reads the status line of the final response to a `method` request. Interim responses such as
+    /// `100 Continue` are skipped (RFC 9110, section 15.2).
+    pub(crate) fn read(mut source: S, method: &str) -> Result<Response<S>, ExchangeError> {
+        let mut budget = RESPONSE_HEAD_BYTES_MAX;
+        let mut status = read_status(&mut source, &mut budget)?;
+        while status / 100 == 1 && status != 101 {
+            skip_headers(&mut source, &mut budget).map_err(ExchangeError::Receive)?;
+            status = read_status(&mut source, &mut budget)?;
+        }
+        let has_body = method != "HEAD" && !matches!(status, 101 | 204 | 304);
+        Ok(Response { status, headers: Headers::default(), source, budget, has_body })
+    }
+
+    /// Reads the headers. Call this at most once, and before [`Response::body`].
+    pub(crate) fn read_headers(&mut self) -> Result<(), MessageError> {
+        self.headers.read_from(&mut self.source, self.budget)
+    }
+
+    /// Returns a reader for the body.
+    pub(crate) fn body(&mut self) -> Result<Body<'_>, MessageError> {
+        let framing = if self.has_body { self.headers.framing()? } else { Framing::Length(0) };
+        Ok(Body::new(&mut self.source, framing))
+    }
+}
+
+impl Response<ConnectionReader<'_>> {
+    /// Returns the connection, for example to change its deadline.
+    pub(crate) fn connection(&mut self) -> &mut Connection {
+        self.source.connection
+    }
+}
+
+fn read_status(source: &mut dyn BufRead, budget: &mut usize) -> Result<u16, ExchangeError> {
+    // Another protocol may never send a line feed, so its first bytes must be enough to fail.
+    let start = source.fill_buf().map_err(|error| ExchangeError::Receive(error.into()))?;
+    if !start.starts_with(VERSION_PREFIX) && !VERSION_PREFIX.starts_with(start) {
+        let line = start.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+        return Err(ExchangeError::NotHttp(line.to_vec()));
+    }
+
+    let mut line = Vec::new();
+    let outcome = read_line(source, &mut line, budget);
+    match (parse_status(&line), outcome) {
+        (Some(status), Ok(()) | Err(MessageError::Truncated)) => Ok(status),
+        (_, Err(error)) => Err(ExchangeError::Receive(error)),
+        (None, Ok(())) => Err(ExchangeError::NotHttp(line)),
+    }
+}
+
+/// Parses the code from a status line such as `HTTP/1.1 200 OK`. The reason phrase is optional.
+fn parse_status(line: &[u8]) -> Option<u16> {
+    let after_version = line.strip_prefix(VERSION_PREFIX)?.get(1..)?.strip_prefix(b" ")?;
+    let code = after_version.trim_ascii_start().split(|byte| !byte.is_ascii_digit()).next()?;
+    let status = std::str::from_utf8(code).ok()?.parse().ok()?;
+    (100..=999).contains(&status).then_some(status)
+}
+
+fn skip_headers(source: &mut dyn BufRead, budget: &mut usize) -> Result<(), MessageError> {
+    let mut line = Vec::new();
+    loop {
+        read_line(source, &mut line, budget)?;
+        if line.is_empty() {
+            return Ok(());
+        }
+        line.clear();
+    }
+}
+
+/// Buffers the input of a connection.
+pub(crate) struct ConnectionReader<'c> {
+    connection: &'c mut Connection,
+    buffer: Vec<u8>,
+    consumed: usize,
+}
+
+impl BufRead for ConnectionReader<'_> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        if self.consumed == self.buffer.len() {
+            self.buffer = self.connection.receive()?;
+            self.consumed = 0;
+        }
+        Ok(&self.buffer[self.consumed..])
+    }
+
+    fn consume(&mut self, count: usize) {
+        self.consumed += count;
+    }
+}
+
+impl Read for ConnectionReader<'_> {
+    fn read(&mut self, output: &mut [u8]) -> io::Result<usize> {
+        let count = self.fill_buf()?.read(output)?;
+        self.consume(count);
+        Ok(count)
+    }
+}
+
+#[cfg(test)]
+mod tests;

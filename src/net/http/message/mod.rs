@@ -1,0 +1,253 @@
+//! Reads the lines, headers and bodies of HTTP/1.1 messages (RFC 9112), for both client and server.
+//!
+//! The parser accepts what real devices send, such as lines that end in a bare line feed, folded
+//! headers and values in any encoding. It keeps malformed header lines, so that the client can skip
+//! them and the server can reject them. All buffers have a limit.
+
+use std::io::{self, BufRead, Read};
+
+use crate::base::text::http::{is_header_value, is_token};
+
+/// Maximum length of the line that announces a chunk, including its extensions.
+const CHUNK_LINE_BYTES_MAX: usize = 4096;
+
+/// The reason that a message could not be read.
+#[derive(Debug)]
+pub(crate) enum MessageError {
+    Io(io::Error),
+    /// The peer closed the connection before the end of the message.
+    Truncated,
+    /// A line or the headers exceed their limit.
+    TooLong,
+    /// The length of the body is invalid. The text names the invalid part.
+    Malformed(&'static str),
+}
+
+impl From<io::Error> for MessageError {
+    fn from(error: io::Error) -> MessageError {
+        MessageError::Io(error)
+    }
+}
+
+/// Appends a line to `output`, without its line ending, and subtracts the bytes read from `budget`.
+///
+/// After an error, `output` contains the part of the line that has arrived.
+pub(crate) fn read_line(
+    source: &mut dyn BufRead,
+    output: &mut Vec<u8>,
+    budget: &mut usize,
+) -> Result<(), MessageError> {
+    let count = source.take(*budget as u64).read_until(b'\n', output)?;
+    *budget -= count;
+    if count == 0 || !output.ends_with(b"\n") {
+        return Err(if *budget == 0 { MessageError::TooLong } else { MessageError::Truncated });
+    }
+    output.pop();
+    if count > 1 && output.ends_with(b"\r") {
+        output.pop();
+    }
+    Ok(())
+}
+
+/// The header section of a message.
+#[derive(Default)]
+pub(crate) struct Headers {
+    /// One header per line, each followed by a line feed.
+    lines: Vec<u8>,
+}
+
+/// One header, without the whitespace around its value.
+pub(crate) struct Header<'a> {
+    pub(crate) name: &'a [u8],
+    pub(crate) value: &'a [u8],
+}
+
+impl Headers {
+    /// Reads headers up to and including the empty line that ends them, in at most `budget` bytes.
+    ///
+    /// After an error, the headers that had arrived completely are still available.
+    pub(crate) fn read_from(
+        &mut self,
+        source: &mut dyn BufRead,
+        mut budget: usize,
+    ) -> Result<(), MessageError> {
+        loop {
+            let start = self.lines.len();
+            if let Err(error) = read_line(source, &mut self.lines, &mut budget) {
+                self.lines.truncate(start);
+                return Err(error);
+            }
+            match self.lines.get(start) {
+                None => return Ok(()),
+                // Leading whitespace continues the previous header (section 5.2).
+                Some(b' ' | b'\t') if start > 0 => self.lines[start - 1] = b' ',
+                Some(_) => {}
+            }
+            self.lines.push(b'\n');
+        }
+    }
+
+    /// Returns each header in order, or `None` in place of a malformed line.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Option<Header<'_>>> {
+        self.lines().map(parse_header)
+    }
+
+    /// Returns the values of all well-formed headers with this name, ignoring case.
+    pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+        let candidates = self.lines().filter(|line| line.get(name.len()) == Some(&b':'));
+        candidates
+            .filter_map(parse_header)
+            .filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()))
+            .map(|header| header.value)
+    }
+
+    /// Returns the value of the first header with this name.
+    pub(crate) fn get<'a>(&'a self, name: &'a str) -> Option<&'a [u8]> {
+        self.values(name).next()
+    }
+
+    /// Returns the items of a header whose value is a comma-separated list.
+    pub(crate) fn list<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+        let items = self.values(name).flat_map(|value| value.split(|byte| *byte == b','));
+        items.map(<[u8]>::trim_ascii).filter(|item| !item.is_empty())
+    }
+
+    /// Returns how the end of the body is marked (section 6.3).
+    pub(crate) fn framing(&self) -> Result<Framing, MessageError> {
+        if let Some(coding) = self.list("transfer-encoding").last() {
+            if coding.eq_ignore_ascii_case(b"chunked") {
+                return Ok(Framing::Chunked);
+            }
+            if !coding.eq_ignore_ascii_case(b"identity") {
+                return Ok(Framing::Unmarked);
+            }
+        }
+        let mut framing = Framing::Unmarked;
+        for digits in self.list("content-length") {
+            match parse_number(digits, 10).map(Framing::Length) {
+                Some(length) if framing == Framing::Unmarked || framing == length => {
+                    framing = length;
+                }
+                _ => return Err(MessageError::Malformed("Content-Length")),
+            }
+        }
+        Ok(framing)
+    }
+
+    fn lines(&self) -> impl Iterator<Item = &[u8]> {
+        self.lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+    }
+}
+
+fn parse_header(line: &[u8]) -> Option<Header<'_>> {
+    let colon = line.iter().position(|byte| *byte == b':')?;
+    let name = &line[..colon];
+    let value = line[colon + 1..].trim_ascii();
+    (is_token(name) && is_header_value(value)).then_some(Header { name, value })
+}
+
+/// Parses digits without a sign or whitespace.
+fn parse_number(digits: &[u8], radix: u32) -> Option<u64> {
+    let digits = std::str::from_utf8(digits).ok()?;
+    if digits.starts_with('+') {
+        return None;
+    }
+    u64::from_str_radix(digits, radix).ok()
+}
+
+/// How the end of a body is marked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Framing {
+    Length(u64),
+    Chunked,
+    /// A response lasts until the server closes the connection. A request has no body.
+    Unmarked,
+}
+
+/// Reads a body piece by piece, without copying it.
+pub(crate) struct Body<'s> {
+    source: &'s mut dyn BufRead,
+    framing: Framing,
+    /// The number of bytes left in the body or in its current chunk.
+    remaining: u64,
+    /// The length of the last piece, which is still in the source's buffer.
+    lent: usize,
+    /// Whether a chunk has been read, whose line ending precedes the next chunk size.
+    has_read_chunk: bool,
+}
+
+impl<'s> Body<'s> {
+    pub(crate) fn new(source: &'s mut dyn BufRead, framing: Framing) -> Body<'s> {
+        let remaining = match framing {
+            Framing::Length(length) => length,
+            Framing::Chunked => 0,
+            Framing::Unmarked => u64::MAX,
+        };
+        Body { source, framing, remaining, lent: 0, has_read_chunk: false }
+    }
+
+    /// Returns the next bytes of the body, or an empty slice at its end. Trailers are not read.
+    pub(crate) fn next_piece(&mut self) -> Result<&[u8], MessageError> {
+        self.source.consume(std::mem::take(&mut self.lent));
+        if self.remaining == 0 && self.framing == Framing::Chunked {
+            self.remaining = self.read_chunk_size()?;
+            if self.remaining == 0 {
+                self.framing = Framing::Length(0);
+            }
+        }
+        if self.remaining == 0 {
+            return Ok(&[]);
+        }
+
+        let available = self.source.fill_buf()?;
+        if available.is_empty() && self.framing != Framing::Unmarked {
+            return Err(MessageError::Truncated);
+        }
+        self.lent = self.remaining.min(available.len() as u64) as usize;
+        self.remaining -= self.lent as u64;
+        Ok(&available[..self.lent])
+    }
+
+    /// Appends the rest of the body to `output`. Fails with [`MessageError::TooLong`] if `output`
+    /// would exceed `len_max`, and keeps what fits.
+    pub(crate) fn read_to_end(
+        &mut self,
+        output: &mut Vec<u8>,
+        len_max: usize,
+    ) -> Result<(), MessageError> {
+        loop {
+            let piece = self.next_piece()?;
+            if piece.is_empty() {
+                return Ok(());
+            }
+            let free = len_max.saturating_sub(output.len());
+            output.extend_from_slice(&piece[..piece.len().min(free)]);
+            if piece.len() > free {
+                return Err(MessageError::TooLong);
+            }
+        }
+    }
+
+    fn read_chunk_size(&mut self) -> Result<u64, MessageError> {
+        if self.has_read_chunk && !self.read_chunk_line()?.is_empty() {
+            return Err(MessageError::Malformed("chunk size"));
+        }
+        self.has_read_chunk = true;
+        let line = self.read_chunk_line()?;
+        let digits = line.split(|byte| *byte == b';').next().unwrap_or_default();
+        parse_number(digits.trim_ascii(), 16).ok_or(MessageError::Malformed("chunk size"))
+    }
+
+    fn read_chunk_line(&mut self) -> Result<Vec<u8>, MessageError> {
+        let mut line = Vec::new();
+        let mut budget = CHUNK_LINE_BYTES_MAX;
+        match read_line(self.source, &mut line, &mut budget) {
+            Ok(()) => Ok(line),
+            Err(MessageError::TooLong) => Err(MessageError::Malformed("chunk size")),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
