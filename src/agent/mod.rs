@@ -35,6 +35,7 @@ use crate::net::connection_limiter::{self, ConnectionLimiter};
 use crate::net::control_socket;
 use crate::net::listen;
 use crate::net::resolve::Resolver;
+use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
@@ -64,6 +65,7 @@ pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM];
 
 /// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
+    child_process::hand_process_one_to_shell();
     files::handle_delegation(&mut args, &[control_socket::CONTROL_REQUEST]);
     if let Some(plugin) = plugin::plugin() {
         return plugin::main(&plugin, args);

@@ -23,6 +23,7 @@ use crate::net::link::channel::{self, Channel, LocalEndpoint};
 use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
+use crate::sys::boot_time;
 use crate::sys::clock;
 use crate::sys::clock::steady::{Reading, SteadyClock};
 use crate::sys::files;
@@ -352,7 +353,8 @@ impl Shared {
 pub fn read_clocks() -> Reading {
     let wall = clock::wall();
     let mono = clock::mono();
-    let slept_ms = files::uptime_ms().map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
+    let uptime_ms = files::uptime_ms().or_else(|| boot_time::uptime_ms(wall, mono));
+    let slept_ms = uptime_ms.map_or(0, |up_ms| up_ms.saturating_sub(mono.0 / 1000));
     Reading { wall, mono, slept_ms }
 }
 

@@ -105,6 +105,9 @@ impl Trust {
                 "can't be verified: an intermediate certificate is missing, or this host does not know the CA"
             }
             Trust::SelfSigned => "is self-signed",
+            Trust::NoAuthorities if cfg!(windows) => {
+                "can't be verified: set SSL_CERT_FILE to a file of CA certificates"
+            }
             Trust::NoAuthorities => {
                 "can't be verified: install ca-certificates, or set SSL_CERT_FILE"
             }

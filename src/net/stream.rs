@@ -82,7 +82,7 @@ impl TimedStream {
 impl Read for TimedStream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.with_deadline(|mut stream, timeout| {
-            stream.set_read_timeout(timeout)?;
+            unless_reset(stream.set_read_timeout(timeout))?;
             stream.read(buffer)
         })?;
         if count > 0 {
@@ -95,7 +95,7 @@ impl Read for TimedStream {
 impl Write for TimedStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.with_deadline(|mut stream, timeout| {
-            stream.set_write_timeout(timeout)?;
+            unless_reset(stream.set_write_timeout(timeout))?;
             // Send small writes immediately. Not every kind of socket supports this option.
             let _ = stream.set_nodelay(true);
             stream.write(bytes)
@@ -104,6 +104,16 @@ impl Write for TimedStream {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+/// Ignores the error with which macOS rejects socket options after a connection was reset.
+///
+/// Data that arrived before the reset can still be read, and no operation can block any more.
+fn unless_reset(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+        result => result,
     }
 }
 

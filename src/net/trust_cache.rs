@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use crate::base::crypto::sha256;
 use crate::model::Trust;
 use crate::net::tls::{CertPath, Chain};
-use crate::sys::files::ca_store::{load_ca_certificates, trust_store_paths};
+use crate::sys::files::ca_store::{load_ca_certificates, system_roots, trust_store_paths};
 use crate::sys::threads::lock;
 
 /// Maximum number of cached chains. A full cache is cleared.
@@ -55,9 +55,14 @@ pub fn best_path(chain: &Chain<'_>) -> CertPath {
     // An environment variable may name a file that does not exist.
     let existing = sources.iter().filter(|(_, modified)| modified.is_some());
     let files: Vec<PathBuf> = existing.map(|(file, _)| file.clone()).collect();
-    let issuers = load_ca_certificates(&files, |certificate| chain.may_be_from(certificate));
+    let mut issuers = load_ca_certificates(&files, |certificate| chain.may_be_from(certificate));
+    // `SSL_CERT_FILE` and `SSL_CERT_DIR` replace the system's certificates.
+    let roots = if sources.is_empty() { system_roots() } else { &[] };
+    if let Ok(issuers) = &mut issuers {
+        issuers.extend(roots.iter().filter(|root| chain.may_be_from(root)).cloned());
+    }
     let mut path = chain.path(issuers.as_deref().unwrap_or_default());
-    if files.is_empty() || issuers.is_err() {
+    if (files.is_empty() && roots.is_empty()) || issuers.is_err() {
         path.trust = Trust::NoAuthorities;
     }
 

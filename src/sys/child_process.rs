@@ -1,9 +1,9 @@
-//! Waits for child processes with a deadline, and kills them together with their descendants.
+//! Runs other programs: collects their output, waits for them with a deadline, and kills them
+//! together with their descendants.
 
+use std::ffi::OsStr;
 use std::io;
-use std::process::{Child, ExitStatus};
-#[cfg(unix)]
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use super::clock;
@@ -11,6 +11,28 @@ use crate::model::Mono;
 
 /// How often to check whether the program has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Runs a system utility to completion and returns its stdout, or `None` if it fails.
+pub(crate) fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> Option<String> {
+    let mut command = Command::new(program);
+    let output = command.args(args).stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// If this is process 1, as in a container, continues the program as the child of a shell.
+///
+/// Process 1 inherits every orphaned process and must reap it, but the standard library can wait
+/// only for the children that it started. A shell reaps all of its children while it waits for one.
+/// Without a shell this returns, and there are no scripts that could leave orphans either.
+pub(crate) fn hand_process_one_to_shell() {
+    #[cfg(unix)]
+    if std::process::id() == 1 {
+        let mut shell = Command::new("/bin/sh");
+        // The final `exit` keeps the shell from replacing itself with the program.
+        shell.args(["-c", r#""$0" "$@"; exit $?"#]).args(std::env::args_os());
+        let _ = std::os::unix::process::CommandExt::exec(&mut shell);
+    }
+}
 
 /// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
 pub(crate) fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
@@ -29,13 +51,11 @@ pub(crate) fn kill(child: &mut Child) {
     // The standard library cannot signal a process group, so use the shell's `kill` builtin
     // (without `--`, which some shells reject). In a container without a shell, only the child is
     // killed.
-    #[cfg(unix)]
-    let _ = Command::new("/bin/sh")
-        .args(["-c", &format!("kill -KILL -{}", child.id())])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
+    if cfg!(unix) {
+        output("/bin/sh", &["-c", &format!("kill -KILL -{}", child.id())]);
+    } else {
+        output("taskkill", &["/F", "/T", "/PID", &child.id().to_string()]);
+    }
     // Bound the wait: a killed process can linger, for example on a hung network file system.
     let _ = child.kill().and_then(|()| wait(child, clock::mono().after(POLL_INTERVAL)));
 }

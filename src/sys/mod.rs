@@ -1,6 +1,7 @@
 //! The interface to the operating system, apart from the network: the clock, threads, the log,
 //! files, the journal, child processes, the terminal and the command line.
 
+pub(crate) mod boot_time;
 pub(crate) mod child_process;
 pub mod cli;
 pub mod clock;

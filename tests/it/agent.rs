@@ -400,6 +400,8 @@ fn the_agent_does_not_connect_to_a_name_with_a_denied_address() {
     untouched(&trap);
 }
 
+// macOS and the BSDs have no loopback address other than 127.0.0.1.
+#[cfg(any(target_os = "linux", windows))]
 #[test]
 fn a_new_deny_rule_applies_to_the_stored_configuration() {
     let dir = tempfile::tempdir().unwrap();

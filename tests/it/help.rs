@@ -47,6 +47,7 @@ fn help_texts_match_the_files_in_docs_help() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn every_option_and_command_is_in_its_manual() {
     let dir = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@
 //! The standard library can't wait for input and for state changes at the same time, so the view
 //! polls: it redraws after each short wait for input. Ctrl-C is safe at any time; see [`Screen`].
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::base::text;
 use crate::base::units::format_time_of_day;
 use crate::manager::command::control_client::FRAME;
 use crate::sys::clock;
-use crate::sys::terminal::{Lines, Screen, size};
+use crate::sys::terminal::{Lines, Screen, can_draw, size};
 
 const FRAME_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of frames between terminal size checks.
@@ -29,13 +29,9 @@ pub type AskManager<'a> = dyn Fn(&[&str]) -> Result<String> + 'a;
 /// Shows the live view on stdout until the user leaves, the input ends or the output is closed.
 pub fn run(ask: &AskManager, lines: &Lines) {
     let out = io::stdout();
-    let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+
     // A write error means that the output was closed, which simply ends the view.
-    let _ = if out.is_terminal() && !is_dumb {
-        draw_frames(ask, lines, out)
-    } else {
-        print_once(ask, lines, out)
-    };
+    let _ = if can_draw() { draw_frames(ask, lines, out) } else { print_once(ask, lines, out) };
 }
 
 /// Prints the status table, and waits for a line of input.

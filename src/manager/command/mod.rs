@@ -26,6 +26,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use crate::base::text;
+use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files;
 
@@ -60,8 +61,21 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&keygen::PROGRAM, keygen::command),
 ];
 
+/// Words that people try as commands, each with the command that does what they want.
+const SYNONYMS: &[(&[&str], &str)] = &[
+    (&["pause", "mute", "disable", "snooze", "ack", "acknowledge", "maintenance"], "silence"),
+    (&["resume", "unpause", "unmute", "enable"], "unsilence"),
+    (&["delete", "del", "rm"], "remove"),
+    (&["list", "ls", "show"], "status"),
+    (&["start", "run", "daemon"], "serve"),
+    (&["check", "probe", "ping"], "watch"),
+    (&["import", "new", "create"], "add"),
+    (&["uptime", "history"], "report"),
+];
+
 /// Runs `tcpmon-manager`. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
+    child_process::hand_process_one_to_shell();
     files::handle_delegation(&mut args, owner::DEEDS);
     if args.first().is_some_and(|word| word == "help") {
         args.remove(0);
@@ -96,7 +110,13 @@ fn forward_to_manager(args: &Args) -> Result<String, EarlyExit> {
 /// Builds the error for an unknown command, suggesting a similar name if there is one.
 fn unknown_command(name: &str) -> EarlyExit {
     let names: Vec<&str> = COMMANDS[1..].iter().map(|(program, _)| program.command()).collect();
-    let hint = match text::closest_match(name, names.iter().copied()) {
+    let synonym = SYNONYMS.iter().find(|(words, _)| words.contains(&name));
+    let similar = match synonym {
+        Some((_, command)) => Some(*command),
+        None => text::closest_match(name, names.iter().copied()),
+    };
+    let hint = match similar {
+        _ if name == "join" => ": run tcpmon-agent join on the agent's host".to_string(),
         Some(similar) => format!(": did you mean {similar}?"),
         None => format!("; the commands are {}", names.join(", ")),
     };

@@ -36,7 +36,7 @@ pub const SILENCE: Program = Program {
         DATA,
     ],
     more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
-           group:NAME, which includes the group's agents. Quote wildcards in the shell: 'db*'. A \
+           group:NAME, which includes the group's agents. Quote wildcards in the shell: \"db*\". A \
            new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
            command lists what is muted.",
     free_max: PATTERNS_MAX,

@@ -90,6 +90,15 @@ impl DialResult {
         deadline: Mono,
         timeout: Duration,
     ) {
+        // Windows takes two seconds to report a refusal, so a retry may run out of time first.
+        let was_refused =
+            matches!(&self.outcome, Err(failure) if failure.why == FailureKind::Refused);
+        let has_timed_out =
+            matches!(&attempt.result, Err(error) if ErrorClass::of(error) == ErrorClass::Timeout);
+        if was_refused && has_timed_out {
+            return;
+        }
+
         self.addr = Some(attempt.addr);
         match attempt.result {
             Ok(stream) => {

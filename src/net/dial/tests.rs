@@ -64,6 +64,27 @@ fn an_error_counts_against_the_target_unless_it_is_certainly_local() {
 }
 
 #[test]
+fn a_retry_that_runs_out_of_time_does_not_hide_a_refusal() {
+    use io::ErrorKind::{ConnectionRefused, HostUnreachable, TimedOut};
+    let address: HostPort = "127.0.0.1:1".parse().unwrap();
+    let addr = address.literal().unwrap();
+    for (errors, expected) in [
+        ([ConnectionRefused, TimedOut], FailureKind::Refused),
+        ([HostUnreachable, TimedOut], FailureKind::Timeout),
+        ([ConnectionRefused, HostUnreachable], FailureKind::Unreachable),
+    ] {
+        let mut dialled = DialResult::failed(FailureKind::Local, String::new());
+        for error in errors {
+            let attempt = Attempt { addr, took: Duration::ZERO, result: Err(error.into()) };
+            dialled.record_attempt(attempt, &address, soon(), Duration::ZERO);
+        }
+        assert_eq!(dialled.outcome.unwrap_err().why, expected, "{errors:?}");
+    }
+}
+
+// macOS and the BSDs have no loopback address other than 127.0.0.1.
+#[cfg(any(target_os = "linux", windows))]
+#[test]
 fn the_next_address_is_tried_on_any_error() {
     let listener = TcpListener::bind("127.0.0.2:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -123,6 +144,7 @@ fn it_connects_only_to_addresses_of_the_chosen_family() {
     assert_eq!(failure.text, "resolve both.example: no IPv6 address");
 }
 
+#[cfg(any(target_os = "linux", windows))]
 #[test]
 fn denied_addresses_are_skipped_and_reported() {
     let listener = TcpListener::bind("127.0.0.2:0").unwrap();

@@ -384,6 +384,8 @@ mod tests {
         assert_eq!(server.join().unwrap().unwrap(), 0);
     }
 
+    // macOS and the BSDs have no loopback address other than 127.0.0.1.
+    #[cfg(any(target_os = "linux", windows))]
     #[test]
     fn what_was_found_at_an_old_address_does_not_count() {
         let listener = TcpListener::bind("127.0.0.2:0").unwrap();

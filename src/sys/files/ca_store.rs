@@ -1,5 +1,5 @@
 //! Loads the host's trusted CA certificates from PEM files (RFC 7468), using the same locations as
-//! OpenSSL.
+//! OpenSSL, or from the registry on Windows.
 
 use std::env;
 use std::ffi::OsString;
@@ -7,11 +7,14 @@ use std::fs::{self, File};
 use std::io::ErrorKind::{NotFound, PermissionDenied};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::SystemTime;
 
+use super::windows_roots;
 use crate::base::crypto::base64_decode;
 
-/// The CA bundle paths of common systems. The first one that exists is used.
+/// The CA bundle paths of common Unix systems. The first one that exists is used. They are ignored
+/// on Windows, where any user can create `C:\etc`.
 const CA_BUNDLES: [&str; 8] = [
     // Debian, Alpine, Arch and OpenWrt.
     "/etc/ssl/certs/ca-certificates.crt",
@@ -32,6 +35,14 @@ const CA_BUNDLES: [&str; 8] = [
 /// Maximum number of bytes read from each file.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
+/// The root certificates in the Windows registry, which are read once per process.
+static WINDOWS_ROOTS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(windows_roots::load);
+
+/// Returns the CA certificates that the system keeps outside files. Only Windows has any.
+pub(crate) fn system_roots() -> &'static [Vec<u8>] {
+    if cfg!(windows) { &WINDOWS_ROOTS } else { &[] }
+}
+
 /// Returns the CA files and directories with their modification times. The list is empty if the
 /// host has no trust store.
 pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
@@ -42,7 +53,7 @@ pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
     if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
         paths.extend(env::split_paths(&directories));
     }
-    if paths.is_empty() {
+    if paths.is_empty() && cfg!(unix) {
         paths.extend(CA_BUNDLES.iter().map(PathBuf::from).find(|file| file.exists()));
     }
     paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()

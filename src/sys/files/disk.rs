@@ -5,7 +5,7 @@ use std::fs::{self, OpenOptions};
 pub use std::fs::{File, remove_file as remove, rename};
 use std::io::{self, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+
 use std::time::SystemTime;
 
 /// The subset of file metadata that the simulated disk can also provide.
@@ -143,10 +143,8 @@ pub fn size(dir: &Path) -> Option<u64> {
     if cfg!(not(unix)) {
         return None;
     }
-    let mut df = Command::new("df");
-    df.arg("-Pk").arg(fs::canonicalize(dir).ok()?);
-    let output = df.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-    parse_df_size(&String::from_utf8_lossy(&output.stdout))
+    let dir = fs::canonicalize(dir).ok()?;
+    parse_df_size(&crate::sys::child_process::output("df", &[Path::new("-Pk"), &dir])?)
 }
 
 /// Parses the output of `df -Pk`. POSIX specifies a device name, which may contain spaces, followed

@@ -16,6 +16,7 @@ use crate::base::json::{self, Field};
 use crate::base::units::format_size;
 use crate::model::key::Identity;
 use crate::model::{Name, Wall};
+use crate::sys::child_process;
 use crate::sys::clock;
 use crate::sys::log;
 
@@ -30,6 +31,7 @@ mod run_as_owner;
 mod secret;
 mod temp_dir;
 mod token;
+mod windows_roots;
 
 use disk::FileMode;
 
@@ -347,11 +349,15 @@ pub fn list_dir(dir: &Path) -> Result<Vec<String>> {
     }
 }
 
-/// Returns the host name from the kernel (on Linux) or the environment, or `fallback` if neither
-/// provides a valid name.
+/// Returns the host name from the kernel or the environment, or `fallback` if neither provides a
+/// valid name.
 pub fn host_name(fallback: &str) -> Name {
-    let kernel = read_bounded(Path::new("/proc/sys/kernel/hostname"), HOST_NAME_BYTES_MAX);
-    let kernel = kernel.ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let kernel = if cfg!(all(unix, not(target_os = "linux"))) {
+        child_process::output("/usr/bin/uname", &["-n"])
+    } else {
+        let bytes = read_bounded(Path::new("/proc/sys/kernel/hostname"), HOST_NAME_BYTES_MAX);
+        bytes.ok().and_then(|bytes| String::from_utf8(bytes).ok())
+    };
     let names = kernel.into_iter().chain(
         ["HOSTNAME", "COMPUTERNAME"].into_iter().filter_map(|name| std::env::var(name).ok()),
     );

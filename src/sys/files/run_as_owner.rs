@@ -1,7 +1,7 @@
 //! Drops root privileges for work in directories that another user controls.
 //!
 //! Root must not follow a path that another user can modify, or give that user its terminal. Work
-//! in such a directory, for example a service's data directory, is therefore outcome by a process
+//! in such a directory, for example a service's data directory, is therefore done by a process
 //! running as the directory's owner. A planted symlink then grants no extra access, and new files
 //! belong to the right user.
 //!
@@ -99,6 +99,7 @@ impl FileOperation {
 #[derive(Debug)]
 pub struct Owner {
     pub uid: u32,
+    #[cfg(unix)]
     gid: u32,
     /// The directory on the path that this user controls.
     dir: PathBuf,
@@ -238,8 +239,10 @@ mod unix {
     use std::os::unix::fs::MetadataExt;
     use std::os::unix::net::UnixStream;
     use std::os::unix::process::CommandExt;
+    use std::sync::LazyLock;
 
     use super::*;
+    use crate::sys::child_process;
 
     /// The environment variables passed to the owner's process. Others might contain root's
     /// secrets.
@@ -247,9 +250,16 @@ mod unix {
     /// Maximum number of symlinks followed in one path, as on Linux.
     const LINKS_MAX: usize = 40;
 
-    /// Returns this process's user ID. The standard library has no `geteuid`, so this inspects the
-    /// owner of a new socket.
+    /// Returns this process's user ID, for which the standard library has no function.
+    ///
+    /// On Linux it is the owner of a new socket. Not every kernel records that, so the others run `id`.
     fn uid() -> io::Result<u32> {
+        if cfg!(not(target_os = "linux")) {
+            static UID: LazyLock<Option<u32>> = LazyLock::new(|| {
+                child_process::output("/usr/bin/id", &["-u"])?.trim().parse().ok()
+            });
+            return UID.ok_or_else(|| io::Error::other("id -u failed"));
+        }
         let (socket, _) = UnixStream::pair()?;
         Ok(File::from(OwnedFd::from(socket)).metadata()?.uid())
     }

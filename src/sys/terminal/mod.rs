@@ -3,8 +3,13 @@
 mod input;
 mod screen;
 
+use std::env;
+use std::io::{self, IsTerminal};
+
 pub use input::{Lines, lines};
 pub use screen::Screen;
+
+const ROWS_DEFAULT: usize = 24;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
@@ -14,16 +19,28 @@ pub struct Size {
 
 /// Returns the size of the terminal on stdout, or 80 by 24 if it is unknown.
 ///
-/// This runs `stty`, because std cannot query the size without unsafe code.
+/// This runs `stty`, or `mode` on Windows, because std cannot query the size without unsafe code.
 pub fn size() -> Size {
-    query_stty().unwrap_or(Size { columns: 80, rows: 24 })
+    query_size().unwrap_or(Size { columns: 80, rows: ROWS_DEFAULT })
+}
+
+/// Returns whether stdout is a terminal that interprets escape sequences.
+pub(crate) fn can_draw() -> bool {
+    let term = env::var_os("TERM");
+    if !io::stdout().is_terminal() || term.as_ref().is_some_and(|term| term == "dumb") {
+        return false;
+    }
+    // The classic Windows console needs a system call to enable them. Windows Terminal, editors and
+    // ssh don't, and each of those sets one of these variables.
+    let is_set = |name| env::var_os(name).is_some();
+    !cfg!(windows) || ["WT_SESSION", "TERM_PROGRAM", "TERM"].into_iter().any(is_set)
 }
 
 #[cfg(unix)]
-fn query_stty() -> Option<Size> {
+fn query_size() -> Option<Size> {
     use std::os::fd::AsFd;
     use std::process::{Command, Stdio};
-    let terminal = std::io::stdout().as_fd().try_clone_to_owned().ok()?;
+    let terminal = io::stdout().as_fd().try_clone_to_owned().ok()?;
     let output =
         Command::new("stty").arg("size").stdin(terminal).stderr(Stdio::null()).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
@@ -34,6 +51,13 @@ fn query_stty() -> Option<Size> {
 }
 
 #[cfg(not(unix))]
-fn query_stty() -> Option<Size> {
-    None
+fn query_size() -> Option<Size> {
+    // The labels are translated, but the lines and the columns always come first.
+    let text = super::child_process::output("mode.com", &["con"])?;
+    let mut numbers = text.split_whitespace().filter_map(|word| word.parse::<usize>().ok());
+    let lines = numbers.next()?;
+    let columns = numbers.next()?;
+    // The classic console reports the length of its scrollback buffer.
+    let rows = if lines > 200 { ROWS_DEFAULT } else { lines };
+    (rows > 0 && columns > 0).then_some(Size { columns, rows })
 }

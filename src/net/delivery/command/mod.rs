@@ -28,6 +28,8 @@ const VARIABLE_BYTES_MAX: usize = 16 * 1024;
 const EXIT_NOT_FOUND: i32 = 127;
 /// The `ENOEXEC` error number on Unix.
 const ENOEXEC: i32 = 8;
+/// The corresponding error number on Windows.
+const ERROR_BAD_EXE_FORMAT: i32 = 193;
 
 /// Runs the program `argv[0]` in `dir` until it exits or `timeout` expires. A relative path is
 /// resolved against `dir`, and a bare name is looked up in `PATH`.
@@ -88,6 +90,11 @@ fn explain_spawn_error(error: io::Error, path: &Path, dir: &Path) -> io::Error {
     if error.kind() == io::ErrorKind::NotFound && path.is_file() && dir.is_dir() {
         return io::Error::other(
             "a library or the interpreter in its first line is missing; check also that the line does not end with CR LF",
+        );
+    }
+    if cfg!(windows) && error.raw_os_error() == Some(ERROR_BAD_EXE_FORMAT) {
+        return io::Error::other(
+            r#"it is not a program; name its interpreter first, such as ["powershell", "-File", "alert.ps1"]"#,
         );
     }
     if cfg!(unix) && error.raw_os_error() == Some(ENOEXEC) {

@@ -1,0 +1,61 @@
+//! Determines the uptime on macOS and the BSDs, which have no `/proc/uptime`.
+//!
+//! Their kernels report the time of boot, which moves when the clock is set but not when the host
+//! sleeps. The uptime that is derived from it therefore tells a sleep from a step of the clock.
+
+use std::sync::Mutex;
+
+use super::child_process;
+use super::threads::lock;
+use crate::model::{Mono, Wall};
+
+/// How far the wall clock must move relative to the monotonic clock before the kernel is asked
+/// again, in milliseconds.
+const SHIFT_MS_MIN: u64 = 400;
+
+/// The kernel's latest answer.
+struct BootTime {
+    /// The wall time minus the monotonic time when the kernel was asked, in milliseconds.
+    offset_ms: u64,
+    booted_at: Option<Wall>,
+}
+
+static LATEST: Mutex<Option<BootTime>> = Mutex::new(None);
+
+/// Returns the milliseconds since boot, including time spent asleep, for a reading of both clocks.
+/// Returns `None` on other systems.
+pub(crate) fn uptime_ms(wall: Wall, mono: Mono) -> Option<u64> {
+    if cfg!(any(not(unix), target_os = "linux")) {
+        return None;
+    }
+    let offset_ms = wall.0.saturating_sub(mono.0 / 1000);
+    let mut latest = lock(&LATEST);
+    latest.take_if(|known| known.offset_ms.abs_diff(offset_ms) >= SHIFT_MS_MIN);
+    let known = latest.get_or_insert_with(|| BootTime { offset_ms, booted_at: query() });
+    Some(wall.0.saturating_sub(known.booted_at?.0))
+}
+
+fn query() -> Option<Wall> {
+    let mut programs = ["/usr/sbin/sysctl", "/sbin/sysctl"].into_iter();
+    parse(&programs.find_map(|sysctl| child_process::output(sysctl, &["-n", "kern.boottime"]))?)
+}
+
+/// Parses `{ sec = 1700000000, usec = 5 } DATE` (macOS, FreeBSD) or plain seconds (NetBSD, OpenBSD).
+fn parse(text: &str) -> Option<Wall> {
+    let text = text.trim().trim_start_matches("{ sec = ");
+    let seconds: u64 = text.split([',', '.']).next()?.parse().ok()?;
+    seconds.checked_mul(1000).map(Wall)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_formats_of_the_boot_time_are_parsed() {
+        let expected = Some(Wall(1_700_000_000_000));
+        assert_eq!(parse("{ sec = 1700000000, usec = 5 } Tue Nov 14 22:13:20 2023\n"), expected);
+        assert_eq!(parse("1700000000\n"), expected);
+        assert_eq!(parse("Tue Nov 14 22:13:20 2023\n"), None);
+    }
+}
