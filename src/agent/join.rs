@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::text::encoding;
-use crate::base::units::HostPort;
+use crate::base::units::{AddressScope, HostPort};
 use crate::model::Id;
 use crate::model::invitation::Invitation;
 use crate::model::key::Key;
@@ -45,6 +45,9 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
     cli::run(&PROGRAM, args, |args| {
         let dir = super::own_dir(&args)?;
         let invitation = invitation(&args)?;
+        if !args.flag("--data") {
+            reject_if_meant_for_service(&dir)?;
+        }
         join(&dir, &invitation)?;
         let Invitation { agent, manager, .. } = &invitation;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
@@ -53,6 +56,18 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         }
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Fails if this host has an agent service that the user can't access, and the user has no agent of
+/// their own in `dir`. Joining would use up the invitation and leave the service without a manager.
+fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
+    if files::exists(dir) || !files::is_service_dir_inaccessible("agent") {
+        return Ok(());
+    }
+    Err(Error::new(format!(
+        "the agent here is a service, and the invitation is still unused: to join with the service, run sudo ./install.sh agent 'tcpmon:...'; to run a second agent, add --data {}",
+        files::display_path(dir)
+    )))
 }
 
 fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
@@ -87,10 +102,33 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
 
-/// Replaces an authentication failure with its likely cause. Other errors are returned unchanged.
+/// Adds the next step to the error of a failed connection to the manager.
+fn explain_connect_failure(error: &Error, invitation: &Invitation) -> Error {
+    let Invitation { manager, agent, .. } = invitation;
+    let invite = format!("tcpmon-manager invite {agent} --public-address HOST:PORT");
+    let is_internal = manager
+        .literal()
+        .is_some_and(|addr| AddressScope::classify(addr.ip(), |_| false) != AddressScope::Public);
+    let hint = if is_internal {
+        format!(
+            "{} works only inside the manager's network: from outside, forward a port to the manager, and run {invite} there",
+            manager.host
+        )
+    } else {
+        format!(
+            "check that the manager is running and that port {} reaches it; if the address is wrong, run {invite} there",
+            manager.port
+        )
+    };
+    Error::new(format!("{error}\n{hint}"))
+}
+
+/// Explains a failure to connect or to authenticate. Other errors are returned unchanged.
 fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error {
-    if error.kind() != ErrorKind::AuthenticationFailed {
-        return error;
+    match error.kind() {
+        ErrorKind::AuthenticationFailed => {}
+        ErrorKind::ConnectFailed => return explain_connect_failure(&error, invitation),
+        _ => return error,
     }
     let Invitation { manager, agent, .. } = invitation;
     let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();

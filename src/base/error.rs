@@ -21,6 +21,8 @@ pub(crate) enum ErrorKind {
     PermissionDenied,
     /// The peer of a link did not accept this side's key.
     AuthenticationFailed,
+    /// No connection to the peer of a link could be opened.
+    ConnectFailed,
     Other,
 }
 

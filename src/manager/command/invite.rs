@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
-use crate::base::units::{Host, HostPort};
+use crate::base::units::{AddressScope, Host, HostPort};
 use crate::manager::command::args::{self, DATA, fleet_path};
 use crate::manager::command::control_client;
 use crate::manager::command::live::AskManager;
@@ -87,8 +87,22 @@ pub fn add_invited_agent(
     let mut out = format!("tcpmon-agent join '{invitation}'\n");
     if std::io::stdout().is_terminal() {
         out += &format!("\nRun this on {name}. It works once, within a day.\n");
+        out += &public_address_hint(invitation).unwrap_or_default();
     }
     Ok(out)
+}
+
+/// Returns a hint if the invitation names an address that other networks can't reach.
+fn public_address_hint(invitation: &str) -> Option<String> {
+    let Invitation { manager, agent, .. } = invitation.parse().ok()?;
+    let ip = manager.literal()?.ip();
+    if AddressScope::classify(ip, |_| false) == AddressScope::Public {
+        return None;
+    }
+    Some(format!(
+        "It connects to {manager}, which works only inside this network. If {agent} is elsewhere,\n\
+         forward a port to this host, and invite it with --public-address HOST:PORT.\n"
+    ))
 }
 
 /// Deletes an agent's keys as the owner of the data directory. Used when no manager is running.
@@ -170,10 +184,37 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
         return Err(Error::new(format!("{agent} is the built-in agent: choose another name")));
     }
 
+    check_key_file_name(&agent, &core.fleet())?;
+
     let listens_on = core.listens_on.get().copied();
     let manager = public_address(listens_on, address, listen::outgoing_address)?;
     let key = core.change_keys(|| invitations::invite(core.data(), &agent, link.is_some()))?;
     Ok(Invitation { manager, agent, key }.line())
+}
+
+/// Fails if a new agent's name can't also be the name of its key file.
+///
+/// The file systems of macOS and Windows ignore case, and Windows reserves the names of devices.
+fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
+    let known = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
+    if known().any(|other| other == name) {
+        return Ok(());
+    }
+    if let Some(other) = known().find(|other| other.as_str().eq_ignore_ascii_case(name.as_str())) {
+        return Err(Error::new(format!(
+            "{name} differs from the agent {other} only in case: choose another name, or invite {other} to replace its machine"
+        )));
+    }
+    let stem = name.as_str().split('.').next().unwrap_or_default().to_ascii_lowercase();
+    let is_device = matches!(stem.as_str(), "con" | "prn" | "aux" | "nul")
+        || matches!(
+            stem.as_bytes(),
+            [b'c', b'o', b'm', b'0'..=b'9'] | [b'l', b'p', b't', b'0'..=b'9']
+        );
+    if cfg!(windows) && is_device {
+        return Err(Error::new(format!("Windows reserves the name {name}: choose another name")));
+    }
+    Ok(())
 }
 
 /// Returns the address at which agents can reach this manager.
@@ -221,6 +262,7 @@ mod tests {
         core.listens_on.get_or_init(|| "127.0.0.1:1".parse().unwrap());
         let invited = |name| handle_invite(&core, name, Some("h:1")).is_ok();
         assert_eq!(["attic", "attic", "roof", "cellar"].map(invited), [true; 4]);
+        assert!(!invited("Attic"), "it would share the key file of attic");
         assert_eq!((core.fleet().invited.len(), core.fleet().agents.len()), (0, 2));
     }
 

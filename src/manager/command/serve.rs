@@ -17,7 +17,7 @@ use crate::manager::runtime::accept_agents;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::web;
 use crate::model::Name;
-use crate::model::config::KeyRule;
+use crate::model::config::{FleetAgent, KeyRule};
 use crate::net::http::access::Access;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
@@ -141,6 +141,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
 /// Logs every event whose number is greater than `last_logged`, forever.
 fn log_events(core: &Core, mut last_logged: u64) -> ! {
     log::line(status::describe_monitoring(core));
+    let mut has_hinted = false;
     loop {
         let generation = core.notifier.generation();
         let events = core.board().events_after(last_logged);
@@ -153,9 +154,22 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
             last_logged = event.no;
             log::line(&event.text);
         }
+        if !has_hinted {
+            has_hinted = log_local_probing_hint(core);
+        }
         clock::sleep(EVENT_POLL_MIN);
         core.notifier.wait(generation, clock::mono().after(EVENT_POLL_MAX));
     }
+}
+
+/// Logs how to probe from this host if all agents are gone, and returns whether it did.
+fn log_local_probing_hint(core: &Core) -> bool {
+    if core.fleet().agents.iter().any(FleetAgent::is_built_in) {
+        return false;
+    }
+    let now = core.now();
+    let (agents, _) = core.board().agents_and_events(now);
+    status::local_probing_hint(core, &agents).map(log::line).is_some()
 }
 
 fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {

@@ -7,6 +7,7 @@ use crate::base::error::{Error, Result};
 use crate::base::text::table::following_table;
 use crate::base::units::{format_age, format_utc, pluralize};
 use crate::manager::alerts::receiver::Receiver;
+use crate::manager::board::AgentStatus;
 use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control_client;
@@ -15,6 +16,7 @@ use crate::manager::display::view::{tables, targets_table};
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::alert::Subject;
+use crate::model::config::FleetAgent;
 use crate::model::config::{Fleet, settings};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
@@ -132,7 +134,24 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     if let Some(problem) = core.fleet().unprobed_warning() {
         out += &format!("{problem}\n\n");
     }
+    if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
+        out += &format!("{hint}\n\n");
+    }
     Ok(out + &tables(&snapshot, &receivers, &exports, columns))
+}
+
+/// If the fleet has targets and all of its `agents` are gone, explains how to probe from this host.
+pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String> {
+    let fleet = core.fleet();
+    let is_gone = |agent: &AgentStatus| agent.is_lost && !agent.is_connected();
+    let has_built_in = fleet.agents.iter().any(FleetAgent::is_built_in);
+    if fleet.targets.is_empty() || has_built_in || !agents.iter().all(is_gone) {
+        return None;
+    }
+    Some(format!(
+        "no agent is connected; to probe from this host too, set \"local\": true in {}",
+        core.fleet_path()?.display()
+    ))
 }
 
 /// If the fleet file was rejected, explains why and how to restore the last valid version.

@@ -138,10 +138,29 @@ impl<'a> Value<'a> {
 /// Escapes, truncates and quotes `text` for an error message. Secrets in a URL are redacted.
 pub fn brief_text(text: &str, quote: &str) -> String {
     let redacted = redact_url(text);
-    let text = text::escape(redacted.as_deref().unwrap_or(text));
+    let text = reveal_invisible(&text::escape(redacted.as_deref().unwrap_or(text)));
     let len_max = BRIEF_LEN_MAX - 2 * quote.len();
     let len = text::width(&text).min(len_max);
     format!("{quote}{}{quote}", text::fit(&text, len))
+}
+
+/// Replaces each character that is invisible, or looks like an ordinary space, with `\u{HHHH}`.
+fn reveal_invisible(text: &str) -> String {
+    let mut revealed = String::new();
+    for char in text.chars() {
+        let is_invisible = matches!(
+            char,
+            '\u{ad}' | '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{180e}' | '\u{200b}'..='\u{200d}'
+                | '\u{2060}'..='\u{206f}' | '\u{2800}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}'
+                | '\u{ffa0}' | '\u{e0000}'..='\u{e0fff}'
+        );
+        if is_invisible || (char.is_whitespace() && char != ' ') {
+            revealed += &format!("\\u{{{:04x}}}", u32::from(char));
+        } else {
+            revealed.push(char);
+        }
+    }
+    revealed
 }
 
 /// Hides a URL's credentials, path and query, which may contain a password or an API key.

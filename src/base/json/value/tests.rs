@@ -70,3 +70,9 @@ fn brief_describes_a_value_in_at_most_40_characters() {
         assert!(brief.chars().count() <= BRIEF_LEN_MAX);
     }
 }
+
+#[test]
+fn quoted_text_shows_invisible_characters_and_keeps_visible_ones() {
+    assert_eq!(brief_text("a\u{200b} \u{a0}\u{ad}", ""), r"a\u{200b} \u{00a0}\u{00ad}");
+    assert_eq!(brief_text("Küche 台所", ""), "Küche 台所");
+}

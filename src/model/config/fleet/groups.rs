@@ -214,6 +214,11 @@ impl Fleet {
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
         }
+        if self.agents.iter().chain(&self.invited).any(|agent| agent.name.as_str() == pattern) {
+            return format!(
+                "no target is named {pattern}, but an agent is: to remove it, run tcpmon-manager revoke {pattern}; to mute it, silence its group"
+            );
+        }
         let groups: Vec<String> =
             self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
         let targets = self.targets.iter().map(|target| target.name.as_str());

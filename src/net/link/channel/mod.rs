@@ -9,7 +9,7 @@ use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::error::{Context, Error, tidy_os_message};
+use crate::base::error::{Context, Error, ErrorKind, tidy_os_message};
 use crate::base::text;
 use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
@@ -201,7 +201,9 @@ pub fn dial(
     };
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     let dialled = dial_once(resolver, address, deadline);
-    let stream = dialled.outcome.map_err(|f| Error::new(f.text))?;
+    let stream = dialled
+        .outcome
+        .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;
     let is_remote = dialled.addr.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
     if key.is_none() && address.is_loopback() && is_remote {
         return Err(Error::new(format!(
