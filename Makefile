@@ -12,19 +12,24 @@ PROFILE ?= release
 RELEASE = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
     sed 's/.*"target_directory":"\([^"]*\)".*/\1/'),target)/$(PROFILE)
 # `make install` takes the programs from BINS. It installs into PREFIX, SYSCONFDIR and UNITDIR, all below DESTDIR.
+# The systemd units are omitted if UNITDIR is empty, which is the default on systems other than Linux.
 PREFIX     ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
-UNITDIR    ?= $(PREFIX)/lib/systemd/system
+UNITDIR    ?= $(if $(DESTDIR)$(filter Linux,$(shell uname)),$(PREFIX)/lib/systemd/system)
 BINS       ?= $(RELEASE)
 TARGET     ?= $(shell uname -m)-unknown-linux-musl
 ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
 
-.PHONY: help build programs run-server run-agent run-manager demo drill test crypto check suite bench install uninstall static deb agent manager dist clean
+.PHONY: help build programs run-server run-agent run-manager demo drill test crypto check suite suites bench install uninstall static deb agent manager dist clean
+
+# BSD make runs this rule first, and GNU make ignores it.
+.BEGIN:
+	@echo 'This Makefile needs GNU make: run gmake instead.' >&2; exit 1
 
 help: ## shows this list
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
-	@echo "  The run-* commands pass ARGS='...' on to the program."
+	@echo "  The run-* commands pass ARGS='...' on to the program. Without ARGS, CONFIG and DATA, their files are in $(TRYOUT)."
 
 build: ## builds the three programs, optimised, in target/release
 	$(CARGO) build --profile $(PROFILE) --bins
@@ -35,11 +40,15 @@ programs: build ## builds them, and prints their directory
 run-server: build ## runs a test target: LISTEN=ADDR
 	$(RELEASE)/tcpmon-server $(if $(LISTEN),--listen $(LISTEN)) $(ARGS)
 
+# Without options, run-agent and run-manager are a tryout, which must not touch the fleet file or data of a real setup.
+TRYOUT = target/tryout
+tryout = $(if $(ARGS)$(CONFIG)$(DATA),,mkdir -p $(TRYOUT) && cd $(TRYOUT) && STATE_DIRECTORY="$$PWD/$1")
+
 run-agent: build ## runs an agent: LISTEN=ADDR DATA=DIR
-	$(RELEASE)/tcpmon-agent $(if $(LISTEN),--listen $(LISTEN)) $(if $(DATA),--data $(DATA)) $(ARGS)
+	$(call tryout,agent) $(RELEASE)/tcpmon-agent $(if $(LISTEN),--listen $(LISTEN)) $(if $(DATA),--data $(DATA)) $(ARGS)
 
 run-manager: build ## opens the manager's menu: CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
-	$(RELEASE)/tcpmon-manager $(ARGS) $(if $(CONFIG),--config $(CONFIG)) $(if $(DATA),--data $(DATA))
+	$(call tryout,manager) $(RELEASE)/tcpmon-manager $(if $(ARGS)$(CONFIG)$(DATA),,--config fleet.json) $(ARGS) $(if $(CONFIG),--config $(CONFIG)) $(if $(DATA),--data $(DATA))
 
 demo: build ## shows test targets on this machine in the live view; Enter ends it
 	sh tests/demo.sh $(RELEASE)
@@ -71,14 +80,13 @@ check: ## checks format, lints, docs and the rules of docs/inside/style.md
 	$(CARGO) test --test it tidy
 
 suite: ## runs a test that needs more than Rust: NAME=; without NAME, lists them
-ifeq ($(NAME),)
+	@$(if $(NAME),sh tests/suites/$(NAME).sh $(ARGS),$(MAKE) --no-print-directory suites)
+
+suites:
 	@awk -v called=" $$(sh tests/called.sh | xargs) " 'FNR == 1 { name = FILENAME; gsub(/.*\/|\.sh/, "", name) } \
 	    FNR == 2 { printf "%s %-13s %s\n", index(called, " " name " ") ? "*" : " ", name, substr($$0, 3) } \
 	    /^# Needs: / { printf "%-15s   needs %s\n", "", substr($$0, 10) }' tests/suites/*.sh
 	@echo "* These cover code that has changed since the last release."
-else
-	sh tests/suites/$(NAME).sh $(ARGS)
-endif
 
 bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 	$(CARGO) bench --bench figures -- $(ARGS)
@@ -96,11 +104,11 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	    install -m 755 $(BINS)/tcpmon-$$p $(TO)/bin && \
 	    install -m 644 docs/packaging/completion.bash $(TO)/share/bash-completion/completions/tcpmon-$$p && \
 	    install -m 644 docs/packaging/completion.fish $(TO)/share/fish/vendor_completions.d/tcpmon-$$p.fish || exit 1; done
-	umask 022 && for p in agent manager; do sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \
+	umask 022 && for p in agent manager; do [ -z '$(UNITDIR)' ] || sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \
 	    docs/packaging/tcpmon-$$p.service >$(DESTDIR)$(UNITDIR)/tcpmon-$$p.service; done
 	install -m 644 docs/CHANGELOG.md $(TO)/share/doc/tcpmon
-	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/procd docs/integrations/alerts.yml docs/integrations/prometheus.yml \
-	    docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
+	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/procd docs/packaging/launchd.plist docs/packaging/rc.d \
+	    docs/integrations/alerts.yml docs/integrations/prometheus.yml docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
 	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
 	$(if $(DESTDIR),,echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $(TO)/bin")
 
@@ -118,13 +126,13 @@ deb: ## builds a Debian package in target/deb; ARCH= for other machines
 	@sh docs/packaging/deb.sh $(ARCH)
 
 agent: ## installs an agent on another machine, over ssh: HOST=USER@ADDR JOIN='tcpmon:…'
-	@sh docs/packaging/remote.sh '$(HOST)' agent '$(JOIN)'
+	@MAKE='$(MAKE_COMMAND)' sh docs/packaging/remote.sh '$(HOST)' agent '$(JOIN)'
 
 manager: ## installs a manager on another machine, over ssh: HOST=USER@ADDR
-	@sh docs/packaging/remote.sh '$(HOST)' manager
+	@MAKE='$(MAKE_COMMAND)' sh docs/packaging/remote.sh '$(HOST)' manager
 
 dist: ## builds all archives and packages in target/dist; ARGS=TARGET builds one archive
-	sh docs/packaging/dist.sh $(ARGS)
+	MAKE='$(MAKE_COMMAND)' sh docs/packaging/dist.sh $(ARGS)
 
 clean: ## removes the build output
 	$(CARGO) clean

@@ -8,7 +8,7 @@ set -eu
 
 cd "$(dirname "$0")/../.."
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 out=$PWD/target/dist
 rm -rf "$out"
@@ -20,13 +20,18 @@ umask 022
 # archive TARGET BINS: packs the files of `make install`, the licence, install.sh and the Containerfile.
 archive() {
     name=tcpmon-$version-$1
-    make -s install BINS="$2" PREFIX=/usr/local SYSCONFDIR=/etc DESTDIR="$dir/installed"
+    "${MAKE:-make}" -s install BINS="$2" PREFIX=/usr/local SYSCONFDIR=/etc DESTDIR="$dir/installed"
     mv "$dir/installed/usr/local" "$dir/$name"
     rm -r "$dir/installed"
     cp docs/LICENSE "$dir/$name/share/doc/tcpmon/"
     cp docs/packaging/install.sh docs/packaging/Containerfile "$dir/$name/"
-    tar -C "$dir" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -cf - "$name" |
-        gzip -9n >"$out/$name.tar.gz"
+    # Only GNU tar has the options for a reproducible archive. COPYFILE_DISABLE keeps macOS from adding its metadata.
+    set --
+    if tar --version 2>/dev/null | grep -q 'GNU tar'; then
+        set -- --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu
+    fi
+    COPYFILE_DISABLE=1 tar -C "$dir" -cf "$out/$name.tar" "$@" "$name"
+    gzip -9n "$out/$name.tar"
 }
 
 for target in ${1:-x86_64-unknown-linux-musl aarch64-unknown-linux-musl riscv64gc-unknown-linux-musl arm-unknown-linux-musleabihf \

@@ -17,7 +17,8 @@ case $letters in *[!]A-Za-z0-9.:/+=_[-]*)
     exit 2 ;;
 esac
 cd "$(dirname "$0")/../.."
-dir=$(mktemp -d)
+# The path of a socket is limited to 104 bytes, which macOS's TMPDIR would leave too little of.
+dir=$(mktemp -d /tmp/tcpmon.XXXXXX)
 # All steps share a connection, so ssh asks for a password only once.
 there() { ssh -o ControlMaster=auto -o ControlPersist=yes -o "ControlPath=$dir/%C" "$@"; }
 trap 'there -q -O exit "$host" 2>/dev/null || :; rm -rf "$dir"' EXIT
@@ -27,11 +28,18 @@ case $machine in
 "Linux x86_64") target=x86_64-unknown-linux-musl ;;
 "Linux aarch64") target=aarch64-unknown-linux-musl ;;
 "Linux riscv64") target=riscv64gc-unknown-linux-musl ;;
-"Linux armv7l") target=armv7-unknown-linux-gnueabihf ;;
+"Linux armv7l")
+    # The glibc build works after 2038, but needs Debian's cross compiler.
+    target=armv7-unknown-linux-gnueabihf
+    if ! command -v arm-linux-gnueabihf-gcc >/dev/null || [ "$(dpkg --print-architecture 2>/dev/null)" != amd64 ]; then
+        target=armv7-unknown-linux-musleabihf
+        echo "remote: this build for 32-bit ARM stops working in 2038; see docs/packaging/README.md" >&2
+    fi ;;
 "Linux armv6l") target=arm-unknown-linux-musleabihf ;;
 *) echo "remote: $host has the unsupported architecture $machine: see docs/packaging/README.md" >&2; exit 1 ;;
 esac
 STD=rustup sh docs/packaging/dist.sh "$target"
-cat target/dist/tcpmon-*-"$target".tar.gz | there "$host" "rm -rf tcpmon-*-$target && tar -xz"
+set -- target/dist/tcpmon-*-"$target".tar.gz
+there "$host" "rm -rf tcpmon-*-$target && tar -xz" <"$1"
 # sudo may ask for a password, which needs a terminal.
 there -t "$host" "cd tcpmon-*-$target && \$(command -v sudo) ./install.sh $program ${invitation:+'$invitation'}"
