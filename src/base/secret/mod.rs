@@ -5,11 +5,13 @@
 //! hides the text, so a secret can reach a message only through an explicit call.
 
 mod credentials;
+mod headers;
 mod template;
 
 use std::fmt;
 
 pub(crate) use credentials::{Credentials, split_user_info};
+pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
 pub(crate) use template::{Environment, MissingVariable, Template};
 
 /// The text that is displayed in place of a secret.

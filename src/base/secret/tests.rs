@@ -82,3 +82,14 @@ fn basic_authorization_matches_the_example_of_the_standard() {
     let credentials = Credentials::parse("Aladdin:open%20sesame");
     assert_eq!(credentials.basic_authorization().expose(), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
 }
+
+#[test]
+fn a_variable_cannot_add_a_header() {
+    let header = HeaderTemplate::new("X-Key", "a ${TOKEN}").unwrap();
+    assert_eq!(header.expand(&environment).unwrap().value.expose(), "a s3cret");
+    let error = header.expand(&|_| Some("hunter2\r\nX-Admin: yes".to_string())).unwrap_err();
+    assert_eq!(
+        error,
+        "${TOKEN} in X-Key: expected a value without line breaks or control characters"
+    );
+}

@@ -18,6 +18,7 @@ use crate::model::{RESULTS_MAX, RETRIES_MAX};
 mod agent;
 mod capability;
 mod fleet;
+mod headers;
 mod parse_context;
 mod probe_modules;
 mod schema;

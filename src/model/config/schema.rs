@@ -84,6 +84,8 @@ pub struct Keys<'s, 'v> {
     members: Vec<json::Member<'v>>,
     /// The output when serializing.
     written: Vec<WrittenKey>,
+    /// Whether the output is for display rather than for saving.
+    hides_secrets: bool,
 }
 
 /// A key and its serialized value.
@@ -104,6 +106,11 @@ impl<'v> Keys<'_, 'v> {
     pub fn given(&self, name: &str) -> Option<Value<'v>> {
         let found = self.members.iter().rev().find(|member| member.key == name);
         found.map(|member| member.value)
+    }
+
+    /// Returns whether the output is for display, so that secrets must be redacted.
+    pub(crate) fn hides_secrets(&self) -> bool {
+        self.hides_secrets
     }
 
     /// Sets the description of the next key, which is shown in the menu and the reference.
@@ -410,9 +417,20 @@ pub fn to_json_line<T: Entry>(item: &T) -> String {
 }
 
 /// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
-/// users. A missing or empty value is shown as `-`.
+/// users. A missing or empty value is shown as `-`, and secrets are redacted.
 pub fn settings<T: Entry>(item: &T) -> Vec<[String; 3]> {
-    let Keys { names, descriptions, written, .. } = serialize(item.clone());
+    let mut keys = Keys { hides_secrets: true, ..Keys::default() };
+    item.clone().keys(&mut keys);
+    setting_rows(keys)
+}
+
+/// Like [`settings`], but includes secrets, so that a change to one can be detected.
+pub(super) fn settings_with_secrets<T: Entry>(item: &T) -> Vec<[String; 3]> {
+    setting_rows(serialize(item.clone()))
+}
+
+fn setting_rows(keys: Keys<'_, '_>) -> Vec<[String; 3]> {
+    let Keys { names, descriptions, written, .. } = keys;
     let mut rows = Vec::new();
     for (name, description) in names.into_iter().zip(descriptions) {
         if name == "comment" {

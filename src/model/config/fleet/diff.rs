@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Fleet;
 use super::edits::by_name;
-use crate::model::config::schema::settings;
+use crate::model::config::schema::settings_with_secrets;
 use crate::model::maintenance::Pattern;
 
 /// Maximum number of changes listed. Any others are only counted.
@@ -12,7 +12,7 @@ const LINES_MAX: usize = 10;
 /// Keys whose values may contain secrets and must not be logged.
 const SECRET_KEYS: [&str; 4] = ["run", "webhook", "influx", "script"];
 
-/// The output of [`settings`] for each entry of a fleet, keyed by a label such as `agent attic`.
+/// The output of [`settings_with_secrets`] for each entry of a fleet, keyed by a label such as `agent attic`.
 type Entries = BTreeMap<String, Vec<[String; 3]>>;
 
 impl Fleet {
@@ -53,27 +53,31 @@ impl Fleet {
         let other_targets = by_name(other);
         for target in &self.targets {
             if other_targets.get(&target.name) != Some(&target) {
-                entries.insert(target.name.to_string(), settings(&self.in_force(target)));
+                entries
+                    .insert(target.name.to_string(), settings_with_secrets(&self.in_force(target)));
             }
         }
         for agent in self.agents.iter().chain(&self.invited) {
-            entries.insert(format!("agent {}", agent.name), settings(agent));
+            entries.insert(format!("agent {}", agent.name), settings_with_secrets(agent));
         }
         for group in &self.groups {
-            entries.insert(format!("group {}", group.name), settings(group));
+            entries.insert(format!("group {}", group.name), settings_with_secrets(group));
         }
         for alert in &self.alerts {
-            entries.insert(format!("alert {}", alert.name), settings(alert));
+            entries.insert(format!("alert {}", alert.name), settings_with_secrets(alert));
         }
         for export in &self.export {
-            entries.insert(format!("export {}", export.name), settings(export));
+            entries.insert(format!("export {}", export.name), settings_with_secrets(export));
         }
         for window in &self.maintenance {
             let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
-            entries.insert(format!("maintenance of {}", targets.join(", ")), settings(window));
+            entries.insert(
+                format!("maintenance of {}", targets.join(", ")),
+                settings_with_secrets(window),
+            );
         }
-        entries.insert("defaults".to_string(), settings(&self.defaults));
-        entries.insert("page".to_string(), settings(&self.page));
+        entries.insert("defaults".to_string(), settings_with_secrets(&self.defaults));
+        entries.insert("page".to_string(), settings_with_secrets(&self.page));
         entries
     }
 }

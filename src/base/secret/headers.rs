@@ -1,0 +1,67 @@
+//! The custom HTTP headers of a check or a receiver. All of their values are treated as secrets.
+
+use super::{Environment, Secret, Template};
+use crate::base::text::http::{is_header_value, is_token};
+
+/// Maximum number of custom headers in one request.
+pub(crate) const HEADERS_MAX: usize = 32;
+const NAME_BYTES_MAX: usize = 128;
+/// Maximum length of a value. Common servers reject longer header lines.
+const VALUE_BYTES_MAX: usize = 8192;
+
+/// A header as it is written in a configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct HeaderTemplate {
+    pub(crate) name: String,
+    pub(crate) value: Template,
+}
+
+/// A valid header that is ready to be sent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SecretHeader {
+    pub(crate) name: String,
+    pub(crate) value: Secret,
+}
+
+impl HeaderTemplate {
+    /// Validates a name and a value. The error quotes neither.
+    pub(crate) fn new(name: &str, value: &str) -> Result<HeaderTemplate, String> {
+        check_header(name, value)?;
+        Ok(HeaderTemplate { name: name.to_string(), value: value.parse()? })
+    }
+
+    /// Replaces the variables in the value.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a variable is missing or makes the value invalid. The message names the variable.
+    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<SecretHeader, String> {
+        let value = self.value.expand(environment).map_err(|missing| missing.to_string())?;
+        SecretHeader::new(&self.name, value.expose())
+            .map_err(|expected| format!("{} in {}: {expected}", self.value.redacted(), self.name))
+    }
+}
+
+impl SecretHeader {
+    /// Validates a name and a value. The error quotes neither.
+    pub(crate) fn new(name: &str, value: &str) -> Result<SecretHeader, String> {
+        check_header(name, value)?;
+        Ok(SecretHeader { name: name.to_string(), value: Secret::new(value) })
+    }
+}
+
+fn check_header(name: &str, value: &str) -> Result<(), String> {
+    if name.len() > NAME_BYTES_MAX || !is_token(name.as_bytes()) {
+        return Err("expected a header name such as \"X-Api-Key\", without a colon".to_string());
+    }
+    if ["content-length", "transfer-encoding"].iter().any(|own| name.eq_ignore_ascii_case(own)) {
+        return Err("this header is set automatically; remove it".to_string());
+    }
+    if !is_header_value(value.as_bytes()) {
+        return Err("expected a value without line breaks or control characters".to_string());
+    }
+    if value.len() > VALUE_BYTES_MAX {
+        return Err(format!("expected a value of at most {VALUE_BYTES_MAX} bytes"));
+    }
+    Ok(())
+}

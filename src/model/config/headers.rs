@@ -1,0 +1,65 @@
+//! The JSON form of custom HTTP headers: an object that maps names to values.
+
+use super::parse_context::ParseContext;
+use super::schema::Keys;
+use crate::base::json::{Member, quote};
+use crate::base::secret::{HEADERS_MAX, HeaderTemplate};
+
+impl Keys<'_, '_> {
+    /// Visits headers whose values may refer to environment variables.
+    pub(crate) fn headers(&mut self, name: &'static str, slot: &mut Vec<HeaderTemplate>) {
+        let hides_secrets = self.hides_secrets();
+        self.key(
+            name,
+            slot,
+            |cx| read_headers(cx, HeaderTemplate::new),
+            |headers| write_templates(headers, hides_secrets),
+        );
+    }
+}
+
+/// Reads an object of headers, converting each with `new`. No problem quotes a value.
+pub(super) fn read_headers<T>(
+    cx: &mut ParseContext<'_, '_>,
+    new: fn(&str, &str) -> Result<T, String>,
+) -> Option<Vec<T>> {
+    let Some(members) = cx.value.object() else {
+        cx.problem("expected an object such as { \"X-Api-Key\": \"${API_KEY}\" }");
+        return None;
+    };
+    if members.len() > HEADERS_MAX {
+        cx.problem(format!("expected at most {HEADERS_MAX} headers"));
+        return None;
+    }
+
+    let mut headers = Vec::new();
+    for (index, Member { at, key, value }) in members.iter().enumerate() {
+        let is_repeated = members[..index].iter().any(|other| other.key.eq_ignore_ascii_case(key));
+        let header = match value.str() {
+            _ if is_repeated => Err("this header is given twice; remove one".to_string()),
+            Some(value) => new(key, &value),
+            None => Err("expected a value in quotes".to_string()),
+        };
+        match header {
+            Ok(header) => headers.push(header),
+            // The path omits the name, because an invalid name may be a whole header with its value.
+            Err(text) => cx.problems.add(*at, cx.path, || text),
+        }
+    }
+    Some(headers)
+}
+
+fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
+    let mut members = Vec::new();
+    for HeaderTemplate { name, value } in headers {
+        let value = if hides_secrets { quote(&value.redacted()) } else { quote(value.source()) };
+        members.push(format!("{}: {value}", quote(name)));
+    }
+    write_members(&members)
+}
+
+/// Joins members of the form `"key": value` into an object. Without members, the result is the same
+/// as for a missing key.
+pub(super) fn write_members(members: &[String]) -> String {
+    if members.is_empty() { quote("") } else { format!("{{ {} }}", members.join(", ")) }
+}
