@@ -1,5 +1,7 @@
 //! The kinds of check that a target can have.
 
+use super::DnsCheck;
+
 /// What a probe of a target does.
 ///
 /// A variant holds the settings that only its kind needs. Only the configuration and
@@ -10,6 +12,10 @@ pub enum CheckKind {
     /// Connects to a port, and runs the target's script if it has one.
     #[default]
     Tcp,
+    /// Sends an ICMP echo request to the host. The port in the target's address is a placeholder.
+    Ping,
+    /// Sends a query to the name server at the target's address.
+    Dns(Box<DnsCheck>),
 }
 
 impl CheckKind {
@@ -20,6 +26,7 @@ impl CheckKind {
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
             CheckKind::Tcp => true,
+            CheckKind::Ping | CheckKind::Dns(_) => false,
         }
     }
 }

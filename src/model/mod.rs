@@ -7,10 +7,12 @@ use std::time::Duration;
 
 pub use crate::base::units::{Mono, Wall, micros, millis};
 
+mod address;
 pub mod alert;
 mod certificate;
 mod check_kind;
 pub mod config;
+mod dns_check;
 mod id;
 pub mod influx;
 pub mod invitation;
@@ -26,8 +28,10 @@ pub mod script;
 pub mod stats;
 mod target;
 
+pub(crate) use address::TargetAddress;
 pub use certificate::{Certificate, Flaw, Tls, Trust};
 pub use check_kind::CheckKind;
+pub(crate) use dns_check::{DnsCheck, RecordType};
 pub use id::{ContentHash, Epoch, Id, KeyId, Revision};
 pub use name::{ByName, Name, NameInterner, QuickHash};
 pub use path::{PathEvidence, PathFault, PathState};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::script::Script;
-use super::{CheckKind, Name};
+use super::{CheckKind, Name, TargetAddress};
 use crate::base::keyword::words;
 use crate::base::units::{Family, HostPort};
 
@@ -14,7 +14,7 @@ use crate::base::units::{Family, HostPort};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Target {
     pub name: Name,
-    /// The address as configured, before name resolution.
+    /// The host and port, before name resolution. Users see `full_address` instead.
     pub address: HostPort,
     /// The probe settings, shared among targets with equal settings to save memory.
     pub terms: Arc<ProbeSettings>,
@@ -66,6 +66,11 @@ impl SettingsInterner {
 impl Target {
     pub fn new(name: Name, address: HostPort, terms: ProbeSettings) -> Target {
         Target { name, address, terms: Arc::new(terms) }
+    }
+
+    /// Returns the address as users write it, such as `ping://printer`.
+    pub(crate) fn full_address(&self) -> TargetAddress {
+        TargetAddress::new(&self.address, &self.kind)
     }
 }
 

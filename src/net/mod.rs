@@ -13,6 +13,7 @@ pub mod graceful_close;
 pub mod http;
 pub mod link;
 pub mod listen;
+pub(crate) mod ping;
 pub mod resolve;
 pub mod stream;
 pub mod tls;

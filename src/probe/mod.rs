@@ -4,7 +4,10 @@
 //! and alerts see only the [`Sample`] that it returns. A new kind needs a variant of that enum, a module
 //! here with a `run` function, an arm in the match below, and its keys in the configuration.
 
+mod datagram;
+mod dns;
 pub mod network_state;
+mod ping;
 pub mod schedule;
 pub mod tcp;
 
@@ -41,6 +44,8 @@ pub(crate) struct ProbeRequest<'a> {
 /// - `Timeout` or `Unreachable`, with `tries` above zero and no connection, means that nothing
 ///   responded. The agent then checks its own network before it blames the target.
 /// - `addr` is the address that was probed, if the target has a host name.
+/// - A first-byte time without a connect time is a reply to a datagram. Managers then count all
+///   other `tries` as lost packets.
 ///
 /// # Errors
 ///
@@ -50,6 +55,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
     let kind = &request.target.kind;
     let mut sample = match kind {
         CheckKind::Tcp => tcp::run(request)?,
+        CheckKind::Ping => ping::run(request)?,
+        CheckKind::Dns(check) => dns::run(request, check)?,
     };
 
     // Managers estimate packet loss from the connect time, which is only valid for TCP.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::clock;
 use crate::model::Mono;
 
-/// How often to check whether the program has exited.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long to wait for a killed program to exit.
+const KILL_WAIT: Duration = Duration::from_millis(20);
 
 /// Runs a system utility to completion and returns its stdout, or `None` if it fails.
 pub(crate) fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> Option<String> {
@@ -34,14 +34,24 @@ pub(crate) fn hand_process_one_to_shell() {
     }
 }
 
+/// Returns how long to sleep before checking again on a program that has run for `elapsed`.
+///
+/// The interval grows with the running time, so that a quick exit is noticed soon and a long wait
+/// causes few wakeups.
+pub(crate) fn poll_interval(elapsed: Duration) -> Duration {
+    (elapsed / 2).clamp(Duration::from_millis(2), Duration::from_millis(100))
+}
+
 /// Waits for the child to exit. Returns `None` if it is still running at `deadline`.
 pub(crate) fn wait(child: &mut Child, deadline: Mono) -> io::Result<Option<ExitStatus>> {
+    let started = clock::mono();
     loop {
         let status = child.try_wait()?;
         if status.is_some() || clock::mono() >= deadline {
             return Ok(status);
         }
-        clock::sleep(POLL_INTERVAL);
+        let now = clock::mono();
+        clock::sleep(poll_interval(now.since(started)).min(deadline.since(now)));
     }
 }
 
@@ -57,5 +67,5 @@ pub(crate) fn kill(child: &mut Child) {
         output("taskkill", &["/F", "/T", "/PID", &child.id().to_string()]);
     }
     // Bound the wait: a killed process can linger, for example on a hung network file system.
-    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(POLL_INTERVAL)));
+    let _ = child.kill().and_then(|()| wait(child, clock::mono().after(KILL_WAIT)));
 }

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use super::{Board, Event, FinishedOutage, LinkState, State};
 use crate::base::text::with_cause;
-use crate::base::units::{HostPort, format_age, format_count, format_latency};
+use crate::base::units::{format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::silences::Cause;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
-use crate::model::{Certificate, FailureKind, Name, Wall};
+use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
 /// How long an agent must be disconnected to count as lost. A shorter absence may be just a
@@ -26,7 +26,7 @@ pub const MIN_DISCONNECTED_TIME: Duration = Duration::from_secs(10);
 pub struct RowStatus {
     pub target: Name,
     /// The target's address as configured in the fleet file.
-    pub address: HostPort,
+    pub address: TargetAddress,
     pub agent: Name,
     pub interval: Duration,
     /// The maximum time that a new target should take to produce its first result.
@@ -113,7 +113,7 @@ pub struct Snapshot {
 #[derive(Debug, Clone)]
 pub struct TargetStatus<'a> {
     pub name: &'a Name,
-    pub address: &'a HostPort,
+    pub address: &'a TargetAddress,
     pub overall: OverallStatus,
     /// The duration of the latest probe among the rows that share the target's state.
     pub last_us: Option<u64>,
@@ -257,7 +257,7 @@ impl Board {
         let last = row.last.as_ref();
         RowStatus {
             target: row.target.name.clone(),
-            address: row.target.address.clone(),
+            address: row.target.full_address(),
             agent: row.agent.clone(),
             interval: row.target.interval,
             first_within: row.target.interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,

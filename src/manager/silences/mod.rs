@@ -15,10 +15,10 @@ use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::text;
-use crate::base::units::{HostPort, format_utc, parse_human_duration};
+use crate::base::units::{format_utc, parse_human_duration};
 use crate::model::config::{Edits, Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span, TargetAndGroup, any_matches};
-use crate::model::{Name, Wall};
+use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files;
 
 #[cfg(not(test))]
@@ -361,9 +361,9 @@ pub fn list_patterns(patterns: &[Pattern]) -> String {
 pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {
-        let address = text.parse::<HostPort>();
+        let address = text.parse::<TargetAddress>();
         let at_address =
-            fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.address));
+            fleet.targets.iter().filter(|target| address.as_ref() == Ok(&target.full_address()));
         let names = at_address.map(|target| target.name.as_str()).chain([&**text]);
         let found: Vec<Pattern> = names.filter_map(|name| name.parse().ok()).collect();
         if found.is_empty() {

@@ -66,7 +66,7 @@ impl Query {
         let mut names =
             [view.display_name(target)].into_iter().chain(&config.group).chain(&config.tags);
         names.any(|name| self.matches_text(name.as_str()))
-            || (!view.is_public() && self.matches_text(&config.address.to_string()))
+            || (!view.is_public() && self.matches_text(&config.full_address().to_string()))
     }
 
     fn matches_text(&self, text: &str) -> bool {

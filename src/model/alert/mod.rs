@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::{expected_one_of, words};
-use crate::base::units::{HostPort, HttpUrl};
+use crate::base::units::HttpUrl;
+use crate::model::TargetAddress;
 use crate::model::maintenance::Pattern;
 use crate::model::{FailureKind, Name, Wall};
 
@@ -293,7 +294,7 @@ object_fields!(Change: on, subject, was, is, uncounted_ms or 0);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertEvent {
     pub change: Change,
-    pub address: Option<HostPort>,
+    pub address: Option<TargetAddress>,
     pub why: Option<FailureKind>,
     /// A one-line description. It can contain untrusted text, and must be escaped for display.
     pub text: String,

@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use super::kind_keys::{address_key, answer_key, check_kind};
 use super::parse_context::{ParseContext, Problem, Problems, parse};
 use super::schema::{Entry, Keys, to_compact_json};
 use super::script::{check_port, port_keys, read_script, script_json};
@@ -17,7 +18,8 @@ impl Entry for Target {
         let terms = Arc::make_mut(&mut self.terms);
         keys.require(&["name", "address", "interval_ms", "timeout_ms", "retries"]);
         keys.name(&mut self.name);
-        keys.address(&mut self.address);
+        address_key(keys, &mut self.address, &mut terms.kind);
+        answer_key(keys, &mut terms.kind);
         keys.millis("interval_ms", &mut terms.interval, INTERVAL);
         keys.millis("timeout_ms", &mut terms.timeout, TIMEOUT);
         keys.number("retries", &mut terms.retries, RETRIES);
@@ -29,6 +31,7 @@ impl Entry for Target {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
+        check_kind(&self.kind, object);
         check_port(&self.address, self.family, self.want, object);
         if self.timeout > self.interval {
             let timeout = format_duration(self.timeout);

@@ -19,6 +19,7 @@ mod agent;
 mod capability;
 mod fleet;
 mod headers;
+mod kind_keys;
 mod parse_context;
 mod probe_modules;
 mod schema;
@@ -31,6 +32,7 @@ pub use fleet::{
     NameHistory, PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
     missing_key_message, parse_fleet, parse_service_list,
 };
+pub(crate) use fleet::{NO_PORT, default_name_for};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,

@@ -117,6 +117,32 @@ impl DialResult {
     }
 }
 
+/// The addresses of a host, split by an [`AddressFilter`].
+pub(crate) struct FilteredAddresses {
+    pub(crate) allowed: Vec<SocketAddr>,
+    /// The reason for each address that may not be contacted.
+    pub(crate) refusals: Vec<String>,
+}
+
+/// Resolves `address` before `deadline`, and checks its addresses of `family` against `reach`.
+pub(crate) fn resolve_allowed(
+    resolver: &Resolver,
+    reach: &AddressFilter,
+    address: &HostPort,
+    family: Family,
+    deadline: Mono,
+) -> Result<FilteredAddresses, Failure> {
+    let mut addrs = resolver.resolve(address, deadline)?;
+    addrs.retain(|addr| family.includes(addr.ip()));
+    if addrs.is_empty() {
+        let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
+        return Err(Failure { why: FailureKind::Dns, text });
+    }
+    let refusals = addrs.iter().filter_map(|addr| reach.denial_reason(addr.ip())).collect();
+    addrs.retain(|addr| reach.denial_reason(addr.ip()).is_none());
+    Ok(FilteredAddresses { allowed: addrs, refusals })
+}
+
 /// Connects to `address` before `deadline`.
 ///
 /// If all addresses fail before the deadline, they are tried again, up to `retries` times.
@@ -131,24 +157,17 @@ pub fn dial(
     close_surplus: CloseSurplus,
 ) -> DialResult {
     let start = clock::mono();
-    let mut addrs = match resolver.resolve(address, deadline) {
-        Ok(addrs) => addrs,
+    let resolved = resolve_allowed(resolver, reach, address, family, deadline);
+    let FilteredAddresses { allowed: addrs, refusals } = match resolved {
+        Ok(addresses) => addresses,
         Err(Failure { why, text }) => return DialResult::failed(why, text),
     };
-    addrs.retain(|addr| family.includes(addr.ip()));
-    if addrs.is_empty() {
-        let text = format!("resolve {}: no IPv{} address", address.host, family.as_str());
-        return DialResult::failed(FailureKind::Dns, text);
-    }
 
     let mut dialled = DialResult::failed(FailureKind::Local, String::new());
     if address.literal().is_none() {
         dialled.dns = Some(clock::mono().since(start));
     }
 
-    let refusals: Vec<String> =
-        addrs.iter().filter_map(|addr| reach.denial_reason(addr.ip())).collect();
-    addrs.retain(|addr| reach.denial_reason(addr.ip()).is_none());
     if addrs.is_empty() {
         let text = format!("connect to {address}: {}", refusals.join(", "));
         dialled.outcome = Err(Failure { why: FailureKind::Local, text });
@@ -303,6 +322,11 @@ fn connect_failure(
         _ => system_text,
     };
     Failure { why: class.failure_kind(), text: format!("connect to {destination}: {cause}") }
+}
+
+/// Returns whether `error` means that this host is out of descriptors, ports, processes or memory.
+pub(crate) fn is_exhaustion(error: &io::Error) -> bool {
+    ErrorClass::of(error) == ErrorClass::Exhausted
 }
 
 /// Returns the failure kind of an error on an established connection.

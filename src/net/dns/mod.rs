@@ -1,6 +1,12 @@
-//! Encodes DNS queries and parses their replies (RFC 1035, section 4). This module does no I/O.
+//! Encodes DNS queries and parses their replies (RFC 1035, section 4). Only [`transport`] does I/O.
+
+mod records;
+pub(crate) mod transport;
 
 use std::fmt;
+
+use crate::model::RecordType;
+use records::Reader;
 
 const HEADER_BYTES: usize = 12;
 const LABEL_BYTES_MAX: usize = 63;
@@ -12,19 +18,9 @@ const CLASS_INTERNET: u16 = 1;
 
 const FLAG_REPLY: u16 = 0x8000;
 const OPCODE_MASK: u16 = 0x7800;
+const FLAG_TRUNCATED: u16 = 0x0200;
 const FLAG_RECURSION_DESIRED: u16 = 0x0100;
 const RESPONSE_CODE_MASK: u16 = 0x000f;
-
-/// The maximum length of a message over UDP without EDNS.
-pub(crate) const UDP_BYTES_MAX: usize = 512;
-
-/// The type of record that a query asks for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct RecordType(u16);
-
-impl RecordType {
-    pub(crate) const A: RecordType = RecordType(1);
-}
 
 /// The response code (RCODE) of a reply. It is displayed as its usual mnemonic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +54,8 @@ pub(crate) struct Reply {
     pub(crate) code: ResponseCode,
     /// The number of records in the answer section.
     pub(crate) answer_count: u16,
+    /// Whether the server left out records that did not fit into a datagram.
+    pub(crate) is_truncated: bool,
 }
 
 impl Query {
@@ -70,7 +68,8 @@ impl Query {
             bytes.extend(field.to_be_bytes());
         }
 
-        for label in name.strip_suffix('.').unwrap_or(name).split('.') {
+        // The root has no labels.
+        for label in name.strip_suffix('.').unwrap_or(name).split('.').filter(|_| name != ".") {
             if label.is_empty() || label.len() > LABEL_BYTES_MAX {
                 return None;
             }
@@ -82,7 +81,7 @@ impl Query {
             return None;
         }
 
-        bytes.extend(record_type.0.to_be_bytes());
+        bytes.extend(record_type.code().to_be_bytes());
         bytes.extend(CLASS_INTERNET.to_be_bytes());
         Some(Query { bytes })
     }
@@ -101,16 +100,30 @@ impl Query {
 
         let code = ResponseCode(flags & RESPONSE_CODE_MASK);
         let is_error = code != ResponseCode::NOERROR && code != ResponseCode::NXDOMAIN;
+        let is_truncated = flags & FLAG_TRUNCATED != 0;
         let matches_question = match read_u16(header, 4) {
-            // Some servers omit the question when they refuse a query.
-            0 => is_error,
+            // Some servers omit the question when they refuse a query or truncate a reply.
+            0 => is_error || is_truncated,
             1 => self.is_repeated_in(body),
             _ => false,
         };
         if !matches_question {
             return None;
         }
-        Some(Reply { code, answer_count: read_u16(header, 6) })
+        Some(Reply { code, answer_count: read_u16(header, 6), is_truncated })
+    }
+
+    /// Returns the data of the records in the reply `message` that answer this query, in the form of a
+    /// zone file. Returns `None` if the answer section is malformed.
+    pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Vec<String>> {
+        let reply = self.parse_reply(message)?;
+        let mut question = Reader { message: &self.bytes, offset: HEADER_BYTES };
+        let name = question.name()?;
+        let record_type = RecordType::from_code(question.u16()?)?;
+
+        // The reply repeats the question, so its answers start where the query ends.
+        let records = Reader { message, offset: self.bytes.len() }.records(reply.answer_count)?;
+        Some(records::answers_for(&name, record_type, &records))
     }
 
     /// Returns whether `body` begins with this query's question. Names are case-insensitive.

@@ -165,7 +165,7 @@ impl AlertSource for BoardView<'_> {
         }
         let Some(what) = board.find_subject(&event.subject) else { return event };
         let Some(target) = what.target() else { return event };
-        event.address = Some(board.target_config(target).address.clone());
+        event.address = Some(board.target_config(target).full_address());
 
         // The agents' current views are irrelevant to a certificate or a past outage.
         if matches!(what, SubjectIndex::Certificate(_)) || event.is_past() {

@@ -3,22 +3,23 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::io::{self, Read};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::slice::from_ref;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, format_list, truncate};
-use crate::base::units::{HostPort, format_size, pluralize};
+use crate::base::units::{format_size, pluralize};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE};
 use crate::manager::fleet_file::{self, absolute_path};
-use crate::model::Name;
 use crate::model::config::{
-    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, Service, SkipReason, TARGETS_MAX,
-    default_target_name, parse_service_list, quoted,
+    Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, NO_PORT, Service, SkipReason,
+    TARGETS_MAX, default_name_for, parse_service_list, quoted,
 };
 use crate::model::maintenance::{Pattern, any_matches};
+use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::files;
 
@@ -128,15 +129,48 @@ fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
 /// Parses targets that were typed on the command line or in the menu.
 ///
 /// If the first word has no colon, the words are taken as a single unquoted target, such as
-/// `nas 10.0.0.7 445`, that the shell has split.
+/// `nas 10.0.0.7 445`, that the shell has split. A host without a port becomes a ping target.
 pub fn parse_typed_targets(words: &[String]) -> Vec<Service> {
+    let words = with_explicit_pings(words);
     let is_single_target = words.first().is_some_and(|first| !first.contains(':'));
-    let mut rows = parse_service_list(&words.join(if is_single_target { " " } else { "\n" }));
+    let text = words.join(if is_single_target { " " } else { "\n" });
+    let mut rows = parse_service_list(&text);
     for row in &mut rows {
         // A row pasted from a table is identified by its address rather than by its name.
-        row.is_named = !row.text.contains(['|', ';', ',', '\t']);
+        row.is_named = !is_table_row(&row.text);
+
+        let lacks_port = matches!(row.endpoint, Err(SkipReason::Unsupported(NO_PORT)));
+        // In `10.0.0.7 10.0.0.8`, the first address is not meant as a name for the second.
+        let is_named_by_ip = row.names.first().is_some_and(|name| name.parse::<IpAddr>().is_ok());
+        if lacks_port && !is_named_by_ip && !is_table_row(&text) {
+            if let Ok(address) = TargetAddress::ping(&row.text) {
+                row.endpoint = Ok((address, Exchange::default()));
+            }
+        }
     }
     rows
+}
+
+/// Returns whether `text` has cell separators. Those inside a DNS address don't count.
+fn is_table_row(text: &str) -> bool {
+    let before_dns = text.split_once("dns://").map_or(text, |(before, _)| before);
+    before_dns.contains(['|', ';', ',', '\t'])
+}
+
+/// Rewrites each `NAME=HOST` as `NAME=ping://HOST`, unless the next word may be its port.
+fn with_explicit_pings(words: &[String]) -> Vec<String> {
+    let mut rewritten = words.to_vec();
+    for (index, word) in words.iter().enumerate() {
+        let Some((name, host)) = word.split_once('=') else { continue };
+        let is_complete = words.get(index + 1).is_none_or(|next| next.contains(['=', ':']));
+        if !is_complete || name.contains(':') {
+            continue;
+        }
+        if let Ok(address) = TargetAddress::ping(host.trim()) {
+            rewritten[index] = format!("{name}={address}");
+        }
+    }
+    rewritten
 }
 
 pub fn remove(args: &Args) -> Result<String, EarlyExit> {
@@ -211,6 +245,30 @@ pub struct AddOutcome {
     invalid: usize,
     /// The groups that have their own agents. Only set if targets were added outside these groups.
     sites: Vec<Name>,
+    /// The names of the new ping targets.
+    pinged: Vec<String>,
+    /// Whether a row was skipped only because it has no port.
+    lacks_port: bool,
+    /// The first new target that was written as `dns://HOST:PORT`, and so only checks a TCP port.
+    dns_port: Option<FleetTarget>,
+}
+
+impl AddOutcome {
+    /// Returns lines that tell the user where the kind of check may not be the expected one.
+    pub(super) fn hints(&self) -> Vec<String> {
+        let mut hints = Vec::new();
+        if !self.pinged.is_empty() {
+            let names = format_list(&self.pinged, LISTED_NAMES_MAX);
+            hints.push(format!("checked with ping, because there is no port: {names}"));
+        }
+        if self.lacks_port {
+            hints.push("to ping a host that has no port, write it as ping://HOST".to_string());
+        }
+        if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
+            hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
+        }
+        hints
+    }
 }
 
 impl AddOutcome {
@@ -230,6 +288,9 @@ impl fmt::Display for AddOutcome {
         }
         if !self.added.is_empty() {
             write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;
+        }
+        for hint in self.hints() {
+            write!(f, "\n{hint}")?;
         }
         if let Some(site) = self.sites.first() {
             let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
@@ -260,10 +321,17 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
             Ok(None) => outcome.existing += 1,
             Ok(Some(target)) => {
                 outcome.added.push(target.name.to_string());
+                if target.kind == CheckKind::Ping {
+                    outcome.pinged.push(target.name.to_string());
+                }
+                if target.kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
+                    outcome.dns_port.get_or_insert_with(|| target.clone());
+                }
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(target);
             }
             Err(SkipReason::Unsupported(reason)) => {
+                outcome.lacks_port |= reason == NO_PORT;
                 outcome
                     .skipped
                     .push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
@@ -286,9 +354,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
-    let mut keys = vec![target.name.to_string(), address_key(&target.address, None)];
+    let mut keys = vec![target.name.to_string(), address_key(&target.full_address(), None)];
     if let Some(group) = &target.group {
-        keys.push(address_key(&target.address, Some(group)));
+        keys.push(address_key(&target.full_address(), Some(group)));
     }
     for key in keys {
         index.entry(key).or_default().push(position);
@@ -297,7 +365,7 @@ fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) 
 
 /// Returns the index key for an address. The key includes the group, because different sites often
 /// use the same private addresses.
-fn address_key(address: &HostPort, group: Option<&Name>) -> String {
+fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
     let address = address.to_string().to_lowercase();
     match group {
         Some(group) => format!("{address} {group}"),
@@ -340,13 +408,15 @@ fn new_target(
         if row.is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
     let exists = look_up(fleet, index, &key).any(|target| {
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
-        exchange_matches && (!row.is_named || address == target.address)
+        exchange_matches && (!row.is_named || address == target.full_address())
     });
     if exists {
         return Ok(None);
     }
     if row.is_named {
-        if let Some(FleetTarget { name, address, .. }) = look_up(fleet, index, &key).next() {
+        if let Some(target) = look_up(fleet, index, &key).next() {
+            let name = &target.name;
+            let address = target.full_address();
             let message = format!("target {name} already exists, with the address {address}");
             return Err(SkipReason::Unparsable(message));
         }
@@ -355,15 +425,15 @@ fn new_target(
     let numbered = (2..).map(|number| format!("{}-{number}", names[0]));
     let unused = names.iter().cloned().chain(numbered).find(|name| !index.contains_key(name));
     let name = unused.unwrap_or_default().parse().map_err(SkipReason::Unparsable)?;
-    Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::new(name, address) }))
+    Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::at(name, address) }))
 }
 
 /// Returns possible names for a row in order of preference: its own name, then that name with the
 /// service appended, then with the port. A row without a name is named after its address.
-fn candidate_names(row: &Service, address: &HostPort) -> Vec<String> {
+fn candidate_names(row: &Service, address: &TargetAddress) -> Vec<String> {
     let name = row.names.first().map(|name| sanitize_name(name)).unwrap_or_default();
     if name.is_empty() {
-        return vec![default_target_name(address)];
+        return vec![default_name_for(address)];
     }
     let with_service = match row.names.get(1) {
         // Text with spaces or dots is more likely a description than the name of a service.
@@ -372,7 +442,10 @@ fn candidate_names(row: &Service, address: &HostPort) -> Vec<String> {
         }
         _ => name.clone(),
     };
-    let with_port = format!("{name}-{}", address.port);
+    let with_port = match address.kind {
+        CheckKind::Ping => format!("{name}-ping"),
+        _ => format!("{name}-{}", address.endpoint.port),
+    };
     vec![name, with_service, with_port]
 }
 
@@ -402,9 +475,10 @@ fn sanitize_name(text: &str) -> String {
 fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTarget>> {
     // There may be thousands of both targets and selectors, so avoid a linear search for each.
     let mut index = HashMap::<String, Vec<&str>>::new();
-    for FleetTarget { name, address, .. } in &fleet.targets {
-        index.entry(name.to_string()).or_default().push(name.as_str());
-        index.entry(address.to_string()).or_default().push(name.as_str());
+    for target in &fleet.targets {
+        let name = target.name.as_str();
+        index.entry(name.to_string()).or_default().push(name);
+        index.entry(target.full_address().to_string()).or_default().push(name);
     }
 
     let mut selected = HashSet::<String>::new();
@@ -420,7 +494,7 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
                 .map(|target| target.name.as_str())
                 .collect(),
             None => {
-                let address = selector.parse::<HostPort>().map(|address| address.to_string());
+                let address = selector.parse::<TargetAddress>().map(|address| address.to_string());
                 index.get(address.as_ref().unwrap_or(selector)).cloned().unwrap_or_default()
             }
         };

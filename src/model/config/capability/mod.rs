@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::base::json::{Field, Value};
 use crate::base::text::format_list;
 use crate::model::script::{CertRule, Step};
-use crate::model::{Name, Target};
+use crate::model::{CheckKind, Name, Target};
 
 /// The maximum number of targets that are named in a message.
 const NAMED_MAX: usize = 4;
@@ -32,12 +32,26 @@ const TRUSTED_CERT: &str = "trusted-cert";
 
 /// The capabilities of this release. Downgrades are applied from the last row to the first, so the
 /// result of one may need an older capability.
-const CAPABILITIES: &[Capability] = &[Capability {
-    word: TRUSTED_CERT,
-    is_needed_by: needs_trusted_cert,
-    downgrade: require_cert_instead,
-    caveat: Some("takes \"cert\": \"trusted\" for \"required\""),
-}];
+const CAPABILITIES: &[Capability] = &[
+    Capability {
+        word: TRUSTED_CERT,
+        is_needed_by: needs_trusted_cert,
+        downgrade: require_cert_instead,
+        caveat: Some("takes \"cert\": \"trusted\" for \"required\""),
+    },
+    Capability {
+        word: "ping",
+        is_needed_by: |target| target.kind == CheckKind::Ping,
+        downgrade: |_| None,
+        caveat: None,
+    },
+    Capability {
+        word: "dns",
+        is_needed_by: |target| matches!(target.kind, CheckKind::Dns(_)),
+        downgrade: |_| None,
+        caveat: None,
+    },
+];
 
 fn needs_trusted_cert(target: &Target) -> bool {
     let mut steps = target.script.steps.iter();

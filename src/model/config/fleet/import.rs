@@ -11,11 +11,11 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use super::FleetTarget;
-use super::target_address::{EXPECTED, default_target_name, parse_address, parse_host_and_port};
+use super::target_address::{EXPECTED, default_name_for, parse_address, parse_host_and_port};
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
-use crate::model::Name;
 use crate::model::config::script::Exchange;
+use crate::model::{CheckKind, Name, TargetAddress};
 
 // Each of the `*_TITLES` constants is a comma-separated list of substrings to look for in a column
 // title. A space in a substring matches a word boundary.
@@ -38,6 +38,11 @@ const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop
 const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
+/// What the port column of a pinged host may hold: nothing, or the ICMP type of an echo.
+const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
+
+/// The reason for skipping a row that has a host, but neither a port nor a mention of ping.
+pub(crate) const NO_PORT: &str = "has no port";
 
 /// A candidate target that was found in a list.
 #[derive(Debug)]
@@ -50,7 +55,7 @@ pub struct Service {
     pub is_named: bool,
     pub group: Option<Name>,
     /// The address and script to probe, or the reason why there is none.
-    pub endpoint: Result<(HostPort, Exchange), SkipReason>,
+    pub endpoint: Result<(TargetAddress, Exchange), SkipReason>,
 }
 
 /// The reason why a row does not yield a target.
@@ -107,17 +112,22 @@ impl FromStr for FleetTarget {
             return Err("expected one target, not several".to_string());
         };
         let (address, exchange) = service.endpoint.map_err(|lack| match lack {
+            SkipReason::Unsupported(NO_PORT) => suggest_ping(&service.text),
             SkipReason::Unsupported(reason) => format!("it {reason}"),
             SkipReason::Unparsable(expected) => expected,
         })?;
-        let name = service
-            .names
-            .first()
-            .cloned()
-            .unwrap_or_else(|| default_target_name(&address))
-            .parse()?;
-        Ok(FleetTarget { exchange, ..FleetTarget::new(name, address) })
+        if address.kind == CheckKind::Ping && !text.contains("://") {
+            return Err(suggest_ping(&address.endpoint.host.to_string()));
+        }
+        let name =
+            service.names.first().cloned().unwrap_or_else(|| default_name_for(&address)).parse()?;
+        Ok(FleetTarget { exchange, ..FleetTarget::at(name, address) })
     }
+}
+
+/// Returns the error for a host without a port in the fleet file, which requires the explicit form.
+fn suggest_ping(host: &str) -> String {
+    format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
 
 /// Detects the format of `list` and returns the services in it.
@@ -558,12 +568,23 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
 }
 
 /// Combines a host and a port into something that can be probed.
-fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), SkipReason> {
+fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
+    // A ping or DNS address states its protocol, whatever other words the row contains.
+    if let Ok((address, exchange)) = parse_address(host) {
+        if port.number.is_empty() && !address.kind.uses_tcp() {
+            return Ok((address, exchange));
+        }
+    }
+
     match port.protocol {
         Some(Protocol::Udp) => return Err(SkipReason::Unsupported("is UDP")),
-        Some(Protocol::Icmp) => return Err(SkipReason::Unsupported("is only pinged")),
         None if UDP_PORTS.contains(&port.number) => return Err(SkipReason::Unsupported("is UDP")),
-        Some(Protocol::Tcp) | None => {}
+        Some(Protocol::Icmp) if ICMP_PORTS.contains(&port.number) => {
+            if let Ok(address) = TargetAddress::ping(host) {
+                return Ok((address, Exchange::default()));
+            }
+        }
+        _ => {}
     }
 
     if port.number.contains('-') {
@@ -573,7 +594,7 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(HostPort, Exchange), Ski
     } else if host.contains(':') {
         parse_address(host).map_err(SkipReason::Unparsable)
     } else {
-        Err(SkipReason::Unsupported("has no port"))
+        Err(SkipReason::Unsupported(NO_PORT))
     }
 }
 

@@ -18,7 +18,7 @@ use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
 use crate::model::script::SCRIPT_TIMEOUT;
-use crate::model::{CheckKind, Name, ProbeSettings, SettingsInterner, Target, Want};
+use crate::model::{Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
 mod diff;
@@ -36,8 +36,10 @@ mod validate;
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
 pub use edits::{Edits, NameHistory};
 pub use groups::{FleetGroup, Selection};
+pub(crate) use import::NO_PORT;
 pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
+pub(crate) use target_address::default_name_for;
 pub use target_address::default_target_name;
 pub use targets::FleetTarget;
 
@@ -241,7 +243,7 @@ impl Fleet {
             target.name.clone(),
             target.address.clone(),
             ProbeSettings {
-                kind: CheckKind::Tcp,
+                kind: target.kind.clone(),
                 interval,
                 timeout: timeout.min(interval),
                 // Retrying is pointless for a port that is expected to be closed.

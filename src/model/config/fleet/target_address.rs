@@ -1,9 +1,10 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
-//! also determine the script.
+//! also determine the kind of check and the script.
 
 use crate::base::units::{HostPort, host_to_ascii};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode, path as check_path};
 use crate::model::script::preset::{NAMES, Preset};
+use crate::model::{CheckKind, TargetAddress};
 
 /// The error for a line that is not recognizable as a target.
 pub const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
@@ -68,7 +69,7 @@ fn scheme_defaults(name: &str) -> SchemeDefaults {
 }
 
 /// Parses `HOST:PORT` or a URL.
-pub fn parse_address(text: &str) -> Result<(HostPort, Exchange), String> {
+pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return Ok((text.parse()?, Exchange::default()));
     };
@@ -77,22 +78,35 @@ pub fn parse_address(text: &str) -> Result<(HostPort, Exchange), String> {
     if later_parts.any(|part| part.contains("://") || part.parse::<HostPort>().is_ok()) {
         return Err("expected one target, not several".to_string());
     }
-    parse_url(&scheme.to_ascii_lowercase(), rest)
+    let scheme = scheme.to_ascii_lowercase();
+    // Without a name to look up, `dns://HOST:PORT` is a TCP check, as it has always been.
+    let is_dns_port = rest.trim_end_matches('/').parse::<HostPort>().is_ok();
+    if matches!(scheme.as_str(), "ping" | "icmp") || (scheme == "dns" && !is_dns_port) {
+        return Ok((text.parse()?, Exchange::default()));
+    }
+    let (endpoint, exchange) = parse_url(&scheme, rest)?;
+    Ok((endpoint.into(), exchange))
 }
 
 /// Parses a host and a port that are given separately. If `host` is itself `HOST:PORT` or a URL,
 /// the two ports must agree.
-pub fn parse_host_and_port(host: &str, port: &str) -> Result<(HostPort, Exchange), String> {
+pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exchange), String> {
     // Spreadsheets may export the number 443 as `443.0`.
     let Ok(port @ 1..) = port.trim_end_matches(".0").parse::<u16>() else {
         return Err(format!("expected a port from 1 to 65535, not {port}"));
     };
     match parse_address(host) {
-        Ok((address, exchange)) if address.port == port => Ok((address, exchange)),
-        Ok((address, _)) => Err(format!("expected one port, not {} and {port}", address.port)),
-        Err(_) => {
-            Ok((HostPort { host: (&*host_to_ascii(host)).into(), port }, Exchange::default()))
+        Ok((address, exchange)) if address.endpoint.port == port => Ok((address, exchange)),
+        Ok((address, _)) if address.kind == CheckKind::Ping => {
+            Err(format!("expected no port after {address}"))
         }
+        Ok((address, _)) => {
+            Err(format!("expected one port, not {} and {port}", address.endpoint.port))
+        }
+        Err(_) => Ok((
+            HostPort { host: (&*host_to_ascii(host)).into(), port }.into(),
+            Exchange::default(),
+        )),
     }
 }
 
@@ -151,6 +165,16 @@ pub fn default_target_name(address: &HostPort) -> String {
     format!("{}-{}", address.host, address.port).replace(':', "-")
 }
 
+/// Returns the default name for a target of any kind, such as `10.0.0.7-443` or `10.0.0.7-ping`.
+pub(crate) fn default_name_for(address: &TargetAddress) -> String {
+    let suffix = match address.kind {
+        CheckKind::Ping => "ping",
+        CheckKind::Dns(_) => "dns",
+        _ => return default_target_name(&address.endpoint),
+    };
+    format!("{}-{suffix}", address.endpoint.host).replace(':', "-")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -205,11 +229,22 @@ mod tests {
             ("nas=h:0", "expected HOST:PORT with a port from 1 to 65535"),
             ("n/s=h:1", NAME),
             ("=h:1", "h-1 h:1"),
+            ("printer=ping://10.0.0.7", "printer ping://10.0.0.7"),
+            ("ping://[::1]", "--1-ping ping://[::1]"),
+            ("ping=10.0.0.7:80", "ping 10.0.0.7:80"),
+            ("printer=10.0.0.7", "it has no port; to ping it, write ping://10.0.0.7"),
+            ("printer 10.0.0.7 ping", "it has no port; to ping it, write ping://10.0.0.7"),
+            ("printer ping://10.0.0.7 80", "expected no port after ping://10.0.0.7"),
+            ("udp dns://ns/udp?class=IN;type=MX", "udp dns://ns/udp?type=MX"),
+            ("dns://ns:5353/example.org", "ns-dns dns://ns:5353/example.org"),
+            ("dns://ns:53", "ns-53 ns:53"),
+            ("dns://ns:53/", "ns-53 ns:53"),
             ("gopher://h", "expected a port: gopher://h:PORT"),
             ("bücher=https://bücher.example/", NAME),
             ("b=https://bücher.example/", "b xn--bcher-kva.example:443"),
         ] {
-            let read = text.parse::<FleetTarget>().map(|t| format!("{} {}", t.name, t.address));
+            let read =
+                text.parse::<FleetTarget>().map(|t| format!("{} {}", t.name, t.full_address()));
             assert_eq!(read.unwrap_or_else(|problem| problem), expected, "{text}");
         }
     }

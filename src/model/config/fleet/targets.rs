@@ -1,20 +1,24 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
 use super::settings::Settings;
-use super::target_address::default_target_name;
+use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
+use crate::model::config::kind_keys::{address_key, answer_key, check_kind};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::script::{Exchange, check_port, port_keys};
 use crate::model::config::{AGENTS_MAX, NAMES_MAX};
-use crate::model::{Name, Want};
+use crate::model::{CheckKind, Name, TargetAddress, Want};
 
 /// An entry of the `targets` section, as written, without defaults applied.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct FleetTarget {
     pub comment: Option<String>,
     pub name: Name,
+    /// The host and port. Users see `full_address` instead.
     pub address: HostPort,
+    /// The kind of check that the address selects.
+    pub kind: CheckKind,
     pub settings: Settings,
     pub family: Family,
     pub want: Want,
@@ -36,9 +40,26 @@ impl FleetTarget {
         FleetTarget { name, address, ..FleetTarget::default() }
     }
 
+    /// Returns a target of the kind that `address` selects.
+    pub(crate) fn at(name: Name, address: TargetAddress) -> FleetTarget {
+        FleetTarget { kind: address.kind, ..FleetTarget::new(name, address.endpoint) }
+    }
+
+    /// Returns the address as users write it, such as `ping://printer`.
+    pub(crate) fn full_address(&self) -> TargetAddress {
+        TargetAddress::new(&self.address, &self.kind)
+    }
+
     /// Returns whether the target has the default name that is derived from its address.
     pub fn is_named_by_address(&self) -> bool {
-        default_target_name(&self.address) == self.name.as_str()
+        let default_name = default_name_for(&self.full_address());
+        let Some(suffix) = self.name.as_str().strip_prefix(&default_name) else {
+            return false;
+        };
+        // Several queries to one name server are numbered.
+        let is_numbered =
+            suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
+        suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
     }
 }
 
@@ -49,12 +70,13 @@ impl Entry for FleetTarget {
         keys.describe("the target's name");
         keys.name(&mut self.name);
         keys.describe(
-            "the host and port. If the host has several addresses, one of them must respond",
+            "`HOST:PORT`, `ping://HOST` or `dns://SERVER/NAME`. If the host has several addresses, one of them must respond",
         );
-        keys.address(&mut self.address);
+        address_key(keys, &mut self.address, &mut self.kind);
         self.settings.visit_probe_keys(keys);
         port_keys(keys, &mut self.family, &mut self.want);
         self.exchange.keys(keys);
+        answer_key(keys, &mut self.kind);
         self.settings.visit_rule_keys(keys);
         keys.describe(
             "the agents that probe it; by default its group's agents, or else all agents",
@@ -83,6 +105,9 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         check_port(&self.address, self.family, self.want, object);
-        self.exchange.check(object);
+        check_kind(&self.kind, object);
+        if self.kind.uses_tcp() {
+            self.exchange.check(object);
+        }
     }
 }

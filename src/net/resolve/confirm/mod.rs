@@ -6,13 +6,15 @@
 //! into an outage of every target, so the servers in `resolv.conf` are asked directly.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
 use super::cache::is_negative_answer;
 use crate::base::error::tidy_os_message;
-use crate::net::dns::{self, Query, RecordType, Reply, ResponseCode};
+use crate::model::RecordType;
+use crate::net::dns::transport::UdpClient;
+use crate::net::dns::{Query, Reply, ResponseCode};
 use crate::sys::clock;
 use crate::sys::files;
 
@@ -186,33 +188,14 @@ fn is_link_local_name(name: &str) -> bool {
 /// Sends `query` over UDP and waits for its reply, ignoring any other datagrams.
 fn exchange(server: SocketAddr, query: &Query, timeout: Duration) -> io::Result<Reply> {
     let deadline = clock::mono().after(timeout);
-    let socket = match server {
-        SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
-        SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
-    };
-    // A connected socket only receives datagrams from the server.
-    socket.connect(server)?;
-    socket.send(query.as_bytes())?;
-
-    let mut buffer = [0; dns::UDP_BYTES_MAX];
-    loop {
-        let remaining = deadline.since(clock::mono());
-        if remaining.is_zero() {
-            return Err(io::ErrorKind::TimedOut.into());
-        }
-        socket.set_read_timeout(Some(remaining))?;
-        match socket.recv(&mut buffer) {
-            Ok(len) => {
-                if let Some(reply) = query.parse_reply(&buffer[..len]) {
-                    return Ok(reply);
-                }
-            }
-            Err(error) => match error.kind() {
-                io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted => {}
-                _ => return Err(error),
-            },
+    let client = UdpClient::connect(server)?;
+    client.send(query)?;
+    while let Some(message) = client.receive(deadline)? {
+        if let Some(reply) = query.parse_reply(&message) {
+            return Ok(reply);
         }
     }
+    Err(io::ErrorKind::TimedOut.into())
 }
 
 #[cfg(test)]

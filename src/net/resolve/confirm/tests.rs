@@ -1,6 +1,7 @@
 //! Tests the confirmation of negative answers against name servers on loopback.
 
 use super::*;
+use std::net::UdpSocket;
 
 const NOERROR: u8 = 0;
 const SERVFAIL: u8 = 2;
@@ -16,7 +17,7 @@ fn server(replies: &[(u8, u8)]) -> SocketAddr {
     let replies = replies.to_vec();
     std::thread::spawn(move || {
         for (code, answer_count) in replies {
-            let mut message = [0; dns::UDP_BYTES_MAX];
+            let mut message = [0; 512];
             let (len, client) = socket.recv_from(&mut message).unwrap();
             message[2] |= 0x80;
             message[0] ^= 1;

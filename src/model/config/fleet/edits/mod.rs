@@ -124,7 +124,7 @@ fn decisive(target: &FleetTarget) -> FleetTarget {
         want: target.want,
         depends_on: target.depends_on.clone(),
         group: target.group.clone(),
-        ..FleetTarget::new(target.name.clone(), target.address.clone())
+        ..FleetTarget::at(target.name.clone(), target.full_address())
     }
 }
 
@@ -185,7 +185,7 @@ fn place(of: &FleetTarget) -> (&HostPort, Option<&Name>) {
 
 /// What tells two services at one address apart.
 fn expected(of: &FleetTarget) -> impl PartialEq {
-    (of.want, &of.exchange.script)
+    (of.want, &of.exchange.script, &of.kind)
 }
 
 /// What names of targets meant before.

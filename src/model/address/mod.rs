@@ -1,0 +1,112 @@
+//! A target's address as users write and see it: `HOST:PORT`, `ping://HOST` or `dns://SERVER/NAME`.
+
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
+use std::str::FromStr;
+
+use super::{CheckKind, DnsCheck};
+use crate::base::json::text_fields;
+use crate::base::text::QUOTES;
+use crate::base::units::{Host, HostPort};
+
+/// The port in the endpoint of a ping target. ICMP has no ports, but older managers reject records
+/// whose address lacks one. Nothing connects to this port.
+const PING_PLACEHOLDER_PORT: u16 = 7;
+const DNS_PORT: u16 = 53;
+
+const PING_EXPECTED: &str = "expected ping://HOST without a port, such as \"ping://10.0.0.7\"";
+const DNS_EXPECTED: &str = "expected dns://SERVER/NAME such as \"dns://10.0.0.2/example.org\"";
+
+/// An endpoint together with the kind of check that its address selects.
+///
+/// Configurations and everything that users see have this form. Records have only the endpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TargetAddress {
+    /// The host and port that are contacted.
+    pub(crate) endpoint: HostPort,
+    pub(crate) kind: CheckKind,
+}
+
+text_fields!(TargetAddress);
+
+impl TargetAddress {
+    /// Returns the address of a target, leaving out the settings of `kind` that have their own keys.
+    pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
+        let mut kind = kind.clone();
+        if let CheckKind::Dns(check) = &mut kind {
+            check.answer = None;
+        }
+        TargetAddress { endpoint: endpoint.clone(), kind }
+    }
+
+    /// Parses a host name or IP address without a port as the address of a ping target.
+    pub(crate) fn ping(host: &str) -> Result<TargetAddress, String> {
+        let endpoint = with_port(host, PING_PLACEHOLDER_PORT).ok_or(PING_EXPECTED)?;
+        Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
+    }
+
+    /// Parses the part of a DNS URI (RFC 4501) that follows `dns://`.
+    fn dns(text: &str) -> Result<TargetAddress, String> {
+        let (server, question) = text.split_once('/').ok_or(DNS_EXPECTED)?;
+        if question.is_empty() || question.starts_with('?') {
+            return Err(DNS_EXPECTED.to_string());
+        }
+        let endpoint = with_port(server, DNS_PORT).or_else(|| server.parse().ok());
+        let endpoint = endpoint.ok_or(DNS_EXPECTED)?;
+        let check = DnsCheck::parse_question(question)?;
+        Ok(TargetAddress { endpoint, kind: CheckKind::Dns(Box::new(check)) })
+    }
+}
+
+/// Parses a host without a port and adds `port`. The brackets of an IPv6 address are optional.
+fn with_port(host: &str, port: u16) -> Option<HostPort> {
+    match host.parse::<Ipv6Addr>() {
+        Ok(ip) => Some(HostPort { host: Host::Ip(ip.into()), port }),
+        Err(_) => format!("{host}:{port}").parse().ok(),
+    }
+}
+
+/// Formats a host for use in a URL, where an IPv6 address needs brackets.
+fn url_host(host: &Host) -> String {
+    match host {
+        Host::Ip(IpAddr::V6(ip)) => format!("[{ip}]"),
+        _ => host.to_string(),
+    }
+}
+
+impl From<HostPort> for TargetAddress {
+    fn from(endpoint: HostPort) -> TargetAddress {
+        TargetAddress { endpoint, kind: CheckKind::Tcp }
+    }
+}
+
+impl FromStr for TargetAddress {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<TargetAddress, String> {
+        let text = text.trim_matches(QUOTES);
+        let (scheme, rest) = text.split_once("://").unwrap_or_default();
+        match scheme.to_ascii_lowercase().as_str() {
+            "ping" | "icmp" => TargetAddress::ping(rest.strip_suffix('/').unwrap_or(rest)),
+            "dns" => TargetAddress::dns(rest),
+            _ => Ok(text.parse::<HostPort>()?.into()),
+        }
+    }
+}
+
+impl fmt::Display for TargetAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let TargetAddress { endpoint, kind } = self;
+        match kind {
+            CheckKind::Ping => f.pad(&format!("ping://{}", url_host(&endpoint.host))),
+            CheckKind::Dns(check) if endpoint.port == DNS_PORT => {
+                f.pad(&format!("dns://{}/{check}", url_host(&endpoint.host)))
+            }
+            CheckKind::Dns(check) => f.pad(&format!("dns://{endpoint}/{check}")),
+            _ => endpoint.fmt(f),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,54 @@
+//! The keys that select a target's kind of check. The fleet file and an agent's configuration share
+//! them.
+
+use super::parse_context::ParseContext;
+use super::schema::Keys;
+use crate::base::json::quote;
+use crate::base::units::HostPort;
+use crate::model::{CheckKind, TargetAddress};
+
+/// The keys that only a TCP target can have.
+const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
+
+/// Visits the `address` key, which determines both the endpoint and the kind.
+pub(super) fn address_key(keys: &mut Keys<'_, '_>, endpoint: &mut HostPort, kind: &mut CheckKind) {
+    let mut address = TargetAddress { endpoint: endpoint.clone(), kind: kind.clone() };
+    keys.text::<TargetAddress>("address", &mut address, "HOST:PORT in quotes");
+    *endpoint = address.endpoint;
+    *kind = address.kind;
+}
+
+/// Visits the `answer` key. The caller must have visited `address` before.
+pub(super) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
+    let mut check = match kind {
+        CheckKind::Dns(check) => Some(check),
+        _ => None,
+    };
+    let mut answer = check.as_mut().and_then(|check| check.answer.take());
+    keys.describe("for a `dns://` address: a record that must be in the reply");
+    keys.key::<String, _>(
+        "answer",
+        &mut answer,
+        |cx| {
+            let Some(check) = &check else {
+                cx.problem("this key requires an address such as \"dns://10.0.0.2/example.org\"");
+                return None;
+            };
+            cx.string("a record in quotes", |text| check.validate_answer(text))
+        },
+        |text| quote(text),
+    );
+    if let Some(check) = check {
+        check.answer = answer;
+    }
+}
+
+/// Reports the keys that a target of this kind would ignore.
+pub(super) fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
+    if kind.uses_tcp() {
+        return;
+    }
+    for key in TCP_KEYS {
+        object.problem_at_key(key, "this key only applies to a TCP address (HOST:PORT); remove it");
+    }
+}

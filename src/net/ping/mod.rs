@@ -1,0 +1,164 @@
+//! Sends ICMP echo requests by running the system's `ping`.
+//!
+//! The standard library has no ICMP sockets. Each run of the program sends one echo request to an IP
+//! address, so no text from a configuration reaches its command line.
+
+mod output;
+mod variants;
+
+use std::io::{self, Read};
+use std::net::IpAddr;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use crate::base::error::tidy_os_message;
+use crate::net::dial::is_exhaustion;
+use crate::sys::{child_process, clock};
+use output::Output;
+use variants::Variant;
+
+/// The maximum number of `ping` processes at once. Each takes two file descriptors in this process.
+const RUNNING_MAX: usize = 1024;
+/// The maximum number of bytes that are read from each of the program's output streams.
+const OUTPUT_BYTES_MAX: u64 = 4096;
+
+/// How long [`echo`] waits beyond the timeout for the program to exit by itself.
+const EXIT_GRACE: Duration = Duration::from_secs(1);
+
+static RUNNING: AtomicUsize = AtomicUsize::new(0);
+
+/// One echo request.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct EchoRequest {
+    /// The destination, which the caller must have checked against the agent's `--allow`.
+    pub(crate) addr: IpAddr,
+    /// How long to wait for a reply. Some variants round it up to whole seconds, or ignore it.
+    pub(crate) timeout: Duration,
+    /// The number of hops after which routers discard the request. `None` is the system's default.
+    pub(crate) ttl: Option<u8>,
+}
+
+/// What became of an echo request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum EchoOutcome {
+    /// The destination replied after the round-trip time that `ping` printed.
+    Reply(Duration),
+    /// This router discarded the request because its TTL ran out. BusyBox reports these as lost.
+    TimeExceeded(IpAddr),
+    /// This host or a router could not deliver the request, for the given reason.
+    Unreachable(String),
+    Lost,
+}
+
+/// The reason why an echo request could not be sent. It reveals nothing about the destination.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum PingError {
+    /// The program is missing, lacks permission or behaves unexpectedly. The text includes a remedy.
+    Unusable(String),
+    /// This host is out of processes, file descriptors or memory.
+    Exhausted(String),
+}
+
+/// Sends one echo request and waits for its outcome. The call can take a second longer than the
+/// request's timeout.
+pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
+    let mut ping = Ping::start(request)?;
+    // The BSDs print an ICMP error at once, but its line can only be read after they have exited.
+    let deadline = clock::mono().after(request.timeout + EXIT_GRACE);
+    let _ = child_process::wait(&mut ping.child, deadline);
+    ping.poll().unwrap_or(Ok(EchoOutcome::Lost))
+}
+
+/// A running `ping`. Dropping it kills and reaps the process.
+pub(crate) struct Ping {
+    child: Child,
+    addr: IpAddr,
+    variant: &'static Variant,
+}
+
+impl Ping {
+    /// Starts the program without waiting for a reply.
+    pub(crate) fn start(request: EchoRequest) -> Result<Ping, PingError> {
+        if RUNNING.load(Ordering::Relaxed) >= RUNNING_MAX {
+            return Err(PingError::Exhausted(format!("{RUNNING_MAX} pings are already running")));
+        }
+        let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
+        let variant = Variant::of(std::env::consts::OS, request.addr);
+        let child = spawn(variant, request).map_err(|error| explain_spawn_error(&error))?;
+        RUNNING.fetch_add(1, Ordering::Relaxed);
+        Ok(Ping { child, addr: request.addr, variant })
+    }
+
+    /// Returns the outcome, or `None` if the program is still waiting for a reply.
+    pub(crate) fn poll(&mut self) -> Option<Result<EchoOutcome, PingError>> {
+        match self.child.try_wait() {
+            Ok(status) => Some(self.read_outcome(status?)),
+            Err(error) => Some(Err(PingError::Unusable(format!("wait for ping: {error}")))),
+        }
+    }
+
+    fn read_outcome(&mut self, status: ExitStatus) -> Result<EchoOutcome, PingError> {
+        let stdout = read_text(self.child.stdout.take());
+        let stderr = read_text(self.child.stderr.take());
+        let output = Output { stdout: &stdout, stderr: &stderr, exit_code: status.code() };
+        (self.variant.parse)(output, self.addr).map_err(PingError::Unusable)
+    }
+}
+
+impl Drop for Ping {
+    fn drop(&mut self) {
+        // Neither call has an effect if the process has already been reaped.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+        RUNNING.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Starts the program from `PATH`, or else from its standard directory.
+fn spawn(variant: &Variant, request: EchoRequest) -> io::Result<Child> {
+    let arguments = variant.arguments(request);
+    match spawn_at(variant.program, &arguments) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            spawn_at(&format!("{}{}", variant.directory, variant.program), &arguments)
+        }
+        result => result,
+    }
+}
+
+fn spawn_at(path: &str, arguments: &[String]) -> io::Result<Child> {
+    let mut command = Command::new(path);
+    // Other locales translate the messages and change the decimal separator.
+    command.args(arguments).env("LC_ALL", "C");
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+}
+
+fn explain_spawn_error(error: &io::Error) -> PingError {
+    let cause = tidy_os_message(&error.to_string());
+    if is_exhaustion(error) {
+        return PingError::Exhausted(format!("cannot start ping: {cause}"));
+    }
+    PingError::Unusable(match error.kind() {
+        io::ErrorKind::NotFound => {
+            "the ping program was not found; install it (iputils-ping on Debian) or add it to PATH"
+                .to_string()
+        }
+        // Linux refuses to start a program whose file capabilities are outside the bounding set.
+        _ => format!(
+            "cannot start ping: {cause}; install a ping that this user may run, and allow \
+             CAP_NET_RAW in the service or container"
+        ),
+    })
+}
+
+fn read_text(stream: Option<impl Read>) -> String {
+    let mut bytes = Vec::new();
+    if let Some(stream) = stream {
+        // The parser reports output that is incomplete.
+        let _ = stream.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes);
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+#[cfg(test)]
+mod tests;

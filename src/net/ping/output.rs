@@ -1,0 +1,149 @@
+//! Parses the output of `ping` for a single echo request.
+//!
+//! The exit code alone is not enough. BusyBox exits with 1 both for a dead host and for a lack of
+//! permission, and Windows exits with 0 if a router reports that the host is unreachable. A request
+//! therefore counts as lost only if the output shows that it was sent.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::EchoOutcome;
+use crate::base::text::{escape, truncate};
+
+/// The maximum length of the program's own message in an error, which leaves room for the remedy.
+const MESSAGE_BYTES_MAX: usize = 100;
+
+/// What a finished `ping` has printed.
+#[derive(Clone, Copy)]
+pub(super) struct Output<'a> {
+    pub(super) stdout: &'a str,
+    pub(super) stderr: &'a str,
+    /// `None` if a signal ended the program.
+    pub(super) exit_code: Option<i32>,
+}
+
+/// Parses the output of iputils, BusyBox, macOS and the BSDs in the C locale.
+pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<EchoOutcome, String> {
+    let mut icmp_error = None;
+    for line in output.stdout.lines() {
+        let Some((sender, message)) = split_sender(line) else { continue };
+        if let Some((_, time)) = message.split_once("time=") {
+            let round_trip = parse_millis(time).ok_or_else(|| explain_failure(output))?;
+            return Ok(EchoOutcome::Reply(round_trip));
+        }
+        icmp_error = icmp_error.or(parse_icmp_error(sender, message));
+    }
+    if let Some(outcome) = icmp_error {
+        return Ok(outcome);
+    }
+
+    if let Some(cause) = output.stderr.lines().find_map(send_error) {
+        let is_local = is_permission_error(cause) || cause.contains("buffer space");
+        if is_local {
+            return Err(format!("this host could not send it ({cause}); check its firewall"));
+        }
+        return Ok(EchoOutcome::Unreachable(cause.to_lowercase()));
+    }
+
+    let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
+    if was_sent { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
+}
+
+/// Splits a line such as `64 bytes from ADDRESS: MESSAGE` or `From ADDRESS MESSAGE`.
+fn split_sender(line: &str) -> Option<(IpAddr, &str)> {
+    let rest = match line.split_once(" bytes from ") {
+        Some((_, rest)) => rest,
+        None => line.strip_prefix("From ")?,
+    };
+    let (sender, message) = rest.split_once(' ')?;
+    Some((parse_address(sender)?, message))
+}
+
+/// Interprets an ICMP message other than an echo reply. Returns `None` if it does not mean that the
+/// request was discarded, as with a redirect.
+fn parse_icmp_error(sender: IpAddr, message: &str) -> Option<EchoOutcome> {
+    const UNREACHABLE: [&str; 5] = ["unreachable", "prohibited", "filtered", "no route", "unknown"];
+
+    let message = match message.strip_prefix("icmp_seq=") {
+        Some(rest) => rest.split_once(' ')?.1,
+        None => message,
+    };
+    let message = message.trim().to_lowercase();
+    if message.starts_with("time to live exceeded") || message.starts_with("time exceeded") {
+        return Some(EchoOutcome::TimeExceeded(sender));
+    }
+    if UNREACHABLE.iter().any(|word| message.contains(word)) {
+        return Some(EchoOutcome::Unreachable(format!("{message}, reported by {sender}")));
+    }
+    None
+}
+
+/// Returns the cause from a line such as `ping: sendto: Network is unreachable`.
+fn send_error(line: &str) -> Option<&str> {
+    let (operation, cause) = line.rsplit_once(": ")?;
+    let is_send = ["connect", "sendto", "sendmsg"].iter().any(|call| operation.ends_with(call));
+    if is_send { Some(cause) } else { None }
+}
+
+/// Parses the output of Windows, in any language.
+///
+/// The second line describes the reply, as in `Reply from 10.0.0.7: bytes=32 time<1ms TTL=64`. Only
+/// its addresses, its numbers and the abbreviation `TTL` are the same in all translations.
+pub(super) fn parse_windows(
+    output: Output<'_>,
+    destination: IpAddr,
+) -> Result<EchoOutcome, String> {
+    let has_statistics = output.stdout.contains('%');
+    let mut lines = output.stdout.lines().filter(|line| !line.trim().is_empty());
+    let Some(line) = lines.nth(1).filter(|_| has_statistics) else {
+        return Err(explain_failure(output));
+    };
+    let Some(sender) = line.split_whitespace().find_map(parse_address) else {
+        return Ok(EchoOutcome::Lost);
+    };
+
+    let before_ttl = line.split_once("TTL=").map_or(line, |(before, _)| before);
+    let round_trip = before_ttl.rsplit_once(['=', '<']).and_then(|(_, time)| parse_millis(time));
+    Ok(match round_trip {
+        Some(round_trip) if sender == destination => EchoOutcome::Reply(round_trip),
+        None if line.contains("TTL") => EchoOutcome::TimeExceeded(sender),
+        _ => EchoOutcome::Unreachable(format!("unreachable, reported by {sender}")),
+    })
+}
+
+/// Parses an IP address that may be followed by a zone such as `%eth0`, a colon or a comma.
+fn parse_address(word: &str) -> Option<IpAddr> {
+    let word = word.split(['%', ',']).next()?;
+    let without_colon = word.strip_suffix(':').unwrap_or(word);
+    without_colon.parse().or_else(|_| word.parse()).ok()
+}
+
+/// Parses the decimal number of milliseconds at the start of `text`.
+fn parse_millis(text: &str) -> Option<Duration> {
+    let number = text.split(|c: char| !c.is_ascii_digit() && c != '.').next()?;
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let whole_ms: u32 = whole.parse().ok()?;
+    let fraction_us: u64 = format!("{fraction:0<3.3}").parse().ok()?;
+    Some(Duration::from_micros(u64::from(whole_ms) * 1000 + fraction_us))
+}
+
+fn is_permission_error(message: &str) -> bool {
+    let message = message.to_lowercase();
+    message.contains("permission denied") || message.contains("not permitted")
+}
+
+/// Describes a run that has not sent a request, or whose output is not understood, with a remedy.
+fn explain_failure(output: Output<'_>) -> String {
+    if is_permission_error(output.stderr) {
+        return "ping is not permitted to open an ICMP socket; grant CAP_NET_RAW, or add this \
+                user's group to the sysctl net.ipv4.ping_group_range"
+            .to_string();
+    }
+    let Some(code) = output.exit_code else {
+        return "ping was killed by a signal; check the service's system call filter".to_string();
+    };
+    let mut lines = output.stderr.lines().chain(output.stdout.lines());
+    let message = lines.find(|line| !line.trim().is_empty()).unwrap_or("no output");
+    let message = escape(truncate(message, MESSAGE_BYTES_MAX));
+    format!("ping exited with {code} ({message}); check the address, or install a supported ping")
+}

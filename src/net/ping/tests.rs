@@ -1,0 +1,170 @@
+//! Tests the command lines and the output of each variant of `ping`.
+//!
+//! The output of iputils and BusyBox was recorded. That of the other systems follows their manuals
+//! and source code.
+
+use super::output::{parse_unix, parse_windows};
+use super::*;
+
+const V4: &str = "10.0.2.9";
+const V6: &str = "fd00:2::9";
+const IPUTILS_LOST: &str = "PING 10.0.2.9 (10.0.2.9) 56(84) bytes of data.\n\n\
+    --- 10.0.2.9 ping statistics ---\n1 packets transmitted, 0 received, 100% packet loss, time 0ms\n";
+const BSD_LOST: &str = "PING 10.0.2.9 (10.0.2.9): 56 data bytes\n\n\
+    --- 10.0.2.9 ping statistics ---\n1 packets transmitted, 0 packets received, 100% packet loss\n";
+
+fn ip(text: &str) -> IpAddr {
+    text.parse().unwrap()
+}
+
+fn reply(us: u64) -> EchoOutcome {
+    EchoOutcome::Reply(Duration::from_micros(us))
+}
+
+fn unreachable(reason: &str) -> EchoOutcome {
+    EchoOutcome::Unreachable(reason.to_string())
+}
+
+fn exceeded(router: &str) -> EchoOutcome {
+    EchoOutcome::TimeExceeded(ip(router))
+}
+
+fn unix(stdout: &str, stderr: &str) -> Result<EchoOutcome, String> {
+    parse_unix(Output { stdout, stderr, exit_code: Some(1) }, ip(V4))
+}
+
+#[test]
+fn each_system_gets_its_own_options() {
+    for (system, addr, expected) in [
+        ("linux", V4, "ping -n -c 1 -W 2 -t 3"),
+        ("linux", V6, "ping -n -c 1 -W 2 -t 3"),
+        ("android", V4, "ping -n -c 1 -W 2 -t 3"),
+        ("macos", V4, "ping -n -c 1 -W 1500 -m 3"),
+        ("macos", V6, "ping6 -n -v -c 1 -h 3"),
+        ("freebsd", V4, "ping -n -c 1 -W 1500 -m 3"),
+        ("freebsd", V6, "ping -n -c 1 -W 1500 -m 3"),
+        ("netbsd", V4, "ping -n -c 1 -w 2 -T 3"),
+        ("openbsd", V4, "ping -n -v -c 1 -w 2 -t 3"),
+        ("openbsd", V6, "ping6 -n -v -c 1 -h 3"),
+        ("windows", V6, "ping.exe -n 1 -w 1500 -i 3"),
+    ] {
+        let timeout = Duration::from_millis(1500);
+        let variant = Variant::of(system, ip(addr));
+        let arguments = variant.arguments(EchoRequest { addr: ip(addr), timeout, ttl: Some(3) });
+        let command = format!("{} {}", variant.program, arguments.join(" "));
+        assert_eq!(command, format!("{expected} {addr}"), "{system}");
+    }
+}
+
+#[test]
+fn replies_and_icmp_errors_are_read_on_unix() {
+    for (line, expected) in [
+        // iputils
+        ("64 bytes from 10.0.2.9: icmp_seq=1 ttl=64 time=0.118 ms", reply(118)),
+        ("64 bytes from fd00:2::9: icmp_seq=1 ttl=64 time=12.5 ms", reply(12_500)),
+        ("64 bytes from 10.0.2.9: icmp_seq=1 ttl=64 time=1204 ms", reply(1_204_000)),
+        ("From 10.0.1.2 icmp_seq=1 Time to live exceeded", exceeded("10.0.1.2")),
+        ("From fd00:1:: icmp_seq=1 Time exceeded: Hop limit", exceeded("fd00:1::")),
+        ("From fe80::1%eth0 icmp_seq=1 Time exceeded: Hop limit", exceeded("fe80::1")),
+        (
+            "From 10.0.1.2 icmp_seq=1 Destination Host Unreachable",
+            unreachable("destination host unreachable, reported by 10.0.1.2"),
+        ),
+        ("From 10.0.1.2: icmp_seq=1 Redirect Host(New nexthop: 10.0.1.3)", EchoOutcome::Lost),
+        // BusyBox
+        ("64 bytes from 10.0.2.9: seq=0 ttl=64 time=0.068 ms", reply(68)),
+        // macOS and the BSDs
+        ("16 bytes from fd00:2::9, icmp_seq=0 hlim=64 time=0.051 ms", reply(51)),
+        ("64 bytes from 10.0.2.9: icmp_seq=0 ttl=255 time=0.412345 ms", reply(412)),
+        ("36 bytes from 10.0.1.2: Time to live exceeded", exceeded("10.0.1.2")),
+        ("64 bytes from fd00:1::2: Time to live exceeded", exceeded("fd00:1::2")),
+        (
+            "92 bytes from 10.0.1.2: Communication prohibited by filter",
+            unreachable("communication prohibited by filter, reported by 10.0.1.2"),
+        ),
+        (
+            "36 bytes from 10.0.1.2: Redirect Host(New addr: 10.0.1.3)\n\
+             64 bytes from 10.0.2.9: icmp_seq=0 ttl=63 time=1.500 ms",
+            reply(1500),
+        ),
+        ("Request timeout for icmp_seq 0", EchoOutcome::Lost),
+    ] {
+        let stdout = IPUTILS_LOST.replacen('\n', &format!("\n{line}\n"), 1);
+        assert_eq!(unix(&stdout, ""), Ok(expected), "{line}");
+    }
+    assert_eq!(unix(IPUTILS_LOST, ""), Ok(EchoOutcome::Lost));
+    assert_eq!(unix(BSD_LOST, ""), Ok(EchoOutcome::Lost));
+}
+
+#[test]
+fn a_missing_route_makes_the_destination_unreachable() {
+    for (stdout, stderr, reason) in [
+        ("", "ping: connect: Network is unreachable\n", "network is unreachable"),
+        ("PING 10.0.2.9\n", "ping: sendto: Network is unreachable\n", "network is unreachable"),
+        (BSD_LOST, "ping: sendto: Host is down\n", "host is down"),
+        ("", "ping6: UDP connect: No route to host\n", "no route to host"),
+    ] {
+        assert_eq!(unix(stdout, stderr), Ok(unreachable(reason)), "{stderr}");
+    }
+}
+
+#[test]
+fn a_run_that_sent_nothing_is_an_error_with_a_remedy() {
+    let header = "PING 10.0.2.9 (10.0.2.9): 56 data bytes\n";
+    for (stdout, stderr, remedy) in [
+        (header, "ping: permission denied (are you root?)\n", "CAP_NET_RAW"),
+        ("", "ping: socktype: SOCK_RAW\nping: socket: Operation not permitted\n", "CAP_NET_RAW"),
+        (IPUTILS_LOST, "ping: sendmsg: Operation not permitted\n", "firewall"),
+        ("", "ping: invalid option -- 'n'\n", "invalid option"),
+        ("10.0.2.9 is alive!\n", "", "install a supported ping"),
+        ("", "", "no output"),
+    ] {
+        let error = unix(stdout, stderr).unwrap_err();
+        assert!(error.contains(remedy), "{stderr}: {error}");
+    }
+    let killed = Output { stdout: header, stderr: "", exit_code: None };
+    assert!(parse_unix(killed, ip(V4)).unwrap_err().contains("system call filter"));
+}
+
+#[test]
+fn windows_is_read_in_any_language() {
+    let rejected = unreachable("unreachable, reported by 10.0.1.2");
+    for (addr, line, expected) in [
+        (V4, "Reply from 10.0.2.9: bytes=32 time=14ms TTL=57", reply(14_000)),
+        (V4, "Antwort von 10.0.2.9: Bytes=32 Zeit<1ms TTL=64", reply(1000)),
+        (V4, "R\u{fffd}ponse de 10.0.2.9 : octets=32 temps=3 ms TTL=64", reply(3000)),
+        (V4, "Ответ от 10.0.2.9: число байт=32 время=7мс TTL=64", reply(7000)),
+        (V4, "10.0.2.9 からの応答: バイト数 =32 時間 =2ms TTL=64", reply(2000)),
+        (V6, "Reply from fd00:2::9: time=5ms", reply(5000)),
+        (V4, "Reply from 10.0.1.2: Destination host unreachable.", rejected.clone()),
+        (V4, "Antwort von 10.0.1.2: Zielhost nicht erreichbar.", rejected),
+        (V4, "Reply from 10.0.1.2: TTL expired in transit.", exceeded("10.0.1.2")),
+        (V4, "Request timed out.", EchoOutcome::Lost),
+        (V4, "PING: transmit failed. General failure.", EchoOutcome::Lost),
+    ] {
+        let stdout = format!(
+            "\r\nPinging {addr} with 32 bytes of data:\r\n{line}\r\n\r\nPing statistics for \
+             {addr}:\r\n    Packets: Sent = 1, Received = 1, Lost = 0 (0% loss),\r\n"
+        );
+        let output = Output { stdout: &stdout, stderr: "", exit_code: Some(0) };
+        assert_eq!(parse_windows(output, ip(addr)), Ok(expected), "{line}");
+    }
+    let stdout = "Unable to contact IP driver. General failure.\r\n";
+    assert!(parse_windows(Output { stdout, stderr: "", exit_code: Some(1) }, ip(V4)).is_err());
+}
+
+#[test]
+fn parsing_output_never_panics() {
+    let golden = [
+        IPUTILS_LOST,
+        "64 bytes from fd00:2::9: icmp_seq=1 ttl=64 time=12.5 ms",
+        "From 10.0.1.2 icmp_seq=1 Time to live exceeded",
+        "ping: sendto: Network is unreachable",
+        "Ping\r\nОтвет от 10.0.2.9: число байт=32 время=7мс TTL=64\r\n(0% loss)",
+    ];
+    crate::sim::fuzz::fuzz("ping output", &golden.map(Vec::from), |input| {
+        let text = String::from_utf8_lossy(input);
+        let _ = unix(&text, &text);
+        let _ = parse_windows(Output { stdout: &text, stderr: "", exit_code: Some(0) }, ip(V4));
+    });
+}

@@ -1,0 +1,114 @@
+//! The command lines of `ping` on each operating system.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::output::{self, Output};
+use super::{EchoOutcome, EchoRequest};
+use crate::base::units::Family;
+
+/// The longest wait that all variants accept. iputils and BusyBox refuse more than 2,147 seconds.
+const WAIT_MAX: Duration = Duration::from_secs(2000);
+
+/// The option that limits how long `ping` waits for a reply.
+#[derive(Clone, Copy)]
+enum WaitOption {
+    Seconds(&'static str),
+    Millis(&'static str),
+    /// The program has no such option in all supported releases, so the caller has to end it.
+    Missing,
+}
+
+/// One implementation of `ping`.
+pub(super) struct Variant {
+    /// The systems that have this variant, as named by [`std::env::consts::OS`].
+    systems: &'static [&'static str],
+    family: Family,
+    pub(super) program: &'static str,
+    /// The standard location, with a final separator. It is used if the program is not in `PATH`.
+    pub(super) directory: &'static str,
+    /// The options that send a single request and turn off name lookups.
+    options: &'static [&'static str],
+    wait: WaitOption,
+    ttl_option: &'static str,
+    pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
+}
+
+/// iputils and BusyBox, which accept the same options. Systems that are not listed use it too.
+const LINUX: Variant = Variant {
+    systems: &["linux"],
+    family: Family::Any,
+    program: "ping",
+    directory: "/bin/",
+    options: &["-n", "-c", "1"],
+    wait: WaitOption::Seconds("-W"),
+    ttl_option: "-t",
+    parse: output::parse_unix,
+};
+
+const BSD: Variant = Variant { directory: "/sbin/", ..LINUX };
+/// Some BSD variants print ICMP errors only if they are verbose.
+const VERBOSE: &[&str] = &["-n", "-v", "-c", "1"];
+
+/// The variants in order of precedence.
+const VARIANTS: &[Variant] = &[
+    LINUX,
+    Variant {
+        systems: &["macos", "dragonfly", "netbsd", "openbsd"],
+        family: Family::V6,
+        program: "ping6",
+        options: VERBOSE,
+        wait: WaitOption::Missing,
+        ttl_option: "-h",
+        ..BSD
+    },
+    // FreeBSD's `ping` has supported IPv6 since release 13.
+    Variant {
+        systems: &["macos", "dragonfly", "freebsd"],
+        wait: WaitOption::Millis("-W"),
+        ttl_option: "-m",
+        ..BSD
+    },
+    Variant { systems: &["netbsd"], wait: WaitOption::Seconds("-w"), ttl_option: "-T", ..BSD },
+    Variant { systems: &["openbsd"], options: VERBOSE, wait: WaitOption::Seconds("-w"), ..BSD },
+    Variant {
+        systems: &["windows"],
+        family: Family::Any,
+        program: "ping.exe",
+        directory: "C:\\Windows\\System32\\",
+        options: &["-n", "1"],
+        wait: WaitOption::Millis("-w"),
+        ttl_option: "-i",
+        parse: output::parse_windows,
+    },
+];
+
+impl Variant {
+    /// Returns the variant that can reach `addr` on the operating system `system`.
+    pub(super) fn of(system: &str, addr: IpAddr) -> &'static Variant {
+        let found = VARIANTS
+            .iter()
+            .find(|variant| variant.systems.contains(&system) && variant.family.includes(addr));
+        found.unwrap_or(&LINUX)
+    }
+
+    pub(super) fn arguments(&self, request: EchoRequest) -> Vec<String> {
+        let mut arguments: Vec<String> = self.options.iter().map(ToString::to_string).collect();
+        // Some variants would take zero to mean no limit.
+        let timeout_ms = request.timeout.min(WAIT_MAX).as_millis().max(1);
+        match self.wait {
+            WaitOption::Seconds(option) => {
+                arguments.extend([option.to_string(), timeout_ms.div_ceil(1000).to_string()]);
+            }
+            WaitOption::Millis(option) => {
+                arguments.extend([option.to_string(), timeout_ms.to_string()]);
+            }
+            WaitOption::Missing => {}
+        }
+        if let Some(ttl) = request.ttl {
+            arguments.extend([self.ttl_option.to_string(), ttl.to_string()]);
+        }
+        arguments.push(request.addr.to_string());
+        arguments
+    }
+}

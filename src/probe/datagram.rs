@@ -1,0 +1,130 @@
+//! The steps that ping and DNS checks share: choosing addresses, pacing retries and filling in the
+//! result.
+//!
+//! Unlike TCP, these protocols don't retransmit, so each retry is a new request. A reply to an earlier
+//! request still counts until the target's timeout.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::{ProbeRequest, start_sample};
+use crate::base::units::format_duration;
+use crate::model::{Failure, FailureKind, Mono, Sample, Target, micros};
+use crate::net::dial::resolve_allowed;
+use crate::sys::clock;
+
+/// The longest wait for a reply before the next request. It equals TCP's initial retransmission
+/// timeout (RFC 6298).
+const RESEND_AFTER_MAX: Duration = Duration::from_secs(1);
+/// The maximum number of a host's addresses that one probe tries.
+const ADDRESSES_MAX: usize = 4;
+
+/// The requests that one probe may send.
+#[derive(Clone, Copy)]
+pub(super) struct Attempts<'a> {
+    /// The allowed addresses, best first. There is at least one.
+    pub addrs: &'a [SocketAddr],
+    /// The number of requests for each address, which is at least one.
+    pub rounds: u32,
+    pub deadline: Mono,
+}
+
+/// The outcome of a probe's requests.
+pub(super) struct Finding {
+    /// The address that decided the outcome.
+    pub addr: SocketAddr,
+    /// The number of requests to `addr`, up to and including the one that was answered.
+    pub tries: u32,
+    /// The round-trip time of the request that `addr` answered.
+    pub round_trip: Option<Duration>,
+    /// The failure. Its text has only the cause, without the operation and the address.
+    pub failure: Option<Failure>,
+}
+
+/// Returns how long to wait between `count` requests, so that all of them fit before `deadline`.
+pub(super) fn resend_interval(count: u32, deadline: Mono) -> Duration {
+    (deadline.since(clock::mono()) / count).min(RESEND_AFTER_MAX)
+}
+
+/// Returns the failure for a target that has not replied within its timeout.
+pub(super) fn timed_out(target: &Target) -> Failure {
+    let text = format!("no reply within {}", format_duration(target.timeout));
+    Failure { why: FailureKind::Timeout, text }
+}
+
+/// Resolves the target's host and calls `send` with its addresses. `operation` is the start of a
+/// failure's text, such as `ping printer`.
+///
+/// If the probe fails and the name has meanwhile resolved to a different address, the new address is
+/// probed instead.
+pub(super) fn run(
+    request: ProbeRequest<'_>,
+    operation: &dyn Fn() -> String,
+    send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
+) -> Result<Sample, String> {
+    let started = clock::mono();
+    let sample = run_once(request, operation, send)?;
+    if sample.tries == 0 {
+        return Ok(sample);
+    }
+
+    // Only a failed probe waits for the name server.
+    let has_failed = !sample.ok();
+    let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
+    let until = clock::mono().after(wait);
+    let address = &request.target.address;
+    if !request.resolver.wait_for_address_change(address, started, until, has_failed) {
+        return Ok(sample);
+    }
+    let second = run_once(request, operation, send)?;
+    Ok(Sample { at: sample.at, late_us: sample.late_us, ..second })
+}
+
+fn run_once(
+    request: ProbeRequest<'_>,
+    operation: &dyn Fn() -> String,
+    send: &dyn Fn(Attempts<'_>) -> Result<Finding, String>,
+) -> Result<Sample, String> {
+    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
+    let mut sample = start_sample(target, due);
+    let started = clock::mono();
+    let deadline = started.after(target.timeout);
+    let has_name = target.address.literal().is_none();
+
+    let resolved = resolve_allowed(resolver, reach, &target.address, target.family, deadline);
+    sample.us = micros(clock::mono().since(started));
+    let mut resolved = match resolved {
+        Ok(resolved) => resolved,
+        Err(failure) => return Ok(Sample { failure: Some(failure), ..sample }),
+    };
+    if has_name {
+        sample.phases.dns = Some(sample.us);
+    }
+    if resolved.allowed.is_empty() || clock::mono() >= deadline {
+        let cause = if resolved.allowed.is_empty() {
+            resolved.refusals.join(", ")
+        } else {
+            "no time left after name resolution".to_string()
+        };
+        let text = format!("{}: {cause}", operation());
+        return Ok(Sample { failure: Some(Failure { why: FailureKind::Local, text }), ..sample });
+    }
+
+    resolved.allowed.truncate(ADDRESSES_MAX);
+    let attempts = Attempts { addrs: &resolved.allowed, rounds: retries + 1, deadline };
+    let finding = send(attempts).map_err(|cause| format!("{}: {cause}", operation()))?;
+    sample.tries = finding.tries;
+    sample.phases.first_byte = finding.round_trip.map(micros);
+    sample.us = micros(finding.round_trip.unwrap_or(clock::mono().since(started)));
+    if has_name {
+        sample.addr = Some(Box::new(finding.addr));
+    }
+    match finding.failure {
+        Some(Failure { why, text: cause }) => {
+            let ip = if has_name { format!(" ({})", finding.addr.ip()) } else { String::new() };
+            sample.failure = Some(Failure { why, text: format!("{}{ip}: {cause}", operation()) });
+        }
+        None => resolver.prefer_address(&target.address, finding.addr),
+    }
+    Ok(sample)
+}

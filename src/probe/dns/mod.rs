@@ -1,0 +1,178 @@
+//! Probes a DNS target: asks a name server one question, and checks the records in its reply.
+
+use std::io;
+use std::net::SocketAddr;
+
+use super::ProbeRequest;
+use super::datagram::{self, Attempts, Finding};
+use crate::base::error::tidy_os_message;
+use crate::base::text::{escape, format_list};
+use crate::model::{DnsCheck, Failure, FailureKind, Mono, Sample, Target};
+use crate::net::dial::{failure_kind_of, is_exhaustion};
+use crate::net::dns::transport::{self, UdpClient};
+use crate::net::dns::{Query, Reply, ResponseCode};
+use crate::sys::clock;
+
+/// The maximum number of unexpected records that a failure lists.
+const LISTED_RECORDS_MAX: usize = 4;
+
+/// A query that has been sent over UDP.
+struct SentQuery {
+    query: Query,
+    at: Mono,
+}
+
+/// A complete reply to one of the queries of a probe.
+struct Response {
+    /// The position of the answered query in the order of sending.
+    index: usize,
+    reply: Reply,
+    message: Vec<u8>,
+}
+
+pub(super) fn run(request: ProbeRequest<'_>, check: &DnsCheck) -> Result<Sample, String> {
+    let target = request.target;
+    datagram::run(
+        request,
+        &|| format!("query {} {} at {}", check.name, check.record_type, target.address),
+        &|attempts| ask_addresses(target, check, attempts),
+    )
+}
+
+/// Asks the server's addresses in turn until one replies. They share the time equally.
+fn ask_addresses(
+    target: &Target,
+    check: &DnsCheck,
+    attempts: Attempts<'_>,
+) -> Result<Finding, String> {
+    let mut remaining = attempts.addrs;
+    loop {
+        let now = clock::mono();
+        let deadline = now.after(attempts.deadline.since(now) / remaining.len() as u32);
+        let finding = ask_address(target, check, remaining[0], attempts.rounds, deadline)?;
+        remaining = &remaining[1..];
+        if finding.round_trip.is_some() || remaining.is_empty() {
+            return Ok(finding);
+        }
+    }
+}
+
+/// Asks one address, and evaluates its reply. Fails if this host has no socket to spare.
+fn ask_address(
+    target: &Target,
+    check: &DnsCheck,
+    addr: SocketAddr,
+    rounds: u32,
+    deadline: Mono,
+) -> Result<Finding, String> {
+    let mut sent = Vec::new();
+    let response = match ask_over_udp(check, addr, rounds, deadline, &mut sent) {
+        Ok(response) => response,
+        Err(error) => {
+            let failure = Some(udp_failure(target, addr, &error)?);
+            return Ok(Finding {
+                addr,
+                tries: sent.len().max(1) as u32,
+                round_trip: None,
+                failure,
+            });
+        }
+    };
+
+    let SentQuery { query, at } = &sent[response.index];
+    let problem = if response.reply.is_truncated {
+        match transport::ask_over_tcp(addr, query, deadline) {
+            Ok((reply, message)) => find_problem(check, query, reply, &message),
+            Err(error) if is_exhaustion(&error) => return Err(describe(&error)),
+            Err(error) => {
+                Some(format!("the reply was truncated, and TCP failed: {}", describe(&error)))
+            }
+        }
+    } else {
+        find_problem(check, query, response.reply, &response.message)
+    };
+    let round_trip = clock::mono().since(*at);
+    Ok(Finding {
+        addr,
+        tries: response.index as u32 + 1,
+        round_trip: Some(round_trip),
+        failure: problem.map(|text| Failure { why: FailureKind::Mismatch, text }),
+    })
+}
+
+/// Sends up to `rounds` queries, adds them to `sent`, and returns the first reply to any of them.
+fn ask_over_udp(
+    check: &DnsCheck,
+    addr: SocketAddr,
+    rounds: u32,
+    deadline: Mono,
+    sent: &mut Vec<SentQuery>,
+) -> io::Result<Response> {
+    let client = UdpClient::connect(addr)?;
+    let interval = datagram::resend_interval(rounds, deadline);
+    // Each query has its own ID, so that a reply shows which of them were lost.
+    let first_id = clock::random() as u16;
+    for round in 1..=rounds {
+        let id = first_id.wrapping_add(round as u16);
+        let query = Query::new(id, &check.name, check.record_type);
+        let query = query.ok_or(io::ErrorKind::InvalidInput)?;
+        let at = clock::mono();
+        client.send(&query)?;
+        sent.push(SentQuery { query, at });
+
+        let until = if round == rounds { deadline } else { at.after(interval).min(deadline) };
+        while let Some(message) = client.receive(until)? {
+            for (index, candidate) in sent.iter().enumerate() {
+                if let Some(reply) = candidate.query.parse_reply(&message) {
+                    return Ok(Response { index, reply, message });
+                }
+            }
+        }
+    }
+    Err(io::ErrorKind::TimedOut.into())
+}
+
+/// Converts the error of a UDP exchange. Fails if the cause is a lack of resources on this host.
+fn udp_failure(target: &Target, addr: SocketAddr, error: &io::Error) -> Result<Failure, String> {
+    // For IPv6, this error means that the host has no address to send from.
+    if addr.is_ipv6() && error.kind() == io::ErrorKind::AddrNotAvailable {
+        let text = "this host has no IPv6 address to send from".to_string();
+        return Ok(Failure { why: FailureKind::Unreachable, text });
+    }
+    if is_exhaustion(error) {
+        return Err(describe(error));
+    }
+    Ok(match failure_kind_of(error) {
+        FailureKind::Timeout => datagram::timed_out(target),
+        // Windows reports a closed UDP port as a reset.
+        FailureKind::Refused | FailureKind::Reset => {
+            Failure { why: FailureKind::Refused, text: "nothing listens on this UDP port".into() }
+        }
+        why => Failure { why, text: describe(error) },
+    })
+}
+
+fn describe(error: &io::Error) -> String {
+    tidy_os_message(&error.to_string())
+}
+
+/// Returns why `message` is not the expected reply, or `None` if it is.
+fn find_problem(check: &DnsCheck, query: &Query, reply: Reply, message: &[u8]) -> Option<String> {
+    let code = reply.code;
+    if code != ResponseCode::NOERROR {
+        return Some(code.to_string());
+    }
+    let Some(records) = query.parse_answers(message) else {
+        return Some(format!("{code}, but the reply is malformed"));
+    };
+    if records.iter().any(|record| check.accepts(record)) {
+        return None;
+    }
+    Some(match &check.answer {
+        Some(expected) if !records.is_empty() => {
+            let found = format_list(&records, LISTED_RECORDS_MAX);
+            format!("{code}, but the answer is {}, not {}", escape(&found), escape(expected))
+        }
+        _ => format!("{code}, but no {} record", check.record_type),
+    })
+}

@@ -1,0 +1,129 @@
+//! Probes a ping target: sends echo requests until one is answered or the timeout has passed.
+
+use std::net::SocketAddr;
+
+use super::ProbeRequest;
+use super::datagram::{self, Attempts, Finding};
+use crate::model::{Failure, FailureKind, Sample, Target};
+use crate::net::dial::RETRY_PAUSE;
+use crate::net::ping::{EchoOutcome, EchoRequest, Ping, PingError};
+use crate::sys::{child_process, clock};
+
+/// An echo request whose `ping` is still running.
+struct PendingEcho {
+    ping: Ping,
+    addr: SocketAddr,
+    /// The request's position among those to the same address, starting at 1.
+    number: u32,
+}
+
+pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
+    let target = request.target;
+    datagram::run(request, &|| format!("ping {}", target.address.host), &|attempts| {
+        send_echoes(target, attempts)
+    })
+}
+
+/// Sends echo requests to each address in turn, without cancelling those that are still unanswered.
+fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, String> {
+    let Attempts { addrs, rounds, deadline } = attempts;
+    let interval = datagram::resend_interval(rounds * addrs.len() as u32, deadline);
+    let mut unsent =
+        (1..=rounds).flat_map(|number| addrs.iter().map(move |addr| (*addr, number))).peekable();
+    let mut pending = Vec::new();
+    let mut failed = None;
+    let mut sent_at = clock::mono();
+    let mut next_send = sent_at;
+
+    loop {
+        let now = clock::mono();
+        if let Some((addr, number)) = unsent.next_if(|_| now >= next_send) {
+            let request = EchoRequest { addr: addr.ip(), timeout: deadline.since(now), ttl: None };
+            match Ping::start(request) {
+                Ok(ping) => pending.push(PendingEcho { ping, addr, number }),
+                Err(error) => return to_finding(target, addr, 0, Err(error)),
+            }
+            sent_at = now;
+            next_send = now.after(interval);
+        }
+
+        let wakes_at = if unsent.peek().is_some() { next_send.min(deadline) } else { deadline };
+        let pause = child_process::poll_interval(now.since(sent_at));
+        clock::sleep(pause.min(wakes_at.since(clock::mono())));
+
+        while let Some((echo, outcome)) = take_finished(&mut pending) {
+            let finding = to_finding(target, echo.addr, echo.number, outcome)?;
+            if finding.failure.is_none() {
+                return Ok(finding);
+            }
+            failed = Some(more_informative(failed, finding));
+            if pending.is_empty() {
+                next_send = next_send.min(clock::mono().after(RETRY_PAUSE));
+            }
+        }
+
+        let is_finished = pending.is_empty() && unsent.peek().is_none();
+        if is_finished || clock::mono() >= deadline {
+            break;
+        }
+    }
+
+    for echo in pending {
+        let finding = to_finding(target, echo.addr, echo.number, Ok(EchoOutcome::Lost))?;
+        failed = Some(more_informative(failed, finding));
+    }
+    Ok(failed.expect("the first request is always sent"))
+}
+
+/// Removes and returns the oldest request whose `ping` has exited, together with its outcome.
+fn take_finished(
+    pending: &mut Vec<PendingEcho>,
+) -> Option<(PendingEcho, Result<EchoOutcome, PingError>)> {
+    for index in 0..pending.len() {
+        if let Some(outcome) = pending[index].ping.poll() {
+            return Some((pending.remove(index), outcome));
+        }
+    }
+    None
+}
+
+/// Converts the outcome of one request. Fails if this host lacks the resources to run `ping`.
+fn to_finding(
+    target: &Target,
+    addr: SocketAddr,
+    tries: u32,
+    outcome: Result<EchoOutcome, PingError>,
+) -> Result<Finding, String> {
+    let mut round_trip = None;
+    let failure = match outcome {
+        Ok(EchoOutcome::Reply(time)) => {
+            round_trip = Some(time.min(target.timeout));
+            None
+        }
+        Ok(EchoOutcome::Lost) => Some(datagram::timed_out(target)),
+        Ok(EchoOutcome::Unreachable(text)) => Some(Failure { why: FailureKind::Unreachable, text }),
+        Ok(EchoOutcome::TimeExceeded(router)) => {
+            let text = format!("time to live exceeded, reported by {router}");
+            Some(Failure { why: FailureKind::Unreachable, text })
+        }
+        Err(PingError::Unusable(text)) => Some(Failure { why: FailureKind::Local, text }),
+        Err(PingError::Exhausted(text)) => return Err(text),
+    };
+    Ok(Finding { addr, tries, round_trip, failure })
+}
+
+/// Combines two failures into the one that reveals more about the target.
+fn more_informative(earlier: Option<Finding>, later: Finding) -> Finding {
+    let Some(earlier) = earlier else { return later };
+    let tries = earlier.tries.max(later.tries);
+    let chosen = if rank(&later) > rank(&earlier) { later } else { earlier };
+    Finding { tries, ..chosen }
+}
+
+fn rank(finding: &Finding) -> u8 {
+    match finding.failure.as_ref().map(|failure| failure.why) {
+        Some(FailureKind::Local) => 0,
+        Some(FailureKind::Timeout) => 1,
+        _ => 2,
+    }
+}
