@@ -12,6 +12,7 @@ use crate::base::text::truncate;
 use crate::base::units::http_date;
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::history::window::Outage;
+use crate::model::stats::RecentStats;
 use crate::model::stats::charts::Series;
 use crate::model::{Name, Wall};
 
@@ -39,13 +40,14 @@ struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// Trims `range` to the history, which starts at `since`, but keeps at least one bucket.
+    /// Trims `range` to the completed buckets of the history, which starts at `since`. If there are
+    /// none yet, the axis covers the current bucket.
     fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
         let (bucket_ms, bucket_count) = range.size();
         let completed = bucket_count as u64 - 1;
         let start = range.begins(now);
-        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed - 1);
-        let width = completed - skipped;
+        let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed);
+        let width = (completed - skipped).max(1);
         let from = start.after(Duration::from_millis(skipped * bucket_ms));
         let until = Wall(from.0 + width * bucket_ms);
         TimeAxis { from, until, bucket_ms, width, skipped: skipped as usize }
@@ -100,6 +102,11 @@ pub fn render(
         // Draw only completed buckets, so that the chart changes at most once per bucket.
         line.pop();
         line.drain(..line.len().min(time_axis.skipped));
+        // The history of a new target lags behind its latest results.
+        if time_axis.width <= 2 && line.iter().all(|us| *us == 0) {
+            line = vec![0; time_axis.width as usize - 1];
+            line.push(RecentStats::from_results(&row.recent).p50_us.unwrap_or_default());
+        }
         lines.push(line);
     }
     let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
@@ -169,8 +176,14 @@ fn path_data(line: &[u64], gap_max: usize, to_y: impl Fn(u64) -> u64) -> String 
             continue;
         }
         let is_connected = previous_x.is_some_and(|previous| x - previous <= gap_max + 1);
-        let command = if is_connected { 'L' } else { 'M' };
-        data += &format!("{command}{x} {}", to_y(us));
+        let is_continued = line.iter().skip(x + 1).take(gap_max + 1).any(|us| *us > 0);
+        let y = to_y(us);
+        data += &match (is_connected, is_continued) {
+            (true, _) => format!("L{x} {y}"),
+            (false, true) => format!("M{x} {y}"),
+            // A single point would be invisible, so draw a line across its bucket.
+            (false, false) => format!("M{} {y}h1", x as f64 - 0.5),
+        };
         previous_x = Some(x);
     }
     data
@@ -296,7 +309,7 @@ mod tests {
     #[test]
     fn a_chart_line_has_holes_where_nothing_answered() {
         let bars = [10, 30, 0, 0, 20];
-        assert_eq!(path_data(&bars, 0, |us| us), "M0 10L1 30M4 20");
+        assert_eq!(path_data(&bars, 0, |us| us), "M0 10L1 30M3.5 20h1");
         assert_eq!(path_data(&bars, 2, |us| us), "M0 10L1 30L4 20");
         assert_eq!(
             [0, 90, 3000, 3001, 6001, 90_000].map(grid_step),

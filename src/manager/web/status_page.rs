@@ -35,6 +35,10 @@ const ENLARGED_ROWS_MAX: usize = 1_000;
 const EXPANDED_MAX: usize = 12;
 /// Maximum number of targets in the matrix of current problems.
 const PROBLEMS_MAX: usize = 8;
+/// With more problems than this, the matrix doesn't fit on the first screen of a phone.
+const PHONE_PROBLEMS_MAX: usize = 4;
+/// Maximum number of targets that are named above the matrix.
+const PROBLEM_NAMES_MAX: usize = 100;
 /// Maximum number of location columns in the matrix of current problems.
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of down targets named in a group's heading.
@@ -258,14 +262,15 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     }
 
     problems.sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
+    let mut out = problem_names(view, &problems);
     let omitted = problems.len().saturating_sub(PROBLEMS_MAX);
     problems.truncate(PROBLEMS_MAX);
     let rows = web.agent_rows(view, &problems);
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
 
-    let mut out =
-        matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
+    out +=
+        &matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
     if omitted > 0 {
         out += &format!("<p>and {omitted} more</p>");
     }
@@ -273,6 +278,24 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
         out += &element("p", &lost_agents);
     }
     out
+}
+
+/// Names the targets with problems in one paragraph, so that the first screen shows them all. The
+/// paragraph is omitted or hidden where the matrix already does that.
+fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
+    if problems.len() <= PHONE_PROBLEMS_MAX {
+        return String::new();
+    }
+    let mut links = Vec::new();
+    for target in problems.iter().take(PROBLEM_NAMES_MAX) {
+        let name = view.display_name(target);
+        links.push(format!("<a class=\"i {}\" href=\"target/{name}\">{name}</a>", target.class()));
+    }
+    if problems.len() > PROBLEM_NAMES_MAX {
+        links.push(format!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
+    }
+    let class = if problems.len() > PROBLEMS_MAX { "names" } else { "names phone" };
+    format!("<p class=\"{class}\">{}</p>", links.join(" "))
 }
 
 /// Formats a table with a row per target and a column per location. Public views omit the

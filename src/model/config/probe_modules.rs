@@ -46,13 +46,10 @@ impl Entry for ProbeModule {
     }
 }
 
-#[derive(Clone, Default)]
-struct Modules(Vec<ProbeModule>);
-
-impl Entry for Modules {
+impl Entry for Vec<ProbeModule> {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["modules"]);
-        keys.entries("modules", &mut self.0, MODULES_MAX);
+        keys.entries("modules", self, MODULES_MAX);
     }
 }
 
@@ -62,7 +59,7 @@ impl Entry for Modules {
 ///
 /// Returns the problems found, in source order.
 pub fn parse_modules(text: &[u8]) -> Result<Vec<ProbeModule>, Vec<Problem>> {
-    parse(text, |cx| cx.entry()).map(|Modules(modules)| modules)
+    parse(text, |cx| cx.entry())
 }
 
 #[cfg(test)]

@@ -160,6 +160,8 @@ fn the_newest_outages_are_listed_and_the_others_counted() {
     for text in ["t1</a></th>", "<td>1 min</td>", "t8</a></th>", "<p>and 1 more</p>"] {
         assert!(page.contains(text), "{text}: {page}");
     }
+    let names = page.split("<p class=\"names\">").nth(1).unwrap().split("</p>").next().unwrap();
+    assert_eq!(names.matches("<a class=\"i down\"").count(), 9, "{names}");
 }
 
 #[test]
