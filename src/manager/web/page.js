@@ -42,8 +42,8 @@ const show=()=>{
   const line=one('#f'),says=on?'Only '+[word&&'“'+text+'”',only].filter(Boolean).join(', ')+': '+(found||'none')+' of '+rows.length+' targets':'';
   if(says===said)return;
   said=says;
-  line.innerHTML=on?'<span></span> · <a href="./">Show all</a>':'';
-  if(on)line.firstChild.textContent=says;
+  line.innerHTML=on?'<span></span> · <a>Show all</a>':'';
+  if(on){line.firstChild.textContent=says;line.lastChild.href=one('h1 a').href}
   note(text,only);
 };
 if(field){

@@ -269,8 +269,7 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
 
-    out +=
-        &matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
+    out += &matrix_table(view, &LocationMatrix::new(&statuses, agents).narrowed(LOCATIONS_MAX));
     if omitted > 0 {
         out += &format!("<p>and {omitted} more</p>");
     }
