@@ -244,6 +244,7 @@ pub(crate) mod in_root {
     }
 
     pub mod units {
+        pub use crate::base::time_zone::{parse_human_time, parse_human_time as parse_moment};
         pub use crate::base::units::*;
         pub use crate::base::units::{
             AddressFilter as Reach, AddressScope as Distance, civil_from_days as civil,
@@ -251,8 +252,7 @@ pub(crate) mod in_root {
             format_duration as duration_text, format_latency as latency_text,
             format_size as size_text, format_time_of_day as clock_text, format_utc as utc_text,
             host_to_ascii as dns_name, parse_human_duration as spoken_duration,
-            parse_human_time as parse_moment, parse_size_at_least as size_from,
-            pluralize as counted,
+            parse_size_at_least as size_from, pluralize as counted,
         };
     }
 

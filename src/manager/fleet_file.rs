@@ -6,12 +6,14 @@
 use std::path::{Path, PathBuf, absolute};
 
 use crate::base::error::{Error, Result};
+use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::model::Wall;
 use crate::model::config::{
     Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
 };
-use crate::model::maintenance::{Maintenance, Zone};
+use crate::model::maintenance::Maintenance;
+use crate::sys::files::zoneinfo::ZoneLoader;
 use crate::sys::files::{self, FileOperation, KeyFile, KeyHolder, Owner};
 
 #[cfg(not(test))]
@@ -45,13 +47,6 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
 const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
-/// The system's time zone database.
-const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
-/// The size limit for a time zone file. The largest real one is about 4 KB.
-const ZONE_BYTES_MAX: usize = 64 << 10;
-/// An example of a POSIX time zone rule, for error messages.
-const EXAMPLE_ZONE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
-
 /// Reads and validates a fleet file, including its key files if `rule` requires them.
 ///
 /// # Errors
@@ -80,7 +75,7 @@ pub fn parse_and_check(bytes: &[u8], path: &Path, rule: KeyRule) -> Result<Fleet
     fleet.base = base_dir(path).to_path_buf();
 
     let mut problems = key_problems(&fleet, rule);
-    load_zones(&mut fleet.maintenance, &mut problems);
+    load_zones(&mut fleet, &mut problems);
     if !problems.is_empty() {
         return Err(list_problems(path, locate_problems(bytes, problems)));
     }
@@ -175,9 +170,10 @@ pub fn load_edits(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
 
 /// Sets the fleet's edit history, after loading the time zones of its past maintenance windows.
 pub fn set_edits(fleet: &mut Fleet, mut edits: Edits) {
+    let mut loader = ZoneLoader::default();
     for (_, windows) in &mut edits.maintenance {
         // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.
-        load_zones(windows, &mut Problems::default());
+        load_window_zones(windows, &mut loader, &mut Problems::default());
     }
     fleet.edits = edits.into();
 }
@@ -256,24 +252,42 @@ fn key_problems(fleet: &Fleet, rule: KeyRule) -> Problems {
     problems
 }
 
-/// Loads the rules of the named time zones that `windows` use, adding failures to `problems`.
-fn load_zones(windows: &mut [Maintenance], problems: &mut Problems) {
-    for (index, window) in windows.iter_mut().enumerate() {
-        let (Some(name), None) = (&window.zone, window.clock) else { continue };
-        match read_zone(&Path::new(ZONEINFO_DIR).join(name)) {
-Ok(zone) => window.clock = Some(zone),
-Err(error) => problems.report(format_args!("maintenance[{index}].zone"), || {
-                format!("{error}: check the name, install tzdata, or write the rule, such as {EXAMPLE_ZONE_RULE}")
-            }),
-}
+/// Loads the files of the time zones that `fleet` names, adding failures to `problems`.
+fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
+    let mut loader = ZoneLoader::default();
+    if let Err(error) = load_zone(&mut fleet.zone, &mut loader) {
+        problems.report(format_args!("zone"), || error.to_string());
     }
+    for (index, group) in fleet.groups.iter_mut().enumerate() {
+        if let Err(error) = load_zone(&mut group.zone, &mut loader) {
+            problems.report(format_args!("groups[{index}].zone"), || error.to_string());
+        }
+    }
+    load_window_zones(&mut fleet.maintenance, &mut loader, problems);
 }
 
-fn read_zone(path: &Path) -> Result<Zone> {
-    let bytes = files::read_bounded(path, ZONE_BYTES_MAX)?;
-    Zone::from_tzif(&bytes).ok_or_else(|| {
-        Error::new(format!("read {}: the file does not end with a time zone rule", path.display()))
-    })
+fn load_zone(zone: &mut Option<Zone>, loader: &mut ZoneLoader) -> Result<()> {
+    if let Some(zone) = zone {
+        *zone = loader.load(zone.name())?;
+    }
+    Ok(())
+}
+
+/// Loads the time zones of `windows`, adding failures to `problems`.
+fn load_window_zones(
+    windows: &mut [Maintenance],
+    loader: &mut ZoneLoader,
+    problems: &mut Problems,
+) {
+    for (index, window) in windows.iter_mut().enumerate() {
+        let (Some(name), None) = (&window.zone, &window.clock) else { continue };
+        match loader.load(name) {
+            Ok(zone) => window.clock = Some(zone),
+            Err(error) => {
+                problems.report(format_args!("maintenance[{index}].zone"), || error.to_string());
+            }
+        }
+    }
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::agent::embedded::EmbeddedAgent;
 use crate::base::error::{Error, Result};
+use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::manager::board::Board;
 use crate::manager::silences::{SilenceRequest, Silences, all_up};
@@ -216,10 +217,20 @@ impl Shared {
     /// Fails without changing anything if [`Silences::apply`] fails, if a target that should be
     /// silenced until it is up is already up, or if the file cannot be written.
     pub fn mute(&self, ask: &SilenceRequest, who: &str) -> Result<String> {
+        self.mute_in_zone(ask, who, None)
+    }
+
+    /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given.
+    pub(crate) fn mute_in_zone(
+        &self,
+        ask: &SilenceRequest,
+        who: &str,
+        zone: Option<Zone>,
+    ) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
-        let done = silences.apply(ask, &fleet, self.now())?;
+        let done = silences.apply(ask, &fleet, self.now(), zone)?;
         if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = ask {
             let board = self.board();
             let up =

@@ -1,7 +1,8 @@
 //! Parsing and formatting of durations, sizes, timestamps, counts and network addresses.
 //!
 //! A parsed value formats back to text that parses to an equal value. The abbreviated formats for
-//! tables document how they round. All times of day are in UTC.
+//! tables document how they round. Timestamps are in UTC, for machines; the times that people
+//! read and type belong to [`time_zone`](crate::base::time_zone).
 
 mod address;
 mod address_scope;
@@ -220,41 +221,6 @@ pub fn timestamp(at: Wall) -> String {
     format!("{year:04}-{month:02}-{day:02}T{}.{ms:03}Z", format_time_of_day(at))
 }
 
-/// Parses a point in time as a user would type it.
-///
-/// Accepts a duration before `now` (`24h`, `2 days ago`), a relative day (`yesterday`, `today
-/// 08:00`), or any timestamp that tcpmon prints (`2026-12-01`, `2026-12-01T22:00Z`, `2026-12-01
-/// 22:00:30 UTC`). A time without an offset such as `+01:00` is taken as UTC.
-pub fn parse_human_time(text: &str, now: Wall) -> Result<Wall, String> {
-    let text = text.trim();
-    if let Ok(ago) = parse_human_duration(text.trim_end_matches("ago")) {
-        return Ok(now.before(ago));
-    }
-    let absolute = expand_relative_day(text, now);
-    parse_timestamp(absolute.as_deref().unwrap_or(text)).ok_or_else(|| {
-        "expected a duration back from now such as \"24h\", or a time in UTC such as \"2026-12-01T22:00Z\""
-            .to_string()
-    })
-}
-
-/// Replaces `today` or `yesterday` with the date. Returns `None` if `text` has neither.
-fn expand_relative_day(text: &str, now: Wall) -> Option<String> {
-    let (day, time) = match text.split_once(' ').unwrap_or((text, "00:00")) {
-        (time, day @ ("today" | "yesterday")) => (day, time),
-        parts => parts,
-    };
-    let at = if day.eq_ignore_ascii_case("today") {
-        now
-    } else if day.eq_ignore_ascii_case("yesterday") {
-        now.before(Duration::from_secs(DAY_S))
-    } else {
-        return None;
-    };
-    let date = &timestamp(at)[..DATE_LEN];
-    // Pad `8:00` to `08:00`.
-    Some(format!("{date} {time:0>5}"))
-}
-
 /// Parses a date, or a date and time with an explicit `Z` or offset.
 ///
 /// A time without a zone is rejected, because a user who schedules something may mean local time.
@@ -317,7 +283,7 @@ fn parse_zone_offset_ms(zone: &str) -> Option<i64> {
     }
 }
 
-const MONTHS: [&str; 12] =
+pub(crate) const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// Formats an HTTP date (RFC 9110, section 5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.

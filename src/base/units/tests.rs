@@ -1,6 +1,7 @@
 //! Tests of parsing and formatting durations, sizes, times and counts.
 
 use super::*;
+use crate::base::time_zone::parse_human_time;
 
 #[test]
 fn seconds_have_decimals_and_no_signs() {

@@ -10,7 +10,8 @@ use super::announce::SubjectIndex;
 use super::live_row::latest_result;
 use super::sight::NOT_DELIVERING;
 use crate::base::text::{format_list, with_cause};
-use crate::base::units::{format_duration, format_latency, micros, timestamp};
+use crate::base::time_zone::Zone;
+use crate::base::units::{format_duration, format_latency, micros};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{Change, Condition};
@@ -37,10 +38,13 @@ impl Board {
                 with_cause(&format!("alert {name} reaches nobody"), reason)
             }
             None => format!("{name} was removed from the fleet"),
-            Some(_) if change.is_past() => describe_past_outage(change),
+            Some(subject) if change.is_past() => {
+                describe_past_outage(change, self.zone_of(subject))
+            }
             Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change),
             Some(SubjectIndex::Certificate(target)) => {
-                let about = self.certificate(target).map(|certificate| describe(certificate, now));
+                let zone = self.zone_of(SubjectIndex::Certificate(target));
+                let about = self.certificate(target).map(|found| describe(found, now, zone));
                 format!("certificate of {name} {}", about.unwrap_or_default())
             }
             Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
@@ -50,6 +54,17 @@ impl Board {
                 self.describe_target(target, change)
             }
         }
+    }
+
+    /// Returns the time zone of the subject's group, or that of the fleet.
+    fn zone_of(&self, subject: SubjectIndex) -> &Zone {
+        let group = match subject {
+            SubjectIndex::Agent(agent) => self.agents[agent].groups.first(),
+            SubjectIndex::Target(target)
+            | SubjectIndex::Certificate(target)
+            | SubjectIndex::PartialOutage(target) => self.name_and_group(target).1,
+        };
+        group.and_then(|group| self.group_zones.get(group)).unwrap_or(&self.zone)
     }
 
     fn describe_target(&self, target: TargetNo, change: &Change) -> String {
@@ -134,16 +149,13 @@ impl Board {
 }
 
 /// Describes an outage that was discovered only after it ended.
-fn describe_past_outage(change: &Change) -> String {
-    let [from, until] =
-        [change.was.since, change.is.since].map(|at| timestamp(at)[..19].replace('T', " "));
-    // Omit the end date if it equals the start date.
-    let until = until.strip_prefix(&from[..11]).unwrap_or(&until);
+fn describe_past_outage(change: &Change, zone: &Zone) -> String {
+    let period = zone.local(change.was.since).through(zone.local(change.is.since));
     let mut duration = format_latency(micros(change.lasted().unwrap_or_default()));
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }
-    format!("{} was down from {from} to {until} UTC ({duration})", change.subject.name())
+    format!("{} was down from {period} ({duration})", change.subject.name())
 }
 
 /// Lists the criteria by which a target is slow, such as `over 300ms` or `packets lost in 12% of

@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::base::time_zone::Zone;
 use crate::manager::evaluate::fleet_timelines::FleetTimelines;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
@@ -129,6 +130,10 @@ pub struct Board {
     pub receivers: BTreeMap<Name, (Option<TimedCondition>, String)>,
     /// The manager's name, or `None` while the manager is not storing incoming results.
     pub storing_manager: Option<Name>,
+    /// The fleet's time zone.
+    zone: Zone,
+    /// The time zones of the groups that have their own.
+    group_zones: HashMap<Name, Zone>,
     /// When the first fleet was set.
     started_at: Wall,
     /// When the last usable result arrived, and the shortest probe interval among the results

@@ -20,6 +20,14 @@ impl Board {
         if self.started_at == Wall(0) {
             self.started_at = now;
         }
+        self.zone = fleet.zone_of(None);
+        self.group_zones.clear();
+        for group in &fleet.groups {
+            if let Some(zone) = &group.zone {
+                self.group_zones.insert(group.name.clone(), zone.clone());
+            }
+        }
+
         let previous_edit = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
         let renames = &fleet.edits.names;
         self.redact_forgotten(renames);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::{Board, Event, FinishedOutage, LinkState, State};
 use crate::base::text::with_cause;
+use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
@@ -90,6 +91,8 @@ pub struct AgentStatus {
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     pub now: Wall,
+    /// The time zone in which to display times. The board sets it to the fleet's.
+    pub zone: Zone,
     /// The rows, grouped by target. Targets are ordered by state (down, unreachable, slow or
     /// flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
@@ -195,6 +198,7 @@ impl Board {
         let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
         Snapshot {
             now,
+            zone: self.zone.clone(),
             rows,
             agents,
             invited: Vec::new(),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result};
-use crate::base::units::{parse_human_time, timestamp};
+use crate::base::time_zone::Zone;
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE, SUMMARY};
 use crate::manager::fleet_file::{self, READ};
 use crate::manager::history::report::SINCE_DEFAULT;
@@ -13,6 +13,7 @@ use crate::model::Wall;
 use crate::model::config::{Fleet, KeyRule, Selection};
 use crate::net::http::access;
 use crate::sys::cli::{Args, EarlyExit};
+use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 
 #[cfg(not(test))]
@@ -47,8 +48,8 @@ pub const MONITORING: &[&str] = &[
     INSECURE,
 ];
 pub const JSON: &str = "--json  print a JSON document instead of a table";
-pub const SINCE: &str = "--since WHEN  start of the period, as an age or a time in UTC: 7d, \
-     2026-12-01, 2026-12-01T22:00Z (default: 24h)";
+pub const SINCE: &str = "--since WHEN  start of the period, as an age or a time: 7d, 2026-12-01, \
+     '2026-12-01 22:00', or in UTC 2026-12-01T22:00Z (default: 24h)";
 pub const UNTIL: &str = "--until WHEN  end of the period, in the format of --since (default: now)";
 
 /// Returns whether links beyond loopback require a key, according to `--insecure`.
@@ -58,15 +59,14 @@ pub fn key_rule(args: &Args) -> KeyRule {
 
 /// Returns the current fleet and the subset of it that the command's patterns select.
 ///
-/// The fleet is empty if it can't be loaded. Without patterns, everything is selected and the fleet
-/// file is not read.
+/// The fleet is empty if it can't be loaded. Without patterns, everything is selected.
 pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit> {
-    if args.positionals().is_empty() {
-        return Ok(Default::default());
-    }
     let data = existing_data_dir(args)?;
     let fleet = match fleet_path(args) {
-        Ok(path) => invitations::load_active_fleet(&data, &path).unwrap_or_default(),
+        Ok(path) => invitations::load_active_fleet(&data, &path).unwrap_or_else(|_| {
+            // The last valid version still tells in which zone the user types times.
+            fleet_file::load_copy(&data, &path, KeyRule::Waived, clock::wall()).unwrap_or_default()
+        }),
         Err(_) => Fleet::default(),
     };
     let part = silences::select_part(args.positionals(), &fleet)?;
@@ -179,18 +179,18 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     )))
 }
 
-/// Returns the start and end of the period given by `--since` and `--until`. The end is clamped to
-/// `now`.
-pub fn period(args: &Args, now: Wall) -> Result<(Wall, Wall), EarlyExit> {
-    let until = args.parsed("--until", |text| parse_human_time(text, now))?;
+/// Returns the start and end of the period given by `--since` and `--until`, which are times
+/// in `zone`. The end is clamped to `now`.
+pub fn period(args: &Args, now: Wall, zone: &Zone) -> Result<(Wall, Wall), EarlyExit> {
+    let until = args.parsed("--until", |text| zone.parse_time(text, now))?;
     let until = until.unwrap_or(now).min(now);
-    let since = args.parsed("--since", |text| parse_human_time(text, now))?;
+    let since = args.parsed("--since", |text| zone.parse_time(text, now))?;
     let since = since.unwrap_or_else(|| until.before(SINCE_DEFAULT));
     if since >= until {
         return Err(EarlyExit::Usage(format!(
             "--since {} is not before --until {}",
-            timestamp(since),
-            timestamp(until)
+            zone.local(since),
+            zone.local(until)
         )));
     }
     Ok((since, until))

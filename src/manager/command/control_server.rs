@@ -19,6 +19,7 @@ use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::net::control_socket;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files::zoneinfo::ZoneLoader;
 
 /// Maximum number of requests handled concurrently. An alert test blocks until its receiver
 /// responds, and must not hold up other requests.
@@ -47,8 +48,7 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
         [LOAD] => core.reload_now().map(|()| String::new()),
         [SUMMARY] => Ok(status::summary(core)),
-        [FRAME, parameters @ ..] => view::render_frame(&core.board(), core.now(), parameters)
-            .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR")),
+        [FRAME, parameters @ ..] => render_frame(core, parameters),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())
@@ -75,6 +75,18 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         }
         _ => Err(Error::new(format!("unknown request: {}", words.join(" ")))),
     }
+}
+
+/// Renders a frame of the live view. The last parameter, a time zone, is optional.
+fn render_frame(core: &Core, parameters: &[&str]) -> Result<String> {
+    let (parameters, zone) = match parameters {
+        [layout @ .., zone] if layout.len() == 4 => {
+            (layout, Some(ZoneLoader::default().load(zone)?))
+        }
+        layout => (layout, None),
+    };
+    view::render_frame(&core.board(), core.now(), zone, parameters)
+        .ok_or_else(|| Error::new("expected PAGE COLUMNS ROWS COLOUR"))
 }
 
 /// Parses the command line that a client forwarded.

@@ -11,6 +11,7 @@ use crate::manager::command::args::{
     DATA, SINCE, UNTIL, existing_data_dir, period, selected_fleet_part,
 };
 use crate::manager::command::watch::push_line;
+use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -24,8 +25,10 @@ use crate::sys::clock;
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager export",
     about: "Prints a period of the history as JSON lines.",
-    usage: &["tcpmon-manager export [PATTERN...] [--since WHEN] [--until WHEN] [--data DIR]"],
-    opts: &[SINCE, UNTIL, DATA],
+    usage: &[
+        "tcpmon-manager export [PATTERN...] [--since WHEN] [--until WHEN] [--zone ZONE] [--data DIR]",
+    ],
+    opts: &[SINCE, UNTIL, ZONE, DATA],
     more: "A PATTERN selects targets, as in silence. Each record is one line of JSON, ordered by \
            agent, run and sequence number. The period refers to the manager's clock, while \"at\" \
            is the time on the agent's clock. If the agent's clock was not set, \"estimated\" gives \
@@ -34,9 +37,9 @@ pub const PROGRAM: Program = Program {
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let (since, until) = period(args, clock::wall())?;
-    let data = existing_data_dir(args)?;
     let (fleet, part) = selected_fleet_part(args)?;
+    let (since, until) = period(args, clock::wall(), &command_zone(args, &fleet)?)?;
+    let data = existing_data_dir(args)?;
     let mut out = BufWriter::new(io::stdout().lock());
     write_records(&data, &fleet, &part, Span { from: since, until }, &mut out)?;
     cli::exit_on_write_error(out.flush());

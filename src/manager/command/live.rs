@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use crate::base::error::Result;
 use crate::base::text;
-use crate::base::units::format_time_of_day;
+use crate::base::time_zone::Zone;
+use crate::base::units::format_age;
 use crate::manager::command::control_client::FRAME;
 use crate::sys::clock;
 use crate::sys::terminal::{Lines, Screen, can_draw, size};
@@ -27,11 +28,13 @@ const FRAMES_PER_REDRAW: usize = 120;
 pub type AskManager<'a> = dyn Fn(&[&str]) -> Result<String> + 'a;
 
 /// Shows the live view on stdout until the user leaves, the input ends or the output is closed.
-pub fn run(ask: &AskManager, lines: &Lines) {
+/// Times are in `zone`, or by default in the fleet's.
+pub fn run(ask: &AskManager, lines: &Lines, zone: Option<&Zone>) {
     let out = io::stdout();
 
     // A write error means that the output was closed, which simply ends the view.
-    let _ = if can_draw() { draw_frames(ask, lines, out) } else { print_once(ask, lines, out) };
+    let _ =
+        if can_draw() { draw_frames(ask, lines, zone, out) } else { print_once(ask, lines, out) };
 }
 
 /// Prints the status table, and waits for a line of input.
@@ -43,7 +46,12 @@ fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resul
     Ok(())
 }
 
-fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<()> {
+fn draw_frames(
+    ask: &AskManager,
+    lines: &Lines,
+    zone: Option<&Zone>,
+    mut out: impl Write,
+) -> io::Result<()> {
     let mut terminal = size();
     let mut screen = Screen::enter(&mut out, terminal.rows)?;
     // See https://no-color.org.
@@ -65,7 +73,10 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
 
         let columns = terminal.columns.to_string();
         let rows = terminal.rows.to_string();
-        match ask(&[FRAME, &page.to_string(), &columns, &rows, colour]) {
+        let page_text = page.to_string();
+        let mut request = vec![FRAME, &page_text, &columns, &rows, colour];
+        request.extend(zone.map(Zone::name));
+        match ask(&request) {
             Ok(frame) => {
                 screen.draw(&frame)?;
                 last_frame = frame;
@@ -77,8 +88,9 @@ fn draw_frames(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Resu
             }
             Err(_) => {
                 // The manager may just be restarting, so keep the last frame and replace its header.
-                let since = format_time_of_day(*unreachable_since.get_or_insert_with(clock::wall));
-                let header = format!("No manager since {since} UTC, trying again. Enter: leave");
+                let since = *unreachable_since.get_or_insert_with(clock::mono);
+                let age = format_age(clock::mono().since(since));
+                let header = format!("No manager for {age}, trying again. Enter: leave");
                 let body = last_frame.split_once('\n').map_or("", |(_, body)| body);
                 screen.draw(&format!("\x1b[H{}\n{body}", text::fit(&header, terminal.columns)))?;
             }
@@ -115,7 +127,7 @@ mod tests {
                 *asked.borrow_mut() = words[1].to_string();
                 Ok("a frame".to_string())
             };
-            draw_frames(&ask, &lines(text.as_bytes()).unwrap(), &mut out).unwrap();
+            draw_frames(&ask, &lines(text.as_bytes()).unwrap(), None, &mut out).unwrap();
             assert_eq!(*asked.borrow(), last_page, "{text:?}");
             assert!(String::from_utf8(out).unwrap().contains("a frame"));
         }
@@ -124,7 +136,7 @@ mod tests {
     #[test]
     fn the_view_ends_with_an_error_if_no_manager_runs() {
         let (lines, mut out) = (lines(io::empty()).unwrap(), Vec::new());
-        draw_frames(&|_| Err(Error::new("no manager runs")), &lines, &mut out).unwrap();
+        draw_frames(&|_| Err(Error::new("no manager runs")), &lines, None, &mut out).unwrap();
         assert!(String::from_utf8(out).unwrap().ends_with("no manager runs\n"));
     }
 }

@@ -21,6 +21,7 @@ pub mod silence;
 pub mod status;
 pub mod validate;
 mod watch;
+mod zone;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -81,6 +82,8 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         args.remove(0);
         args.push("--help".into());
     }
+
+    zone::expand_local_zone(&mut args);
 
     let name = match args.first().and_then(|arg| arg.to_str()) {
         Some(word) if !word.starts_with('-') => word.to_string(),

@@ -13,6 +13,7 @@ use crate::manager::alerts::rehearse::run;
 use crate::manager::command::args::{
     CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL, data_dir, fleet_path, period,
 };
+use crate::manager::command::zone::{ZONE, requested_zone};
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::Wall;
 use crate::model::config::{Fleet, KeyRule};
@@ -20,6 +21,7 @@ use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::FileOperation;
+use crate::sys::files::zoneinfo::ZoneLoader;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -30,9 +32,9 @@ pub const PROGRAM: Program = Program {
     about: "Shows which alerts a fleet file would have sent for the recorded results, without \
             sending any.",
     usage: &[
-        "tcpmon-manager rehearse [FILE] [--since WHEN] [--until WHEN] [--json] [--config FILE] [--data DIR]",
+        "tcpmon-manager rehearse [FILE] [--since WHEN] [--until WHEN] [--zone ZONE] [--json] [--config FILE] [--data DIR]",
     ],
-    opts: &[SINCE, UNTIL, CONFIG_IN_USE, DATA, JSON],
+    opts: &[SINCE, UNTIL, ZONE, CONFIG_IN_USE, DATA, JSON],
     more: "The rules in FILE are compared with the current rules. Without FILE, only the current \
            rules are replayed.",
     free_max: 1,
@@ -55,6 +57,8 @@ const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 struct RehearsalRequest {
     since: Wall,
     until: Wall,
+    /// The time zone of the output, if it is not the fleet's.
+    zone: Option<String>,
     json: bool,
     /// The absolute path of the current fleet file.
     path: String,
@@ -64,17 +68,28 @@ struct RehearsalRequest {
     file: Option<(String, String)>,
 }
 
-object_fields!(RehearsalRequest: since, until, json, path, before, file);
+object_fields!(RehearsalRequest: since, until, zone, json, path, before, file);
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let (since, until) = period(args, clock::wall())?;
-    let path = absolute_path(&fleet_path(args)?).display().to_string();
+    let path = absolute_path(&fleet_path(args)?);
+    let zone = match requested_zone(args)? {
+        Some(zone) => zone,
+        None => fleet_file::read(&path)?.zone_of(None),
+    };
+    let (since, until) = period(args, clock::wall(), &zone)?;
     let file = match args.positionals().first() {
         Some(name) => Some((name.clone(), fleet_file::read(Path::new(name))?.to_json())),
         None => None,
     };
-    let request =
-        RehearsalRequest { since, until, json: args.flag("--json"), path, before: None, file };
+    let request = RehearsalRequest {
+        since,
+        until,
+        zone: args.get("--zone").map(str::to_string),
+        json: args.flag("--json"),
+        path: path.display().to_string(),
+        before: None,
+        file,
+    };
     Ok(request.execute_as_owner(&data_dir(args)?)?)
 }
 
@@ -84,6 +99,7 @@ pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Resul
     let request = RehearsalRequest {
         since: until.before(MENU_PERIOD),
         until,
+        zone: None,
         json: false,
         path: absolute_path(path).display().to_string(),
         before: before.map(Fleet::to_json),
@@ -100,6 +116,10 @@ impl RehearsalRequest {
 
     fn execute(&self, data: &Path) -> Result<String> {
         let current = fleet_file::read_with_edits(data, Path::new(&self.path), clock::wall())?;
+        let zone = match &self.zone {
+            Some(name) => ZoneLoader::default().load(name)?,
+            None => current.zone_of(None),
+        };
         let mut baseline = self.parse_or(self.before.as_deref(), &current)?;
         let mut candidate = self.parse_or(self.file.as_ref().map(|(_, text)| &**text), &current)?;
         if baseline.alerts.is_empty() && candidate.alerts.is_empty() {
@@ -119,7 +139,7 @@ impl RehearsalRequest {
             (None, Some((name, _))) => Some((name.as_str(), ["NOW", "WITH FILE"])),
             (None, None) => None,
         };
-        Ok(rehearsal.text(titles))
+        Ok(rehearsal.text(titles, &zone))
     }
 
     /// Parses `text` as a fleet file, or returns a copy of `default` if there is no text.

@@ -1,6 +1,7 @@
 //! `tcpmon-manager report`: the availability and latency of each target over a period.
 
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
+use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::history::report::run;
 use crate::manager::silences::select_part;
 use crate::manager::store::invitations;
@@ -12,9 +13,9 @@ pub const PROGRAM: Program = Program {
     name: "tcpmon-manager report",
     about: "Reports the availability and latency of each target.",
     usage: &[
-        "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [--json] [--config FILE] [--data DIR]",
+        "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [--zone ZONE] [--json] [--config FILE] [--data DIR]",
     ],
-    opts: &[SINCE, UNTIL, CONFIG_IN_USE, DATA, JSON],
+    opts: &[SINCE, UNTIL, ZONE, CONFIG_IN_USE, DATA, JSON],
     more: "\
 The report covers every target, group and tag, or those that match a PATTERN
 (see silence --help):
@@ -29,10 +30,10 @@ FAILED PROBES lists targets that had failures but no outage.
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let (since, until) = args::period(args, clock::wall())?;
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
+    let (since, until) = args::period(args, clock::wall(), &command_zone(args, &fleet)?)?;
     let part = select_part(args.positionals(), &fleet)?;
     let report = run(&data, &fleet.into(), since, until)?.restrict_to(&part);
     Ok(if args.flag("--json") { report.json() } else { report.text() })

@@ -22,6 +22,7 @@ use crate::net::http::access::Access;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
+use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
 use crate::sys::terminal::lines;
@@ -120,6 +121,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         core: core.as_ref(),
         ask: &control_server::request_sender(core.as_ref(), &data),
         confirms: io::stdin().is_terminal(),
+        zone: machine_zone(),
     };
     // A closed stdout ends the menu normally, just like the end of input.
     let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));

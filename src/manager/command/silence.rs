@@ -1,12 +1,12 @@
 //! `tcpmon-manager silence` and `unsilence`. Both are forwarded to the running manager.
 
-use std::time::Duration;
-
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::table;
-use crate::base::units::{format_utc, parse_human_time, parse_utc};
+use crate::base::time_zone::Zone;
+use crate::base::units::parse_utc;
 use crate::manager::command::args::{DATA, JSON};
+use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{
     DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, resolve_patterns,
@@ -17,21 +17,21 @@ use crate::sys::cli::{Args, Program};
 
 /// Maximum length of a silence's note, in bytes.
 const NOTE_LEN_MAX: usize = 200;
-const DAY: Duration = Duration::from_secs(86_400);
 
 pub const SILENCE: Program = Program {
     name: "tcpmon-manager silence",
     about: "Mutes alerts for some targets temporarily. The targets are still probed and shown.",
     usage: &[
-        "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--data DIR]",
-        "tcpmon-manager silence [--json] [--data DIR]",
+        "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager silence [--json] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
-        "--from WHEN  start time in UTC, such as 22:00 or 2026-12-01T22:00Z (default: now)",
+        "--from WHEN  start time, such as 22:00, or in UTC 2026-12-01T22:00Z (default: now)",
         "--for DURATION  how long the silence lasts, at most 30d (default: 1h)",
         "--until-up  end the silence when the targets are up again; without --for, it lasts at \
          most 30d",
         "--note TEXT  the reason for the silence",
+        ZONE,
         JSON,
         DATA,
     ],
@@ -54,12 +54,13 @@ pub const UNSILENCE: Program = Program {
 
 /// Handles `silence` in the running manager.
 pub fn silence(core: &Core, args: &Args) -> Result<String> {
+    let zone = command_zone(args, &core.fleet())?;
     if args.positionals().is_empty() {
         let entries = core.silences().entries(&core.fleet(), core.now());
         return Ok(if args.flag("--json") {
             json::document(|object| _ = object.field("muted", &entries))
         } else {
-            format_table(&entries)
+            format_table(&entries, &zone)
         });
     }
 
@@ -72,11 +73,11 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     };
     let note = args.parsed("--note", parse_note)?.unwrap_or_default();
     let now = core.now();
-    let from = args.parsed("--from", |text| parse_start(text, now))?;
+    let from = args.parsed("--from", |text| parse_start(text, now, &zone))?;
     let until = from.unwrap_or(now).after(duration);
 
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
-    Ok(core.mute(&request, "")? + "\n")
+    Ok(core.mute_in_zone(&request, "", Some(zone))? + "\n")
 }
 
 /// Handles `unsilence` in the running manager.
@@ -90,12 +91,20 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
 }
 
 /// Parses `--from`: either a full timestamp, or a time of day that means its next occurrence.
-fn parse_start(text: &str, now: Wall) -> Result<Wall, String> {
-    match parse_human_time(&format!("today {text}"), now) {
-        Ok(today) if today > now => Ok(today),
-        Ok(today) => Ok(today.after(DAY)),
-        Err(_) => parse_utc(text),
+fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
+    let today = zone.local(now).date();
+    // For a time in UTC, the date can differ from the local one.
+    for date in [today.previous(), today, today.next(), today.next().next()] {
+        let at = zone.parse_timestamp(&format!("{date} {text:0>5}"));
+        if let Some(at) = at.filter(|at| *at > now) {
+            return Ok(at);
+        }
     }
+    if *zone == Zone::default() {
+        // A user who has not chosen a zone may still mean local time, so the time must name its zone.
+        return parse_utc(text);
+    }
+    zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))
 }
 
 fn parse_note(text: &str) -> Result<String, String> {
@@ -105,7 +114,7 @@ fn parse_note(text: &str) -> Result<String, String> {
     Ok(text.to_string())
 }
 
-fn format_table(entries: &[MutePeriod]) -> String {
+fn format_table(entries: &[MutePeriod], zone: &Zone) -> String {
     if entries.is_empty() {
         return "Nothing is muted, and no maintenance is planned.\n".to_string();
     }
@@ -114,10 +123,31 @@ fn format_table(entries: &[MutePeriod]) -> String {
         rows.push([
             list_patterns(&entry.targets),
             entry.cause.as_str().to_string(),
-            format_utc(entry.from),
-            entry.until_text(),
+            zone.local(entry.from).compact(),
+            entry.until_text(zone),
             entry.note.clone(),
         ]);
     }
     table::table(["TARGETS", "MUTED BY", "FROM", "UNTIL", "NOTE"], &rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_of_day_means_its_next_occurrence_in_the_zone() {
+        let berlin: Zone = "CET-1CEST,M3.5.0,M10.5.0/3".parse().unwrap();
+        let now = parse_utc("2026-10-24T21:30Z").unwrap();
+        for (text, expected) in [
+            ("23:45", "2026-10-24T21:45Z"),
+            // The clocks go back during this night.
+            ("8:00", "2026-10-25T07:00Z"),
+            ("22:00Z", "2026-10-24T22:00Z"),
+            ("2026-12-01 22:00", "2026-12-01T21:00Z"),
+        ] {
+            assert_eq!(parse_start(text, now, &berlin), parse_utc(expected), "{text}");
+        }
+        assert!(parse_start("2026-12-01 22:00", now, &Zone::default()).is_err());
+    }
 }

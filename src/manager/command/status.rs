@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::text::table::following_table;
-use crate::base::units::{format_age, format_utc, pluralize};
+use crate::base::time_zone::Zone;
+use crate::base::units::{format_age, pluralize};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::AgentStatus;
 use crate::manager::board::{Board, FinishedOutage, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::control_client;
+use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::display::json;
-use crate::manager::display::view::{tables, targets_table};
+use crate::manager::display::view::{short_tables, tables, targets_table};
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::alert::Subject;
@@ -39,12 +41,16 @@ pub const PROGRAM: Program = Program {
     name: "tcpmon-manager status",
     about: "Shows what is up and what is down now.",
     usage: &[
-        "tcpmon-manager status [--json | --check] [--data DIR]",
-        "tcpmon-manager status TARGET|PATTERN [--data DIR]",
+        "tcpmon-manager status [--all | --short | --json | --check] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status TARGET|PATTERN [--zone ZONE] [--data DIR]",
     ],
     opts: &[
         DATA,
         JSON,
+        "--short  show one line for each site, and details only for what is wrong; this is the \
+         default if the full list doesn't fit the terminal",
+        "--all  show every target and agent, even if they don't fit the terminal",
+        ZONE,
         "--columns N  width of the tables (default: the terminal's width)",
         "--check  only check that a manager is running; the exit code is 1 if none is, or if it has \
          no agent to probe its targets",
@@ -56,15 +62,31 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Forwards the command to the running manager, adding the terminal's width unless one is given.
+/// If the full list is too long for the terminal, returns the short form instead.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let columns = if io::stdout().is_terminal() { terminal::size().columns } else { usize::MAX };
+    if args.flag("--all") && args.flag("--short") {
+        return Err(EarlyExit::Usage("--all can't be combined with --short".into()));
+    }
+    let size = io::stdout().is_terminal().then(terminal::size);
+    let columns = size.map_or(usize::MAX, |size| size.columns);
     let columns_option = format!("--columns={columns}");
     let mut request = vec!["status"];
     if args.get("--columns").is_none() {
         request.push(&columns_option);
     }
     request.extend(args.words.iter().map(String::as_str));
-    Ok(control_client::send_request_or_fail(&args::data_dir(args)?, &request)?)
+    let data = args::data_dir(args)?;
+    let full = control_client::send_request_or_fail(&data, &request)?;
+
+    // The shell's prompt takes one more line.
+    let fits = size.is_none_or(|size| full.lines().count() < size.rows);
+    let has_form = ["--all", "--short", "--json"].into_iter().any(|name| args.flag(name));
+    if fits || has_form || !args.positionals().is_empty() {
+        return Ok(full);
+    }
+    request.insert(1, "--short");
+    // A manager of an earlier version has no short form.
+    Ok(control_client::send_request_or_fail(&data, &request).unwrap_or(full))
 }
 
 /// Describes in one line what the manager is monitoring.
@@ -116,7 +138,8 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
         };
     }
 
-    let snapshot = core.snapshot(core.now());
+    let mut snapshot = core.snapshot(core.now());
+    snapshot.zone = command_zone(args, &core.fleet())?;
     let receivers = core.receivers.all();
     let exports = core.exports.rows();
     if args.flag("--json") {
@@ -136,6 +159,9 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     }
     if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
         out += &format!("{hint}\n\n");
+    }
+    if args.flag("--short") {
+        return Ok(out + &short_tables(&snapshot, &core.fleet(), &receivers, &exports, columns));
     }
     Ok(out + &tables(&snapshot, &receivers, &exports, columns))
 }
@@ -204,7 +230,8 @@ fn target_details(
         failures.push([row.agent.to_string(), duration, row.text.to_string()]);
     }
 
-    let outages = outage_rows(&core.board(), target.name);
+    let outages = outage_rows(&core.board(), target.name, &snapshot.zone);
+    let outage_title = format!("OUTAGE ({})", snapshot.zone);
 
     let fleet = core.fleet();
     let subject = Subject::Target(target.name.clone());
@@ -223,18 +250,18 @@ fn target_details(
 
     targets_table(snapshot, std::slice::from_ref(target), columns)
         + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
-        + &following_table(["OUTAGE (UTC)", "UNTIL", "LASTED"], outages)
+        + &following_table([&outage_title, "UNTIL", "LASTED"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
         + &following_table(["SETTING", "VALUE", "MEANING"], effective_settings)
 }
 
 /// Returns the start, end and length of a target's latest outages, the newest first.
-fn outage_rows(board: &Board, target: &Name) -> Vec<[String; 3]> {
+fn outage_rows(board: &Board, target: &Name, zone: &Zone) -> Vec<[String; 3]> {
     let mut rows = Vec::new();
     for &FinishedOutage { from, until, .. } in board.ended(target).iter().rev().take(OUTAGES_MAX) {
         let uncounted = Duration::from_millis(board.uncounted_ms(target, Span { from, until }));
         let lasted = until.since(from).saturating_sub(uncounted);
-        rows.push([format_utc(from), format_utc(until), format_age(lasted)]);
+        rows.push([zone.local(from).compact(), zone.local(until).compact(), format_age(lasted)]);
     }
     rows
 }

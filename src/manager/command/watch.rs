@@ -13,6 +13,7 @@ use crate::base::error::Result;
 use crate::base::text;
 use crate::manager::command::args::{self, DATA};
 use crate::manager::command::control_client::FLEET_FILE;
+use crate::manager::command::zone::{ZONE, requested_zone};
 use crate::manager::command::{add, control_client, control_server, live, owner};
 use crate::manager::runtime::Core;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
@@ -33,14 +34,18 @@ const CHECKSUM_LEN: usize = 16;
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager watch",
     about: "Shows the live view. If the output is a pipe, prints each new record as a line of JSON.",
-    usage: &["tcpmon-manager watch [NAME=]HOST:PORT...", "tcpmon-manager watch [--data DIR]"],
-    opts: &[DATA],
+    usage: &[
+        "tcpmon-manager watch [NAME=]HOST:PORT...",
+        "tcpmon-manager watch [--zone ZONE] [--data DIR]",
+    ],
+    opts: &[ZONE, DATA],
     more: "Targets on the command line are probed from this host until you press Enter, and \
            nothing is saved. Without targets, the command shows the running manager's results.",
     free_max: TARGETS_MAX,
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
+    let zone = requested_zone(args)?;
     let temporary =
         if args.positionals().is_empty() { None } else { Some(start_temporary_manager(args)?) };
     let data = match &temporary {
@@ -57,7 +62,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(String::new());
     }
 
-    live::run(&control_server::request_sender(None, &data), &lines(io::stdin())?);
+    live::run(&control_server::request_sender(None, &data), &lines(io::stdin())?, zone.as_ref());
     if temporary.is_none() {
         return Ok(String::new());
     }

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use crate::base::units::{http_date, pluralize};
+use crate::base::time_zone::Zone;
+use crate::base::units::pluralize;
 use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -50,10 +51,9 @@ pub fn next_warning(certificate: &Certificate, cert_days: Option<u32>, now: Wall
 }
 
 /// Describes a certificate's status as the predicate of a sentence, such as `has expired (3 Jan
-/// 2027)`.
-pub fn describe(certificate: &Certificate, now: Wall) -> String {
-    let date = &http_date(certificate.until)[5..16];
-    let date = date.trim_start_matches('0');
+/// 2027)`. The date is that in `zone`.
+pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
+    let date = zone.local(certificate.until).date().in_words();
     match certificate.flaw {
         Some(_) if certificate.until > now => status_text(certificate, now),
         _ if certificate.until.since(now) >= DAY * 61 => format!("is valid until {date}"),
@@ -144,7 +144,7 @@ mod tests {
             ("2027-02-20", Some(Flaw::Expired), "has expired (3 Jan 2027)"),
         ] {
             let certificate = Certificate { flaw, ..good(until) };
-            assert_eq!(describe(&certificate, parse_utc(now).unwrap()), text);
+            assert_eq!(describe(&certificate, parse_utc(now).unwrap(), &Zone::default()), text);
         }
     }
 }

@@ -15,7 +15,8 @@ use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::text;
-use crate::base::units::{format_utc, parse_human_duration};
+use crate::base::time_zone::Zone;
+use crate::base::units::parse_human_duration;
 use crate::model::config::{Edits, Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span, TargetAndGroup, any_matches};
 use crate::model::{Name, TargetAddress, Wall};
@@ -197,13 +198,20 @@ impl Silences {
         entries
     }
 
-    /// Applies a request and returns a one-line confirmation.
+    /// Applies a request and returns a one-line confirmation, whose times are in `zone` or, by
+    /// default, in the zone of the silenced targets.
     ///
     /// # Errors
     ///
     /// Fails if a pattern matches no target, if there is no silence to lift, or if [`SILENCES_MAX`]
     /// would be exceeded.
-    pub fn apply(&mut self, request: &SilenceRequest, fleet: &Fleet, now: Wall) -> Result<String> {
+    pub fn apply(
+        &mut self,
+        request: &SilenceRequest,
+        fleet: &Fleet,
+        now: Wall,
+        zone: Option<Zone>,
+    ) -> Result<String> {
         match request {
             SilenceRequest::Silence { targets, from, until, until_up, note } => {
                 if !fleet.targets.is_empty() {
@@ -217,14 +225,14 @@ impl Silences {
                     until_up: until_up.then_some(true),
                     note: note.clone(),
                 };
-                self.silence(silence, now)
+                self.silence(silence, now, &zone.unwrap_or_else(|| fleet.zone_for(targets)))
             }
             SilenceRequest::Unsilence(patterns) => self.unsilence(patterns.as_deref(), now),
         }
     }
 
     /// Stores one silence for each pattern of `new`.
-    fn silence(&mut self, new: MutePeriod, now: Wall) -> Result<String> {
+    fn silence(&mut self, new: MutePeriod, now: Wall, zone: &Zone) -> Result<String> {
         for pattern in &new.targets {
             for old in &mut self.silences {
                 if old.until > new.from && old.targets[0] == *pattern {
@@ -245,9 +253,9 @@ impl Silences {
 
         let mut message = format!("silence of {}", list_patterns(&new.targets));
         if new.from > now {
-            message += &format!(" from {}", format_utc(new.from));
+            message += &format!(" from {}", zone.local(new.from).compact());
         }
-        message += &format!(" until {}", new.until_text());
+        message += &format!(" until {}", new.until_text(zone));
         if !new.note.is_empty() {
             message += &format!(": {}", new.note);
         }
@@ -324,10 +332,10 @@ impl MutePeriod {
     }
 
     /// Describes the end of the period, to follow the word "until".
-    pub fn until_text(&self) -> String {
+    pub fn until_text(&self, zone: &Zone) -> String {
         match self.until_up {
             Some(_) => "up again".to_string(),
-            None => format_utc(self.until),
+            None => zone.local(self.until).compact(),
         }
     }
 }

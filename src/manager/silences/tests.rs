@@ -46,13 +46,14 @@ fn silence(targets: &[&str], until: Wall) -> SilenceRequest {
 fn targets_are_muted_exactly_during_maintenance_and_silences() {
     let (fleet, mut silences) = (fleet(), Silences::default());
     let (from, until) = (at("2026-11-28T00:00Z"), at("2026-11-29T03:00Z"));
-    silences.apply(&silence(&["w*", "nas"], until), &fleet, from).unwrap();
+    silences.apply(&silence(&["w*", "nas"], until), &fleet, from, None).unwrap();
     // The silence of `w*` is ended early. Until then it still counts.
     silences
         .apply(
             &SilenceRequest::Unsilence(Some(vec!["w*".parse().unwrap()])),
             &fleet,
             at("2026-11-28T01:00Z"),
+            None,
         )
         .unwrap();
     let (maintenance, silence) = (Some(Cause::Maintenance), Some(Cause::Silence));
@@ -132,7 +133,7 @@ fn silence_commands_are_answered_and_silences_survive_restarts() {
         (SilenceRequest::Unsilence(None), "silence of * is lifted"),
     ] {
         let mut silences = Silences::load(dir.path()).unwrap();
-        let answer = silences.apply(&ask, &fleet, now);
+        let answer = silences.apply(&ask, &fleet, now, None);
         let answer = answer.unwrap_or_else(|error| error.to_string());
         assert_eq!(answer, expected);
         silences.save(dir.path()).unwrap();
@@ -152,7 +153,7 @@ fn a_silence_that_is_lifted_before_it_begins_is_not_listed() {
         note,
     };
     for (ask, listed) in [(later, 1), (SilenceRequest::Unsilence(None), 0)] {
-        silences.apply(&ask, &fleet, Wall(10)).unwrap();
+        silences.apply(&ask, &fleet, Wall(10), None).unwrap();
         assert_eq!(silences.entries(&fleet, Wall(11)).len(), listed, "{ask:?}");
     }
 }
@@ -162,21 +163,21 @@ fn silences_that_are_over_make_room_for_new_ones() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
     let all: Vec<String> = (0..SILENCES_MAX).map(|n| format!("x{n}")).collect();
     let all: Vec<&str> = all.iter().map(String::as_str).collect();
-    silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10)).unwrap();
-    let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19)).unwrap_err();
+    silences.apply(&silence(&all, Wall(20)), &fleet, Wall(10), None).unwrap();
+    let error = silences.apply(&silence(&["y"], Wall(20)), &fleet, Wall(19), None).unwrap_err();
     assert_eq!(error.to_string(), "there can be at most 1000 silences");
-    silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20)).unwrap();
+    silences.apply(&silence(&["y"], Wall(30)), &fleet, Wall(20), None).unwrap();
     let newest = silences.silences[SILENCES_MAX - 1].targets[0].as_str();
     assert_eq!((silences.silences.len(), newest), (SILENCES_MAX, "y"));
-    let answer = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(19)).unwrap();
+    let answer = silences.apply(&SilenceRequest::Unsilence(None), &fleet, Wall(19), None).unwrap();
     assert!(answer.starts_with("silence of x1, x2, "), "{answer}");
 }
 
 #[test]
 fn a_silence_replaces_an_earlier_one_of_the_same_targets() {
     let (fleet, mut silences) = (Fleet::default(), Silences::default());
-    silences.apply(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10)).unwrap();
-    silences.apply(&silence(&["x"], Wall(30)), &fleet, Wall(20)).unwrap();
+    silences.apply(&silence(&["x", "y"], Wall(90)), &fleet, Wall(10), None).unwrap();
+    silences.apply(&silence(&["x"], Wall(30)), &fleet, Wall(20), None).unwrap();
     let ends = |name: &str| {
         let muted =
             |at| silences.muted(&fleet, Wall(at)).cause((&name.parse().unwrap(), None), Wall(at));
@@ -198,10 +199,10 @@ fn a_silence_until_up_ends_when_all_its_targets_are_up() {
             note: String::new(),
         }
     };
-    let done = silences.apply(&ask("db*", true), &fleet, Wall(10)).unwrap();
+    let done = silences.apply(&ask("db*", true), &fleet, Wall(10), None).unwrap();
     assert_eq!(done, "silence of db* until up again");
     for (pattern, until_up) in [("*", true), ("web", false)] {
-        silences.apply(&ask(pattern, until_up), &fleet, Wall(10)).unwrap();
+        silences.apply(&ask(pattern, until_up), &fleet, Wall(10), None).unwrap();
     }
     for (up, now, expected) in [
         (&[][..], 20, &[][..]),

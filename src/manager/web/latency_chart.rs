@@ -3,13 +3,12 @@
 //! The plot is stretched to the width of the page. One horizontal unit is one time bucket, and one
 //! vertical unit is one pixel.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use super::View;
 use super::components::format_ms;
 use crate::base::text::truncate;
-use crate::base::units::http_date;
+use crate::base::time_zone::{LocalTime, Zone};
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::history::window::Outage;
 use crate::model::stats::RecentStats;
@@ -122,7 +121,7 @@ pub fn render(
 
     let bands: String =
         outages.iter().filter_map(|outage| outage_band(outage, &time_axis)).collect();
-    let mut labels = time_labels(&time_axis);
+    let mut labels = time_labels(&time_axis, &view.zone);
     if !view.is_public() {
         labels += &line_labels(rows, &lines, &latency_axis);
     }
@@ -229,22 +228,20 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> S
     out
 }
 
-/// The format of a label on the time axis. The page's script uses the numbers to convert labels to
-/// local time.
+/// The format of a label on the time axis.
 #[derive(Clone, Copy)]
 enum TimeFormat {
-    Clock = 0,
-    Weekday = 1,
-    Date = 2,
+    Clock,
+    Weekday,
+    Date,
 }
 
 impl TimeFormat {
-    /// Returns the part to show of an HTTP date such as `Sat, 05 Dec 2026 14:02:00 GMT`.
-    fn http_date_range(self) -> Range<usize> {
+    fn label(self, time: LocalTime<'_>) -> String {
         match self {
-            TimeFormat::Clock => 17..22,
-            TimeFormat::Weekday => 0..3,
-            TimeFormat::Date => 5..11,
+            TimeFormat::Clock => time.minute(),
+            TimeFormat::Weekday => time.date().weekday().to_string(),
+            TimeFormat::Date => time.date().day_and_month(),
         }
     }
 }
@@ -265,24 +262,28 @@ fn time_step(span_ms: u64) -> (u64, TimeFormat) {
     (5 * DAY_MS, TimeFormat::Date)
 }
 
-/// Draws the labels of the time axis, at round times.
-fn time_labels(axis: &TimeAxis) -> String {
+/// Draws the labels of the time axis, at round local times.
+fn time_labels(axis: &TimeAxis, zone: &Zone) -> String {
     let span_ms = axis.until.0 - axis.from.0;
     let (step_ms, format) = time_step(span_ms);
     // A label any further left would be clipped.
-    let earliest = axis.from.0 + span_ms / 50;
+    let earliest = Wall(axis.from.0 + span_ms / 50);
+    let [first, last] =
+        [earliest, axis.until].map(|at| at.offset_by(zone.local(at).offset_s() * 1000));
 
     let mut out = String::new();
-    for (index, step) in (earliest.div_ceil(step_ms)..=axis.until.0 / step_ms).enumerate() {
-        let at = Wall(step * step_ms);
+    for (index, step) in (first.0.div_ceil(step_ms)..=last.0 / step_ms).enumerate() {
+        let at = zone.to_utc(Wall(step * step_ms));
+        if at < earliest {
+            // The clocks were set back, and this is the first occurrence of a repeated time.
+            continue;
+        }
         let x = (at.0 - axis.from.0) as f64 * 100.0 / span_ms as f64;
         // Narrow screens hide every second label.
         let class = if index % 2 == 1 { " class=\"o\"" } else { "" };
         out += &format!(
-            "<text{class} x=\"{x:.1}%\" y=\"204\" text-anchor=\"middle\" data-s=\"{}\" data-f=\"{}\">{}</text>",
-            at.0 / 1000,
-            format as u8,
-            &http_date(at)[format.http_date_range()]
+            "<text{class} x=\"{x:.1}%\" y=\"204\" text-anchor=\"middle\">{}</text>",
+            format.label(zone.local(at))
         );
     }
     out

@@ -27,6 +27,7 @@ use self::page::Page;
 use self::public_names::{DisplayNames, Position};
 use self::query::Query;
 use crate::base::error::{self, Error};
+use crate::base::time_zone::Zone;
 use crate::manager::board::{AgentStatus, Event, OverallStatus, RowStatus, Snapshot};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::history::trends::Trends;
@@ -72,6 +73,8 @@ struct NameCache {
 struct View {
     created: Mono,
     now: Wall,
+    /// The time zone of every time on a page.
+    zone: Zone,
     grant: Grant,
     names: Arc<DisplayNames>,
     /// The visible targets, sorted by display name.
@@ -210,6 +213,7 @@ impl Web {
         View {
             created,
             now,
+            zone: names.fleet.zone_of(None),
             grant: grant.clone(),
             names,
             targets,

@@ -1,18 +1,11 @@
 (()=>{'use strict';
-// The page works without this script: the filter is a form, counts are links, times are in UTC.
+// The page works without this script: the filter is a form, and counts are links.
 const all=(s,e=document)=>[...e.querySelectorAll(s)],one=s=>document.querySelector(s);
 // Resolves a relative URL without the page's credentials, which fetch would reject.
 const near=to=>new URL(to,location.origin+location.pathname);
-const main=one('main'),live=one('.live'),field=one('form[data-all] input');
-// Show times in the viewer's time zone, in the shortest unambiguous form.
-const clock={hour:'2-digit',minute:'2-digit',hourCycle:'h23'};
-const short=at=>{
-  const days=(new Date().setHours(24,0,0,0)-at)/864e5;
-  return at.toLocaleString(undefined,days<=1?clock:days<6?{weekday:'short',...clock}:{day:'numeric',month:'short',...clock});
-};
-const forms=[clock,{weekday:'short'},{day:'numeric',month:'short'}];
-const times=e=>{for(const t of all('[data-s]',e)){const at=new Date(t.dataset.s*1000),f=forms[t.dataset.f];t.textContent=f?at.toLocaleString(undefined,f):short(at)}};
-times(main);
+const live=one('.live'),field=one('form[data-all] input');
+// Formats a time in the page's zone, which need not be the viewer's.
+const local=(ms,form)=>new Date(ms+live.dataset.offset*1e3).toLocaleString('en-GB',{...form,hour:'2-digit',minute:'2-digit',hourCycle:'h23',timeZone:'UTC'})+' '+live.dataset.zone;
 // Filter in the browser if the page contains all targets.
 let only='',said='';
 // The original query. The URL is updated with the filter, so that it can be shared.
@@ -63,9 +56,9 @@ addEventListener('pointermove',e=>{
   const path=e.target.closest('.g path');
   if(!path)return;
   const svg=path.parentNode,days=svg.getAttribute('aria-label').includes(' day');
-  const at=new Date(Date.now()-Math.floor((svg.getBoundingClientRect().right-e.clientX)/4)*(days?864e5:36e5));
-  const when=days?{day:'numeric',month:'short'}:{weekday:'short',hour:'2-digit'};
-  svg.parentNode.title=(path.hasAttribute('stroke-dasharray')?'':at.toLocaleString(undefined,when)+': ')+looks[path.getAttribute('class')];
+  const step=days?864e5:36e5,at=(Math.floor(Date.now()/step)-Math.floor((svg.getBoundingClientRect().right-e.clientX)/4))*step;
+  const when=days?'24 h from '+local(at,{day:'numeric',month:'short'}):local(at,{weekday:'short'});
+  svg.parentNode.title=(path.hasAttribute('stroke-dasharray')?'':when+': ')+looks[path.getAttribute('class')];
 });
 // Silencing a target requires a bearer token, which browsers never send automatically.
 addEventListener('click',async e=>{
@@ -93,12 +86,11 @@ const put=([[id,at],html])=>{
   if(!at)return part.className=html;
   const held=part.contains(document.activeElement);
   part.innerHTML=html;
-  times(part);
   if(held)part.querySelector('a')?.focus();
 };
 const lose=()=>{
   lost=true;
-  const at=short(new Date(last)),title=one('h2');
+  const at=local(last),title=one('h2');
   one('#v').className='v unreachable lost';
   title.textContent='At '+at+' '+title.textContent.replace(/^(All|The|Nothing)/,w=>w.toLowerCase()).replace(/ are /,' were ').replace(/ is /,' was ').replace(/ ha(s|ve) /,' had ');
   live.className='live i slow';

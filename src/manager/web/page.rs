@@ -14,7 +14,7 @@ use super::{Result, View, Web};
 use crate::base::crypto::sha256;
 use crate::base::json::Field;
 use crate::base::text::escape_html;
-use crate::base::units::format_time_of_day;
+
 use crate::manager::display::locations::StateClass;
 use crate::model::key::base64;
 use crate::net::http::access::Grant;
@@ -109,6 +109,7 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
         links += &format!(" · <a href=\"{root}{path}\">{text}</a>");
     }
 
+    let now = view.zone.local(view.now);
     let text = format!(
         include_str!("page.html"),
         title = page.title,
@@ -125,7 +126,10 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
             Some(_) => "<a href=\"../\">All targets</a>".to_string(),
             None => escape_html(&view.names.fleet.page.note),
         },
-        clock = &format_time_of_day(view.now)[..5],
+        clock = now.minute(),
+        offset_s = now.offset_s(),
+        zone_label = now.zone_label(),
+        zone = escape_html(view.zone.name()),
         main = page.html,
         version = env!("CARGO_PKG_VERSION"),
         links = links,

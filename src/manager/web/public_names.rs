@@ -62,6 +62,7 @@ impl DisplayNames {
     pub fn for_group(fleet: &Fleet, group: &Name) -> DisplayNames {
         let members = fleet.targets.iter().filter(|target| target.group.as_ref() == Some(group));
         let fleet = Fleet {
+            zone: Some(fleet.zone_of(Some(group))),
             targets: members.cloned().collect(),
             page: PageSettings { title: Some(group.to_string()), ..PageSettings::default() },
             edits: Arc::clone(&fleet.edits),

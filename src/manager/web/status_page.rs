@@ -639,7 +639,12 @@ fn recovery_item(view: &View, recovery: Recovery<'_>) -> Option<String> {
     if recovery.count > 1 {
         text += &format!(", {} times", recovery.count);
     }
-    Some(list_item(StateClass::Up, &subject, &time_element(recovery.at), &text))
+    Some(list_item(
+        StateClass::Up,
+        &subject,
+        &time_element(recovery.at, view.now, &view.zone),
+        &text,
+    ))
 }
 
 /// Describes the recovery that a change represents, or returns `None` if it isn't one.

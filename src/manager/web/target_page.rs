@@ -235,7 +235,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 
-    let start = element("a class=\"i\"", &time_element(outage.from));
+    let start = element("a class=\"i\"", &time_element(outage.from, view.now, &view.zone));
     let duration = format_elapsed(outage.until.unwrap_or(view.now).since(outage.from));
     list_item(
         StateClass::Down,
@@ -250,7 +250,7 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> Stri
     let mut out = String::new();
     if !view.is_public() {
         if let Some(certificate) = status.certificate {
-            let validity = describe(certificate, view.now);
+            let validity = describe(certificate, view.now, &view.zone);
             let issuer = escape_html(truncate(&certificate.issuer, TEXT_LEN_MAX));
             let trust = certificate.trust.map_or("not verified", Trust::description);
             out += &format!("<dt>Certificate</dt><dd>{validity}; issued by {issuer}; {trust}</dd>");

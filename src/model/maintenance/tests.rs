@@ -1,7 +1,8 @@
 //! Tests target patterns and weekly maintenance windows.
 
 use super::*;
-use crate::base::units::{parse_human_time, timestamp};
+use crate::base::time_zone::parse_human_time;
+use crate::base::units::timestamp;
 
 #[test]
 fn a_star_in_a_pattern_matches_any_text() {
@@ -161,15 +162,5 @@ fn zones_are_names_of_files_or_rules() {
         "CET-1CEST,M3.5.0,M10.5.0/168",
     ] {
         assert!(Zone::check(bad).is_err(), "{bad}");
-    }
-    let rule = "CET-1CEST,M3.5.0,M10.5.0/3";
-    for (file, expected) in [
-        ("", None),
-        (&format!("{rule}\n"), None),
-        ("TZif2\n\n", None),
-        (&format!("TZif2\0\n\0\n{rule}"), None),
-        (&format!("TZif2\0\n\0\n{rule}\n"), Zone::from_posix_rule(rule)),
-    ] {
-        assert_eq!(Zone::from_tzif(file.as_bytes()), expected, "{file:?}");
     }
 }

@@ -32,6 +32,7 @@ mod secret;
 mod temp_dir;
 mod token;
 mod windows_roots;
+pub(crate) mod zoneinfo;
 
 use disk::FileMode;
 

@@ -8,8 +8,9 @@ use super::{ReceiverComparison, Rehearsal, ReportedOutage};
 use crate::base::json::document;
 use crate::base::text;
 use crate::base::text::table::table;
-use crate::base::units::{format_latency, micros, pluralize, timestamp};
-use crate::model::{Wall, millis};
+use crate::base::time_zone::Zone;
+use crate::base::units::{format_latency, micros, pluralize};
+use crate::model::millis;
 
 /// Maximum length of each list in the text output, which shows the latest messages and the longest
 /// outages.
@@ -47,7 +48,7 @@ impl Rehearsal {
     ///
     /// If two sets of rules are compared, `comparison` holds the name of the candidate rules and the
     /// headings of the two columns of counts.
-    pub fn text(&self, comparison: Option<(&str, [&str; 2])>) -> String {
+    pub fn text(&self, comparison: Option<(&str, [&str; 2])>, zone: &Zone) -> String {
         let Some(first) = self.first_arrival else {
             return "There are no results from that time.\n".to_string();
         };
@@ -63,19 +64,19 @@ impl Rehearsal {
         let table = table(["RECEIVER", headings[0], headings[1]], &rows);
 
         let rules = text::escape(rules);
-        let from = minute_text(self.window.from.max(first));
-        let until = minute_text(self.window.until);
+        let from = zone.local(self.window.from.max(first)).date_and_minute();
+        let until = zone.local(self.window.until).date_and_minute();
         let mut out =
-            format!("Messages that {rules} would have sent from {from} to {until} UTC\n\n{table}");
-        self.write_messages(&mut out);
+            format!("Messages that {rules} would have sent from {from} to {until}\n\n{table}");
+        self.write_messages(&mut out, zone);
         for compared in &self.receivers {
-            self.write_missed(&mut out, compared);
+            self.write_missed(&mut out, compared, zone);
         }
         out
     }
 
     /// Lists the latest messages that the candidate rules would have sent to any receiver.
-    fn write_messages(&self, out: &mut String) {
+    fn write_messages(&self, out: &mut String, zone: &Zone) {
         let mut all = Vec::new();
         for ReceiverComparison { receiver, candidate: with_file, .. } in &self.receivers {
             all.extend(with_file.iter().flatten().map(|message| (receiver, message)));
@@ -90,13 +91,15 @@ impl Rehearsal {
             out.push('\n');
         }
         for (receiver, message) in &all[omitted..] {
-            let text = message.text().replace('\n', &format!("\n{:18}", ""));
-            let _ = writeln!(out, "{}  {receiver}  {text}", minute_text(message.at));
+            let time = zone.local(message.at).date_and_minute();
+            let indent = " ".repeat(time.len() + 2);
+            let text = message.text().replace('\n', &format!("\n{indent}"));
+            let _ = writeln!(out, "{time}  {receiver}  {text}");
         }
     }
 
     /// Lists the longest outages that the candidate rules would not have reported to a receiver.
-    fn write_missed(&self, out: &mut String, compared: &ReceiverComparison) {
+    fn write_missed(&self, out: &mut String, compared: &ReceiverComparison, zone: &Zone) {
         let mut missed = compared.missed_outages();
         if missed.is_empty() {
             return;
@@ -109,8 +112,8 @@ impl Rehearsal {
             writeln!(out, "\n{receiver} would not have been notified of {count} (longest first):");
         for outage in missed.iter().take(LINES_MAX) {
             let duration = format_latency(micros(self.outage_duration(outage)));
-            let _ =
-                writeln!(out, "{}  {}  {duration}", minute_text(outage.span.from), outage.target);
+            let time = zone.local(outage.span.from).date_and_minute();
+            let _ = writeln!(out, "{time}  {}  {duration}", outage.target);
         }
         if missed.len() > LINES_MAX {
             let _ = writeln!(out, "and {} more", missed.len() - LINES_MAX);
@@ -136,9 +139,4 @@ fn count_text(count: Option<u64>) -> String {
         Some(count) => count.to_string(),
         None => "-".to_string(),
     }
-}
-
-/// Formats a time in UTC as `YYYY-MM-DD HH:MM`.
-fn minute_text(at: Wall) -> String {
-    timestamp(at)[..16].replace('T', " ")
 }

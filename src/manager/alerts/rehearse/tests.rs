@@ -79,17 +79,17 @@ fn a_text_has_counts_messages_and_missed_outages() {
     let receivers = vec![compared(now, vec![down("web", 9)])];
     let rehearsal = Rehearsal { window, first_arrival: Some(TWO), receivers };
     let expected = "\
-Messages that a\\x0ab would have sent from 2026-12-03 02:00 to 2026-12-03 03:00 UTC
+Messages that a\\x0ab would have sent from 2026-12-03 02:00 UTC to 2026-12-03 03:00 UTC
 
 RECEIVER  NOW  WITH FILE
 phone       4          1
 
-2026-12-03 02:10  phone  down: refused
+2026-12-03 02:10 UTC  phone  down: refused
 
 phone would not have been notified of 1 outage (longest first):
-2026-12-03 02:00  db  2m
+2026-12-03 02:00 UTC  db  2m
 ";
-    assert_eq!(rehearsal.text(Some(("a\nb", ["NOW", "WITH FILE"]))), expected);
+    assert_eq!(rehearsal.text(Some(("a\nb", ["NOW", "WITH FILE"])), &Default::default()), expected);
     let nothing = Rehearsal { first_arrival: None, ..rehearsal };
-    assert_eq!(nothing.text(None), "There are no results from that time.\n");
+    assert_eq!(nothing.text(None, &Default::default()), "There are no results from that time.\n");
 }

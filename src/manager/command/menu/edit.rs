@@ -6,6 +6,7 @@
 
 use std::io;
 
+use super::maintenance::add_window;
 use super::{Console, Menu, add_line};
 use crate::base::error::{Error, Result};
 use crate::base::text;
@@ -25,11 +26,12 @@ const HELP: &[&str] = &[
     "  NUMBER or NAME         show and change its settings",
     "  NAME SETTING VALUE     change one setting, such as: web interval 30s",
     "  NAME=HOST:PORT         add a target",
-    "  remove NAME            remove a target, an agent or an alert",
+    "  remove NAME            remove a target, an agent, an alert or a window",
     "  invite NAME            let an agent join",
     "  agent NAME HOST:PORT   add an agent that the manager connects to",
     "  alert NAME URL FORM    such as: alert phone https://ntfy.sh/my-topic ntfy",
     "  test NAME              send a test message to an alert's receiver",
+    "  maintenance NAME WHEN  add a window, such as: maintenance db Sun 02:00-04:00",
     "  rehearse               compare a week's alerts under the old and new rules",
 ];
 
@@ -38,6 +40,7 @@ enum ItemKind {
     Target,
     Agent,
     Alert,
+    Window,
     Defaults,
 }
 
@@ -47,6 +50,7 @@ impl ItemKind {
             ItemKind::Target => "target",
             ItemKind::Agent => "agent",
             ItemKind::Alert => "alert",
+            ItemKind::Window => "window",
             ItemKind::Defaults => "all",
         }
     }
@@ -227,6 +231,9 @@ impl Menu<'_> {
             ["alert", name, url, ref form @ ..] if url.contains("://") => {
                 add_alert(fleet, name, url, form)?;
             }
+            ["maintenance", pattern, ref when @ ..] if find("maintenance").is_err() => {
+                add_window(fleet, pattern, when)?;
+            }
             ["remove", name] => remove_item(fleet, &find(name)?)?,
             ["rehearse"] if find("rehearse").is_err() => {
                 let text = rehearse::rehearse_edits(
@@ -338,8 +345,12 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // An item has at most one of these two settings.
-    let address = [value("address"), value("webhook")].concat();
+    // An item has at most one of these settings.
+    let places = ["address", "webhook", "weekly", "from"].map(value);
+    let address = match item.kind {
+        ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
+        _ => places[..2].concat(),
+    };
     let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];
     cells.map(|cell| text::fit(cell, CELL_COLUMNS.min(text::width(cell))))
 }
@@ -394,8 +405,19 @@ fn all_items(fleet: &Fleet) -> Vec<Item> {
     let agents = fleet.agents.iter().map(|agent| (ItemKind::Agent, agent.name.clone()));
     let alerts = fleet.alerts.iter().map(|rule| (ItemKind::Alert, rule.name.clone()));
     let defaults = "defaults".parse().map(|name| (ItemKind::Defaults, name));
-    let all = targets.chain(agents).chain(alerts).chain(defaults);
+    let windows = (0..fleet.maintenance.len()).map(|index| (ItemKind::Window, window_name(index)));
+    let all = targets.chain(agents).chain(alerts).chain(windows).chain(defaults);
     all.map(|(kind, name)| Item { kind, name }).collect()
+}
+
+/// Returns the name under which the maintenance window at `index` is listed.
+fn window_name(index: usize) -> Name {
+    format!("window-{}", index + 1).parse().expect("a word and a number form a valid name")
+}
+
+/// Returns the index of the maintenance window that is listed as `name`.
+fn window_index(fleet: &Fleet, name: &Name) -> Option<usize> {
+    (0..fleet.maintenance.len()).find(|index| window_name(*index) == *name)
 }
 
 /// Returns a copy of the fleet for display, with inherited and default settings filled in.
@@ -427,6 +449,10 @@ fn item_settings(
         ItemKind::Alert => {
             entry_settings(fleet.alerts.iter_mut().find(|rule| rule.name == *name), name, update)
         }
+        ItemKind::Window => {
+            let window = window_index(fleet, name).map(|index| &mut fleet.maintenance[index]);
+            entry_settings(window, name, update)
+        }
         ItemKind::Defaults => entry_settings(Some(&mut fleet.defaults), name, update),
     }
 }
@@ -452,7 +478,7 @@ fn entry_settings<T: Entry>(
     Ok(rows)
 }
 
-/// Removes a target, an agent or an alert, along with any references to it.
+/// Removes a target, an agent, an alert or a window, along with any references to it.
 fn remove_item(fleet: &mut Fleet, item: &Item) -> Result<()> {
     // This fails if another process has already removed the item.
     item_settings(fleet, item, None)?;
@@ -470,6 +496,11 @@ fn remove_item(fleet: &mut Fleet, item: &Item) -> Result<()> {
         ItemKind::Alert => fleet.alerts.retain(|rule| rule.name != *name),
         ItemKind::Agent => {
             fleet.remove_agent(name)?;
+        }
+        ItemKind::Window => {
+            if let Some(index) = window_index(fleet, name) {
+                fleet.maintenance.remove(index);
+            }
         }
         ItemKind::Defaults => return Err(Error::new("the defaults can't be removed")),
     }

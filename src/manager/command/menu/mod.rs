@@ -5,6 +5,7 @@
 //! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
 mod edit;
+mod maintenance;
 
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::base::text;
+use crate::base::time_zone::Zone;
 use crate::manager::command::live::{self, AskManager};
 use crate::manager::command::{add, control_client};
 use crate::manager::fleet_file;
@@ -46,6 +48,8 @@ pub struct Menu<'a> {
     pub ask: &'a AskManager<'a>,
     /// Whether to ask for confirmations, which a script wouldn't expect.
     pub confirms: bool,
+    /// This machine's time zone, which is written into a new fleet file. `None` if it is unknown.
+    pub zone: Option<Zone>,
 }
 
 impl Menu<'_> {
@@ -65,7 +69,7 @@ impl Menu<'_> {
             match choice.as_deref() {
                 None | Some("4") => return self.print_exit_hint(console),
                 Some("2") if is_loaded => self.edit(console)?,
-                Some("3") if is_loaded => live::run(self.ask, console.lines),
+                Some("3") if is_loaded => live::run(self.ask, console.lines, None),
                 Some(_) => self.load_or_create(console)?,
             }
         }
@@ -137,10 +141,10 @@ impl Menu<'_> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
         // Each target is saved immediately, so nothing is lost if the input ends.
-        let _ = fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, first_target));
+        let _ = self.add_to_new_file(path, first_target);
         loop {
             let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
-                fleet_file::change(path, self.key_rule, |fleet| add_line(fleet, text))?;
+                self.add_to_new_file(path, text)?;
                 Ok(!text.is_empty())
             })?;
             if wants_more != Some(true) {
@@ -153,8 +157,20 @@ impl Menu<'_> {
 
         self.adopt_local_agent(console, path)?;
         self.apply_saved(console, path)?;
-        live::run(self.ask, console.lines);
+        live::run(self.ask, console.lines, None);
         Ok(())
+    }
+
+    /// Adds what `text` describes to the fleet file. If that creates the file, it also gets this
+    /// machine's time zone.
+    fn add_to_new_file(&self, path: &Path, text: &str) -> Result<()> {
+        fleet_file::change(path, self.key_rule, |fleet| {
+            add_line(fleet, text)?;
+            if *fleet != Fleet::default() && !files::exists(path) {
+                fleet.zone.clone_from(&self.zone);
+            }
+            Ok(())
+        })
     }
 
     /// Replaces the built-in agent with an unmanaged agent on this host, if one is running.

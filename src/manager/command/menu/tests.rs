@@ -46,8 +46,17 @@ fn run_menu(
         _ => ask(words),
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
-    Menu { path, data, key_rule: KeyRule::Required, core: Some(core), ask: &state, confirms: true }
-        .run(console)
+    let zone = "CET-1CEST,M3.5.0,M10.5.0/3".parse().ok();
+    Menu {
+        path,
+        data,
+        key_rule: KeyRule::Required,
+        core: Some(core),
+        ask: &state,
+        confirms: true,
+        zone,
+    }
+    .run(console)
 }
 
 /// Runs the menu with these answers, where `found` is an agent without a manager. Returns what it prints,

@@ -6,6 +6,7 @@
 
 use crate::base::keyword::words;
 use crate::base::text::format_list;
+use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
@@ -229,7 +230,7 @@ pub fn strip_connect_prefix(text: &str) -> String {
 
 /// Returns the notes for a target: the likely source of a problem, the error and any certificate
 /// warnings.
-pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> String {
+pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall, zone: &Zone) -> String {
     let fault = fault(target, agents);
     let mut notes = Vec::new();
     if let Some(cause) = target.muted {
@@ -256,7 +257,7 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall) -> St
 
     if let Some(certificate) = target.certificate {
         if target.cert_due {
-            notes.push(format!("certificate {}", describe(certificate, now)));
+            notes.push(format!("certificate {}", describe(certificate, now, zone)));
         }
         if let Some(trust) = certificate.trust {
             // If the target has an error, that already covers an untrusted certificate.

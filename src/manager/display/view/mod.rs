@@ -4,16 +4,19 @@
 //! escaped. The layout depends only on the terminal size, so page boundaries are stable.
 
 mod plain;
+mod sites;
 mod table;
 
 use crate::base::text;
-use crate::base::units::{format_count, format_time_of_day};
+use crate::base::time_zone::Zone;
+use crate::base::units::format_count;
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::Wall;
 use crate::model::alert::{Condition, EventKind};
 use crate::sys::terminal::Size;
 
+pub(crate) use plain::short_tables;
 pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
@@ -40,12 +43,17 @@ enum Colour {
 type StyledLine = Vec<(String, Style)>;
 
 /// Renders the frame for a live view request. The parameters are the page, columns, rows and colour
-/// flag. Returns `None` if they are malformed.
-pub fn render_frame(board: &Board, now: Wall, parameters: &[&str]) -> Option<String> {
+/// flag. Returns `None` if they are malformed. Times are in `zone`, or by default in the fleet's.
+pub fn render_frame(
+    board: &Board,
+    now: Wall,
+    zone: Option<Zone>,
+    parameters: &[&str],
+) -> Option<String> {
     let [page, columns, rows, colour] = parameters else { return None };
     let size = Size { columns: columns.parse().ok()?, rows: rows.parse().ok()? };
     let colour = if colour.is_empty() { Colour::Off } else { Colour::On };
-    Some(draw(board, now, size, page.parse().ok()?, colour))
+    Some(draw(board, now, zone, size, page.parse().ok()?, colour))
 }
 
 /// Returns the number of targets per page.
@@ -57,11 +65,21 @@ fn page_rows(size: Size) -> usize {
 ///
 /// The frame starts at the home position, and clears the rest of each line and of the screen.
 /// `page` wraps around.
-fn draw(board: &Board, now: Wall, size: Size, page: i32, colour: Colour) -> String {
+fn draw(
+    board: &Board,
+    now: Wall,
+    zone: Option<Zone>,
+    size: Size,
+    page: i32,
+    colour: Colour,
+) -> String {
     let rows = page_rows(size);
     let pages = board.target_count().div_ceil(rows).max(1);
     let page = page.rem_euclid(pages as i32) as usize;
-    let snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
+    let mut snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
+    if let Some(zone) = zone {
+        snapshot.zone = zone;
+    }
     let targets = snapshot.targets_by_severity();
     let (shown, next) = targets.split_at(targets.len().min(rows));
 
@@ -120,8 +138,8 @@ fn header(snapshot: &Snapshot) -> StyledLine {
     let [down, slow, up, total] =
         [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| format_count(n as u64));
     let text = format!(
-        "{} UTC  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
-        format_time_of_day(snapshot.now)
+        "{}  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
+        snapshot.zone.local(snapshot.now).second()
     );
     let style = match (snapshot.down, snapshot.slow) {
         (1.., _) => RED,
@@ -165,7 +183,7 @@ fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
 
     let skipped = snapshot.events.len().saturating_sub(max_lines - lines.len());
     for event in &snapshot.events[skipped..] {
-        lines.push(event_line(event));
+        lines.push(event_line(event, &snapshot.zone));
     }
     lines
 }
@@ -194,13 +212,14 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     lines
 }
 
-fn event_line(event: &Event) -> StyledLine {
+fn event_line(event: &Event, zone: &Zone) -> StyledLine {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, EventKind::Up | EventKind::Agent | EventKind::Partly)) => PLAIN,
         _ => YELLOW,
     };
-    vec![(format!("{} {}", format_time_of_day(event.at), strip_connect_prefix(&event.text)), style)]
+    let time = zone.local(event.at).second();
+    vec![(format!("{time} {}", strip_connect_prefix(&event.text)), style)]
 }
 
 fn footer(page: usize, pages: usize) -> StyledLine {

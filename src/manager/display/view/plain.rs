@@ -1,5 +1,6 @@
 //! Plain-text tables, without escape sequences, for `status` and the menu.
 
+use super::sites::sites_table;
 use super::{Colour, draw_line, table};
 use crate::base::text;
 use crate::base::text::table::following_table;
@@ -8,6 +9,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
+use crate::model::config::Fleet;
 
 /// Formats the complete output of `status`. The snapshot must contain all rows.
 ///
@@ -24,11 +26,43 @@ pub fn tables(
         if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
         targets_table(snapshot, &healthy, width),
-        agents_table(snapshot),
+        agents_table(snapshot, |_| true),
         receivers_table(receivers, snapshot.now),
         exports_table(exports, snapshot.now),
         targets_table(snapshot, &unhealthy, width) + empty_note,
     ];
+    join_tables(&tables, width)
+}
+
+/// Formats the short output of `status`: a line for each site, followed by the agents, receivers,
+/// exports and targets that need attention.
+pub(crate) fn short_tables(
+    snapshot: &Snapshot,
+    fleet: &Fleet,
+    receivers: &[Receiver],
+    exports: &[ExportRow],
+    width: usize,
+) -> String {
+    let mut targets = snapshot.targets_by_severity();
+    targets.retain(|target| target.needs_attention());
+    let mut receivers = receivers.to_vec();
+    receivers.retain(|receiver| receiver.state.failing.is_some());
+    let mut exports = exports.to_vec();
+    exports.retain(|(_, progress)| progress.failing.is_some());
+
+    let tables = [
+        sites_table(snapshot, fleet),
+        agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention()),
+        receivers_table(&receivers, snapshot.now),
+        exports_table(&exports, snapshot.now),
+        targets_table(snapshot, &targets, width),
+        "To see everything, add --all. For one site, add group:NAME.\n".to_string(),
+    ];
+    join_tables(&tables, width)
+}
+
+/// Joins the tables that are not empty with blank lines, and truncates each line to `width`.
+fn join_tables(tables: &[String], width: usize) -> String {
     let tables: Vec<&str> =
         tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
 
@@ -54,9 +88,10 @@ pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns:
     out
 }
 
-fn agents_table(snapshot: &Snapshot) -> String {
-    let mut rows: Vec<_> =
-        snapshot.agents.iter().map(|agent| agent_row(agent, snapshot.now)).collect();
+/// Lists the agents for which `is_listed` is true, and those that have yet to join.
+fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -> String {
+    let listed = snapshot.agents.iter().filter(|agent| is_listed(agent));
+    let mut rows: Vec<_> = listed.map(|agent| agent_row(agent, snapshot.now)).collect();
     for (name, can_join) in &snapshot.invited {
         let state = if *can_join {
             "invited, not joined yet"

@@ -125,7 +125,7 @@ fn add_notes(
     }
     if available > NOTE_MIN {
         for (line, target) in lines[1..].iter_mut().zip(targets) {
-            line.push((notes(target, &snapshot.agents, snapshot.now), PLAIN));
+            line.push((notes(target, &snapshot.agents, snapshot.now, &snapshot.zone), PLAIN));
         }
     }
     if available == 0 {

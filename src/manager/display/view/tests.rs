@@ -375,13 +375,13 @@ fn frames_match_the_golden_files() {
         ("home-40x10.txt", home(), Size { columns: 40, rows: 10 }, 0),
     ];
     for (file, board, size, page) in scenes {
-        golden(file, &seen(&draw(&board, NOW, size, page, Colour::Off)));
+        golden(file, &seen(&draw(&board, NOW, None, size, page, Colour::Off)));
     }
 }
 
 #[test]
 fn what_is_not_normal_has_a_colour() {
-    let drawn = draw(&doubts(), NOW, SMALL, 0, Colour::On);
+    let drawn = draw(&doubts(), NOW, None, SMALL, 0, Colour::On);
     for (style, state) in [
         (RED, "down"),
         (YELLOW, "flapping"),
@@ -411,6 +411,25 @@ fn status_tables_match_the_golden_files() {
     }
 }
 
+#[test]
+fn the_short_status_has_a_line_per_site_and_details_only_for_problems() {
+    let text = r#"{"agents": [{"name": "attic", "dials_in": true}, {"name": "cellar", "dials_in": true}],
+        "groups": [{"name": "shop", "agents": ["cellar"]}, {"name": "home", "agents": ["attic"]}],
+        "targets": [{"name": "web", "address": "h:1", "group": "shop"},
+                    {"name": "nas", "address": "h:2", "group": "shop"},
+                    {"name": "db", "address": "h:3", "group": "home"}]}"#;
+    let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    golden("status-short.txt", &short_tables(&troubled().snapshot(NOW), &fleet, &[], &[], 100));
+}
+
+#[test]
+fn a_frame_shows_every_time_in_the_requested_zone() {
+    let zone = Zone::from_posix_rule("JST-9");
+    let frame = seen(&draw(&troubled(), NOW, zone, LARGE, 0, Colour::Off));
+    assert!(frame.starts_with("05:01:02 JST ") && !frame.contains("UTC"), "{frame}");
+    assert!(frame.matches(" JST ").count() > 1, "{frame}");
+}
+
 /// Takes away SGR sequences.
 fn without_colours(frame: &str) -> String {
     let mut parts = frame.split("\x1b[");
@@ -428,7 +447,7 @@ fn without_colours(frame: &str) -> String {
 
 #[test]
 fn a_narrow_frame_has_a_column_for_a_place_that_differs() {
-    let frame = seen(&draw(&troubled(), NOW, Size { columns: 50, rows: 24 }, 0, Colour::Off));
+    let frame = seen(&draw(&troubled(), NOW, None, Size { columns: 50, rows: 24 }, 0, Colour::Off));
     let titles = frame.lines().nth(2).unwrap();
     assert!(titles.contains("2 others") && !titles.contains("agents"), "{frame}");
 }
@@ -439,13 +458,13 @@ fn frames_fit_any_terminal_size() {
         for columns in [0, 1, 2, 7, 16, 39, 40, 61, 79, 80, 99, 100, 121, 250] {
             for rows in [0, 1, 2, 3, 4, 5, 7, 10, 17, 24, 60] {
                 let size = Size { columns, rows };
-                let frame = draw(&board, NOW, size, 0, Colour::Off);
+                let frame = draw(&board, NOW, None, size, 0, Colour::Off);
                 let lines = frame.split('\n').count();
                 assert!(lines <= rows.saturating_sub(1).max(1), "{size:?}");
                 for line in seen(&frame).lines() {
                     assert!(text::width(line) <= columns, "{size:?}: {line}");
                 }
-                let coloured = draw(&board, NOW, size, 0, Colour::On);
+                let coloured = draw(&board, NOW, None, size, 0, Colour::On);
                 assert_eq!(without_colours(&coloured), frame, "{size:?}");
             }
         }
@@ -455,7 +474,7 @@ fn frames_fit_any_terminal_size() {
 #[test]
 fn pages_show_every_row_once_and_wrap_around() {
     let board = many();
-    let page = |page: i32| seen(&draw(&board, NOW, SMALL, page, Colour::Off));
+    let page = |page: i32| seen(&draw(&board, NOW, None, SMALL, page, Colour::Off));
     let pages = board.target_count().div_ceil(page_rows(SMALL)) as i32;
     let all: Vec<String> = (0..pages).map(page).collect();
     let rows = all
@@ -472,7 +491,7 @@ fn pages_show_every_row_once_and_wrap_around() {
 
 #[test]
 fn clearing_a_line_keeps_its_last_column() {
-    let drawn = draw(&long_names(), NOW, SMALL, 0, Colour::Off);
+    let drawn = draw(&long_names(), NOW, None, SMALL, 0, Colour::Off);
     let mut full = 0;
     for line in drawn.split('\n') {
         if text::width(line.trim_start_matches("\x1b[H")) == SMALL.columns {
@@ -503,7 +522,7 @@ fn a_place_that_sees_nothing_says_so() {
         len: 60,
     };
     play(&mut board, &targets.each_ref().map(script), |_, _| {});
-    let frame = seen(&draw(&board, NOW, LARGE, 0, Colour::Off));
+    let frame = seen(&draw(&board, NOW, None, LARGE, 0, Colour::Off));
     let lines: Vec<&str> = frame.lines().collect();
     assert!(lines[2].contains("  boat       local "), "{frame}");
     assert!(lines[3].contains("  away       1.2ms "), "{frame}");

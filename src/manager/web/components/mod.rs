@@ -11,7 +11,8 @@ use std::time::Duration;
 use super::View;
 use super::page::{Page, element};
 use crate::base::text::{escape_html, truncate};
-use crate::base::units::{http_date, pluralize};
+use crate::base::time_zone::Zone;
+use crate::base::units::pluralize;
 use crate::manager::board::{
     RowStatus, State, TargetStatus, describe_observers, describe_slow_criteria,
 };
@@ -80,7 +81,7 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> String {
         return String::new();
     };
 
-    let mut parts = vec![notes(status, &view.agents, view.now)];
+    let mut parts = vec![notes(status, &view.agents, view.now, &view.zone)];
     if status.state == State::Slow {
         let rules = view.names.fleet.rules_of(view.config(target));
         parts.extend(describe_slow_criteria(&rules, status.loss, |limit: Duration| {
@@ -131,14 +132,21 @@ pub fn format_window(days: u64, age: Duration) -> String {
     format_elapsed(Duration::from_secs(if s < 3600 { s } else { s / 3600 * 3600 }))
 }
 
-/// Formats a time in UTC, such as `12 Dec 14:02`. The page's script converts it to local time.
-pub fn time_element(at: Wall) -> String {
-    let date = http_date(at);
-    let day = &date[5..16];
-    let clock = &date[17..22];
-    let s = at.0 / 1000;
-    let short = &day[..6];
-    format!("<time data-s=\"{s}\" title=\"{day} {clock} UTC\">{short} {clock}</time>")
+/// Formats a time in the shortest form that is clear at `now`: `03:31 CET`, `Wed 23:31 CET` or `12
+/// Dec 14:02 CET`. The tooltip has the full time.
+pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> String {
+    const WEEKDAY_IS_CLEAR_FOR: Duration = Duration::from_secs(5 * 86_400);
+
+    let time = zone.local(at);
+    let date = time.date();
+    let text = if date == zone.local(now).date() {
+        time.minute()
+    } else if now.since(at) < WEEKDAY_IS_CLEAR_FOR {
+        format!("{} {}", date.weekday(), time.minute())
+    } else {
+        format!("{} {}", date.day_and_month(), time.minute())
+    };
+    format!("<time title=\"{time}\">{text}</time>")
 }
 
 /// Formats a latency in milliseconds: `34`, `2.6`, `0.08`.

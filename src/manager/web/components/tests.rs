@@ -18,8 +18,16 @@ fn times_are_as_short_as_possible() {
     ] {
         assert_eq!(format_elapsed(Duration::from_secs(s)), text);
     }
-    let shown = time_element(parse_utc("2026-12-05T14:02Z").unwrap());
-    assert!(shown.contains(">05 Dec 14:02<"), "{shown}");
+    let tokyo = Zone::from_posix_rule("JST-9").unwrap();
+    for (now, text) in [
+        ("2026-12-05T14:59Z", "23:02 JST"),
+        ("2026-12-05T15:00Z", "Sat 23:02 JST"),
+        ("2026-12-11T00:00Z", "5 Dec 23:02 JST"),
+    ] {
+        let at = parse_utc("2026-12-05T14:02Z").unwrap();
+        let shown = time_element(at, parse_utc(now).unwrap(), &tokyo);
+        assert_eq!(shown, format!("<time title=\"2026-12-05 23:02:00 JST\">{text}</time>"));
+    }
     let us = [0, 82, 994, 995, 2_649, 9_949, 9_950, 34_499];
     let shown = ["0.00", "0.08", "0.99", "1.0", "2.6", "9.9", "10", "34"];
     assert_eq!(us.map(|us| format_ms(Some(us))), shown);

@@ -78,6 +78,8 @@ impl Fleet {
         }
         entries.insert("defaults".to_string(), settings_with_secrets(&self.defaults));
         entries.insert("page".to_string(), settings_with_secrets(&self.page));
+        let zone = ["zone".to_string(), self.zone_of(None).to_string(), String::new()];
+        entries.insert("fleet".to_string(), vec![zone]);
         entries
     }
 }

@@ -7,8 +7,10 @@ use std::collections::HashSet;
 use std::slice;
 
 use super::edits::FORGOTTEN;
+use super::zones::ZONE_EXPECTED;
 use super::{Fleet, FleetTarget};
 use crate::base::text::replace_words;
+use crate::base::time_zone::Zone;
 use crate::model::Name;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
@@ -22,6 +24,7 @@ pub struct FleetGroup {
     pub name: Name,
     pub agents: Vec<Name>,
     pub token_file: Option<String>,
+    pub zone: Option<Zone>,
 }
 
 impl Entry for FleetGroup {
@@ -33,6 +36,10 @@ impl Entry for FleetGroup {
         keys.string_list("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
         keys.describe("a private file with a token that shows only this group's status page");
         keys.path("token_file", &mut self.token_file);
+        keys.describe(
+            "the time zone of the group's reports, page and alerts; by default the fleet's",
+        );
+        keys.text::<Zone>("zone", &mut self.zone, ZONE_EXPECTED);
         keys.comment(&mut self.comment);
     }
 }

@@ -1,5 +1,6 @@
 //! The `maintenance` section of a fleet file: weekly or one-off windows in which targets are muted.
 
+use super::zones::ZONE_EXPECTED;
 use crate::base::json::quote;
 use crate::base::units::{format_utc, parse_utc};
 use crate::model::Wall;
@@ -40,9 +41,8 @@ impl Entry for Maintenance {
             &mut self.weekly,
             "days and times such as \"Sun 02:00-04:00\"",
         );
-        keys.describe("the time zone of the window; by default UTC");
-        let expected = "a time zone such as \"Europe/Berlin\"";
-        keys.validated_string("zone", &mut self.zone, expected, Zone::check);
+        keys.describe("the time zone of the window; by default UTC, whatever the fleet's `zone`");
+        keys.validated_string("zone", &mut self.zone, ZONE_EXPECTED, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::from_posix_rule);
 
         // An invalid zone still makes the times local, which avoids misleading follow-up errors.

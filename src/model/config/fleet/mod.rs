@@ -14,6 +14,7 @@ use super::{
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
 use crate::base::text::format_list;
+use crate::base::time_zone::Zone;
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
@@ -32,6 +33,7 @@ mod settings;
 mod target_address;
 mod targets;
 mod validate;
+mod zones;
 
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
 pub use edits::{Edits, NameHistory};
@@ -47,6 +49,8 @@ pub use targets::FleetTarget;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fleet {
     pub comment: Option<String>,
+    /// The time zone in which people read and type times. `None` means UTC.
+    pub zone: Option<Zone>,
     /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
     pub agents: Vec<FleetAgent>,
     /// Agents that were invited but have not joined yet. They take no part in monitoring.
@@ -69,6 +73,7 @@ impl Default for Fleet {
     fn default() -> Fleet {
         Fleet {
             comment: None,
+            zone: None,
             agents: vec![FleetAgent::built_in()],
             invited: Vec::new(),
             defaults: Defaults::default(),
@@ -88,6 +93,8 @@ impl Entry for Fleet {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.always(&["targets"]);
         keys.comment(&mut self.comment);
+        keys.describe("the time zone of the times that people read and type; by default UTC");
+        keys.text::<Zone>("zone", &mut self.zone, zones::ZONE_EXPECTED);
         self.visit_agent_keys(keys);
         keys.describe("default settings for targets and agents");
         keys.object("defaults", &mut self.defaults);

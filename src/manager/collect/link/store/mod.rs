@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::{Inner, Link, lock};
 use crate::base::error::{Context, Error, Result};
-use crate::base::units::timestamp;
+
 use crate::manager::shared::HistorySlot;
 use crate::manager::store::history::History;
 use crate::model::record::Record;
@@ -127,7 +127,8 @@ impl Store {
         *trouble = Some((error.clone(), clock::mono().after(TEST_WRITE_INTERVAL)));
         drop(trouble);
         self.link.manager.handle_storage_error(&self.link.name, error);
-        let since = timestamp(self.link.manager.now());
+        let zone = self.link.manager.fleet().zone_of(None);
+        let since = zone.local(self.link.manager.now()).compact();
         self.link.with(|inner| {
             let unstored = &mut inner.shown.unstored;
             unstored.get_or_insert_with(|| format!("since {since}: {error}"));

@@ -1,0 +1,85 @@
+//! Parses the times that people type.
+
+use super::{UTC, Zone};
+use crate::base::units::{Wall, parse_human_duration, parse_utc};
+
+const DATE_LEN: usize = "YYYY-MM-DD".len();
+
+/// Parses a point in time like `Zone::parse_time`, in UTC.
+pub fn parse_human_time(text: &str, now: Wall) -> Result<Wall, String> {
+    Zone::default().parse_time(text, now)
+}
+
+impl Zone {
+    /// Parses a point in time as a user would type it.
+    ///
+    /// Accepts a duration before `now` (`24h`, `2 days ago`), a relative day (`yesterday`, `today
+    /// 08:00`), or anything that [`Zone::parse_timestamp`] accepts.
+    pub(crate) fn parse_time(&self, text: &str, now: Wall) -> Result<Wall, String> {
+        let text = text.trim();
+        if let Ok(ago) = parse_human_duration(text.trim_end_matches("ago")) {
+            return Ok(now.before(ago));
+        }
+        let absolute = self.expand_relative_day(text, now);
+        self.parse_timestamp(absolute.as_deref().unwrap_or(text)).ok_or_else(|| {
+            let time = self.describe_timestamp();
+            format!("expected a duration back from now such as \"24h\", or {time}")
+        })
+    }
+
+    /// Describes the input of [`Zone::parse_timestamp`], for an error message.
+    pub(crate) fn describe_timestamp(&self) -> String {
+        let example = if self.name() == UTC { "2026-12-01T22:00Z" } else { "2026-12-01 22:00" };
+        format!("a time in {self} such as \"{example}\"")
+    }
+
+    /// Parses a date, or a date and a time of day.
+    ///
+    /// The time is local unless it ends in `Z`, `UTC` or an offset such as `+01:00`. It may also
+    /// end in one of this zone's abbreviations, which tells the two occurrences of a repeated hour
+    /// apart.
+    pub(crate) fn parse_timestamp(&self, text: &str) -> Option<Wall> {
+        let time = text.get(DATE_LEN + 1..).unwrap_or_default();
+        let Some(index) = time.find(|c: char| c.is_alphabetic() || c == '+' || c == '-') else {
+            return Some(self.to_utc(parse_as_utc(text)?));
+        };
+        let (clock, label) = text.split_at(DATE_LEN + 1 + index);
+        if let Ok(at) = parse_utc(text) {
+            return Some(at);
+        }
+        if let Some(offset) = label.strip_prefix(UTC).filter(|rest| rest.starts_with(['+', '-'])) {
+            return parse_utc(&format!("{clock}{offset}")).ok();
+        }
+
+        let local = parse_as_utc(clock.trim_end())?;
+        let mut eras = self.eras_around((local.0 / 1000) as i64);
+        let era = eras.find(|era| era.offset.label.eq_ignore_ascii_case(label))?;
+        Some(local.offset_by(-era.offset.seconds * 1000))
+    }
+
+    /// Replaces `today` or `yesterday` with the date. Returns `None` if `text` has neither.
+    fn expand_relative_day(&self, text: &str, now: Wall) -> Option<String> {
+        let (day, time) = match text.split_once(' ').unwrap_or((text, "00:00")) {
+            (time, day @ ("today" | "yesterday")) => (day, time),
+            parts => parts,
+        };
+        // A time in UTC also refers to the day in UTC.
+        let is_utc = time.ends_with(['Z', 'z']) || time.ends_with(UTC);
+        let today = if is_utc { Zone::default().local(now).date() } else { self.local(now).date() };
+        let date = if day.eq_ignore_ascii_case("today") {
+            today
+        } else if day.eq_ignore_ascii_case("yesterday") {
+            today.previous()
+        } else {
+            return None;
+        };
+        // Pad `8:00` to `08:00`.
+        Some(format!("{date} {time:0>5}"))
+    }
+}
+
+/// Parses a date with an optional time of day and no zone, as if it were in UTC.
+fn parse_as_utc(text: &str) -> Option<Wall> {
+    let suffix = if text.len() > DATE_LEN { "Z" } else { "" };
+    parse_utc(&format!("{text}{suffix}")).ok()
+}

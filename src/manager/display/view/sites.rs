@@ -1,0 +1,94 @@
+//! The table of sites in the short form of `status`, with one line per site.
+//!
+//! A site is a group. A target without a group belongs to the site of its agent, if it has only one.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::base::text::table::following_table;
+use crate::base::units::format_count;
+use crate::manager::board::{Snapshot, TargetStatus};
+use crate::model::Name;
+use crate::model::config::Fleet;
+
+/// The label of the targets that have no group and several agents. It is not a valid name.
+const OTHERS: &str = "(others)";
+
+/// The number of a site's targets and agents, by condition.
+#[derive(Default)]
+struct Site {
+    up: u64,
+    muted: u64,
+    unhealthy: u64,
+    agents: u64,
+    connected: u64,
+}
+
+impl Site {
+    fn is_healthy(&self) -> bool {
+        self.unhealthy == 0 && self.connected == self.agents
+    }
+
+    fn add_target(&mut self, target: &TargetStatus<'_>) {
+        if target.needs_attention() {
+            self.unhealthy += 1;
+        } else if target.muted.is_some() {
+            self.muted += 1;
+        } else {
+            self.up += 1;
+        }
+    }
+
+    fn describe_targets(&self) -> String {
+        let mut parts = Vec::new();
+        for (count, label) in [(self.up, "up"), (self.muted, "muted"), (self.unhealthy, "not OK")] {
+            if count > 0 {
+                parts.push(format!("{} {label}", format_count(count)));
+            }
+        }
+        if parts.is_empty() { "none".to_string() } else { parts.join(", ") }
+    }
+
+    fn describe_agents(&self) -> String {
+        match self.agents {
+            0 => String::new(),
+            agents if agents == self.connected => format!("{agents} connected"),
+            agents => format!("{} of {agents} connected", self.connected),
+        }
+    }
+}
+
+/// Formats the table of sites, with the healthy ones first.
+pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
+    let mut sites: BTreeMap<String, Site> = BTreeMap::new();
+    for agent in &snapshot.agents {
+        for name in sites_of_agent(fleet, &agent.name) {
+            let site = sites.entry(name.to_string()).or_default();
+            site.agents += 1;
+            site.connected += u64::from(agent.is_connected());
+        }
+    }
+
+    let groups: HashMap<_, _> = fleet.targets.iter().map(|t| t.name_and_group()).collect();
+    for target in snapshot.targets_by_severity() {
+        let name = match (groups.get(target.name), &target.rows[..]) {
+            (Some(Some(group)), _) => group.to_string(),
+            (_, [row]) => sites_of_agent(fleet, &row.agent)[0].to_string(),
+            _ => OTHERS.to_string(),
+        };
+        sites.entry(name).or_default().add_target(&target);
+    }
+
+    let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
+    sites.sort_by_key(|(_, site)| !site.is_healthy());
+    let mut rows = Vec::new();
+    for (name, site) in sites {
+        rows.push([name, site.describe_targets(), site.describe_agents()]);
+    }
+    following_table(["SITE", "TARGETS", "AGENTS"], rows)
+}
+
+/// Returns the agent's groups, or its own name if it is in none.
+fn sites_of_agent(fleet: &Fleet, agent: &Name) -> Vec<Name> {
+    let groups = fleet.groups_of(agent);
+    if groups.is_empty() { vec![agent.clone()] } else { groups }
+}

@@ -1,0 +1,136 @@
+//! Loads time zones from the system's database, and determines this machine's own zone.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::Path;
+
+use super::read_bounded;
+use crate::base::error::{Error, Result};
+use crate::base::time_zone::Zone;
+
+/// The system's time zone database.
+const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
+/// This machine's zone file, which is usually a link into the database.
+const LOCALTIME_FILE: &str = "/etc/localtime";
+/// Files in which some systems store the name or rule of their zone: Debian, FreeBSD and OpenWrt.
+const NAME_FILES: [&str; 3] = ["/etc/timezone", "/var/db/zoneinfo", "/etc/TZ"];
+/// The size limit for a time zone file. The largest real one is about 4 KB.
+const ZONE_BYTES_MAX: usize = 64 << 10;
+/// An example of a POSIX time zone rule, for error messages.
+const EXAMPLE_RULE: &str = "\"CET-1CEST,M3.5.0,M10.5.0/3\"";
+
+/// Loads zones by name, and reads each zone file only once.
+#[derive(Default)]
+pub(crate) struct ZoneLoader {
+    loaded: HashMap<String, Zone>,
+}
+
+impl ZoneLoader {
+    /// Returns the zone that `text` stands for: `UTC`, a POSIX rule, or the name of a zone file.
+    pub fn load(&mut self, text: &str) -> Result<Zone> {
+        if let Some(zone) = self.loaded.get(text) {
+            return Ok(zone.clone());
+        }
+        let mut zone: Zone = text.parse()?;
+        if zone.needs_file() {
+            zone = read_zone_file(text).map_err(|error| {
+                format!(
+                    "{error}: check the name, install tzdata, or write the rule, such as {EXAMPLE_RULE}"
+                )
+            })?;
+        }
+        self.loaded.insert(text.to_string(), zone.clone());
+        Ok(zone)
+    }
+}
+
+fn read_zone_file(name: &str) -> Result<Zone> {
+    let path = Path::new(ZONEINFO_DIR).join(name);
+    Zone::from_tzif(name, &read_bounded(&path, ZONE_BYTES_MAX)?).ok_or_else(|| {
+        Error::new(format!("read {}: not a time zone file for Unix time", path.display()))
+    })
+}
+
+/// Returns this machine's zone, under a name that [`ZoneLoader::load`] accepts, or `None` if the
+/// zone can't be determined. The `TZ` variable takes precedence over the system's setting.
+pub(crate) fn machine_zone() -> Option<Zone> {
+    match std::env::var("TZ") {
+        Ok(setting) => zone_from_setting(&setting),
+        Err(_) => system_zone(),
+    }
+}
+
+/// Interprets a value of the `TZ` variable: a zone's name, the path of its file, or a POSIX rule.
+fn zone_from_setting(setting: &str) -> Option<Zone> {
+    let setting = setting.strip_prefix(':').unwrap_or(setting);
+    if setting.is_empty() {
+        return Some(Zone::default());
+    }
+    if setting.starts_with('/') {
+        return zone_from_link(setting.as_ref()).or_else(|| zone_from_footer(setting.as_ref()));
+    }
+    ZoneLoader::default().load(setting).ok().or_else(|| Zone::from_posix_rule(setting))
+}
+
+fn system_zone() -> Option<Zone> {
+    let localtime = Path::new(LOCALTIME_FILE);
+    if let Some(zone) = zone_from_link(localtime) {
+        return Some(zone);
+    }
+
+    let content = read_bounded(localtime, ZONE_BYTES_MAX).ok();
+    for file in NAME_FILES {
+        let Ok(setting) = read_bounded(file.as_ref(), ZONE_BYTES_MAX) else { continue };
+        let Some(zone) = zone_from_setting(String::from_utf8_lossy(&setting).trim()) else {
+            continue;
+        };
+        // The name can be out of date, so it counts only if it agrees with the zone file.
+        let is_current = content
+            .as_ref()
+            .is_none_or(|content| Zone::from_tzif(zone.name(), content).as_ref() == Some(&zone));
+        if is_current {
+            return Some(zone);
+        }
+    }
+
+    if content.is_none() && cfg!(unix) {
+        return Some(Zone::default());
+    }
+    zone_from_footer(localtime)
+}
+
+/// Returns the zone of a file that lies in a time zone database or is a link into one.
+fn zone_from_link(path: &Path) -> Option<Zone> {
+    let target = fs::read_link(path).unwrap_or_else(|_| path.to_path_buf());
+    let (_, name) = target.to_str()?.rsplit_once("zoneinfo/")?;
+    ZoneLoader::default().load(name).ok()
+}
+
+/// Returns the rule at the end of a zone file, for a file whose name is unknown.
+fn zone_from_footer(path: &Path) -> Option<Zone> {
+    let content = read_bounded(path, ZONE_BYTES_MAX).ok()?;
+    Zone::from_posix_rule(String::from_utf8_lossy(&content).lines().next_back()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tz_variable_is_a_name_a_path_or_a_rule() {
+        let dir = tempfile::tempdir().unwrap();
+        let copy = dir.path().join("localtime");
+        fs::write(&copy, b"TZif2\xff\n\0\nJST-9\n").unwrap();
+        for (setting, expected) in [
+            ("", Some("UTC")),
+            (":UTC", Some("UTC")),
+            ("EST5EDT,M3.2.0,M11.1.0", Some("EST5EDT,M3.2.0,M11.1.0")),
+            ("JST-9", Some("<+09>-9")),
+            (copy.to_str().unwrap(), Some("<+09>-9")),
+            ("Nowhere/Land", None),
+            ("../../etc/passwd", None),
+        ] {
+            assert_eq!(zone_from_setting(setting).as_ref().map(Zone::name), expected, "{setting}");
+        }
+    }
+}
