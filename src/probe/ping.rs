@@ -39,7 +39,8 @@ fn send_echoes(target: &Target, attempts: Attempts<'_>) -> Result<Finding, Strin
         let now = clock::mono();
         if let Some((addr, number)) = unsent.next_if(|_| now >= next_send) {
             let request = EchoRequest { addr: addr.ip(), timeout: deadline.since(now), ttl: None };
-            match Ping::start(request) {
+            let scope_id = if let SocketAddr::V6(addr) = addr { addr.scope_id() } else { 0 };
+            match Ping::start_on(scope_id, request) {
                 Ok(ping) => pending.push(PendingEcho { ping, addr, number }),
                 Err(error) => return to_finding(target, addr, 0, Err(error)),
             }

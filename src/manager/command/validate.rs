@@ -1,10 +1,15 @@
 //! `tcpmon-manager validate`: checks a fleet file and lists every problem with its position.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
-use crate::base::units::pluralize;
+use crate::base::json;
+use crate::base::text::encoding;
+use crate::base::units::{Host, pluralize};
 use crate::manager::command::args::{INSECURE, key_rule, startup_fleet_path};
 use crate::manager::fleet_file::check;
+use crate::manager::fleet_file::read_bytes;
+use crate::model::config::{Fleet, misspelled_scheme};
 use crate::sys::cli::{Args, EarlyExit, Program};
 
 pub const PROGRAM: Program = Program {
@@ -31,8 +36,41 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if let Some(warning) = fleet.unprobed_warning() {
         out += &format!("warning: {warning}\n");
     }
+    for warning in name_warnings(&fleet).chain(scheme_warnings(&read_bytes(&path)?)) {
+        out += &format!("warning: {warning}\n");
+    }
     if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }
     Ok(out)
+}
+
+/// Warns about targets that are valid but unlikely to work as their author expects.
+fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
+    fleet.targets.iter().filter_map(|target| {
+        let name = &target.name;
+        if name.as_str().starts_with('-') {
+            return Some(format!(
+                "commands take the name {name} for an option: select the target by its address, or rename it"
+            ));
+        }
+        let lacks_zone =
+            matches!(target.address.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local());
+        lacks_zone.then(|| format!("{name} is link-local and needs an interface: [fe80::7%eth0]"))
+    })
+}
+
+/// Warns about misspelled URL schemes in the targets of a fleet file. The parsed fleet no longer
+/// has the schemes.
+fn scheme_warnings(file: &[u8]) -> Vec<String> {
+    let file = encoding::normalize(file);
+    let targets = json::parse(&file).ok().and_then(|fleet| fleet.get("targets")?.array());
+    let mut warnings = Vec::new();
+    for (index, target) in targets.into_iter().flatten().enumerate() {
+        let address = target.get("address").unwrap_or(target).str().unwrap_or_default();
+        if let Some(problem) = misspelled_scheme(&address) {
+            warnings.push(format!("targets[{index}]: {problem}"));
+        }
+    }
+    warnings
 }

@@ -1,7 +1,7 @@
 //! A target's address as users write and see it: `HOST:PORT`, `ping://HOST` or `dns://SERVER/NAME`.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+
 use std::str::FromStr;
 
 use super::{CheckKind, DnsCheck};
@@ -60,18 +60,15 @@ impl TargetAddress {
 
 /// Parses a host without a port and adds `port`. The brackets of an IPv6 address are optional.
 fn with_port(host: &str, port: u16) -> Option<HostPort> {
-    match host.parse::<Ipv6Addr>() {
-        Ok(ip) => Some(HostPort { host: Host::Ip(ip.into()), port }),
-        Err(_) => format!("{host}:{port}").parse().ok(),
+    match Host::parse_ipv6(host) {
+        Some(host) => Some(HostPort { host, port }),
+        None => format!("{host}:{port}").parse().ok(),
     }
 }
 
 /// Formats a host for use in a URL, where an IPv6 address needs brackets.
 fn url_host(host: &Host) -> String {
-    match host {
-        Host::Ip(IpAddr::V6(ip)) => format!("[{ip}]"),
-        _ => host.to_string(),
-    }
+    if host.is_ipv6() { format!("[{host}]") } else { host.to_string() }
 }
 
 impl From<HostPort> for TargetAddress {

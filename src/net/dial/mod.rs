@@ -265,9 +265,9 @@ fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
             io::Error::other("this host has no IPv6 address to connect from")
         }
         // Otherwise this error means that the route is a blackhole.
-        io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => {
-            io::Error::other("a link-local address can't be reached without an interface")
-        }
+        io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
+            "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
+        ),
         _ => error,
     }
 }

@@ -80,12 +80,22 @@ pub(crate) struct Ping {
 impl Ping {
     /// Starts the program without waiting for a reply.
     pub(crate) fn start(request: EchoRequest) -> Result<Ping, PingError> {
+        Ping::start_on(0, request)
+    }
+
+    /// Like [`Ping::start`], for a link-local destination on the interface with the index `scope_id`.
+    /// Zero selects no interface.
+    pub(crate) fn start_on(scope_id: u32, request: EchoRequest) -> Result<Ping, PingError> {
         if RUNNING.load(Ordering::Relaxed) >= RUNNING_MAX {
             return Err(PingError::Exhausted(format!("{RUNNING_MAX} pings are already running")));
         }
         let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
         let variant = Variant::of(std::env::consts::OS, request.addr);
-        let child = spawn(variant, request).map_err(|error| explain_spawn_error(&error))?;
+        let mut arguments = variant.arguments(request);
+        if let (Some(destination), 1..) = (arguments.last_mut(), scope_id) {
+            *destination += &format!("%{scope_id}");
+        }
+        let child = spawn(variant, &arguments).map_err(|error| explain_spawn_error(&error))?;
         RUNNING.fetch_add(1, Ordering::Relaxed);
         Ok(Ping { child, addr: request.addr, variant })
     }
@@ -116,11 +126,10 @@ impl Drop for Ping {
 }
 
 /// Starts the program from `PATH`, or else from its standard directory.
-fn spawn(variant: &Variant, request: EchoRequest) -> io::Result<Child> {
-    let arguments = variant.arguments(request);
-    match spawn_at(variant.program, &arguments) {
+fn spawn(variant: &Variant, arguments: &[String]) -> io::Result<Child> {
+    match spawn_at(variant.program, arguments) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            spawn_at(&format!("{}{}", variant.directory, variant.program), &arguments)
+            spawn_at(&format!("{}{}", variant.directory, variant.program), arguments)
         }
         result => result,
     }

@@ -10,11 +10,11 @@ mod queue;
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::base::units::{Host, HostPort};
-use crate::model::{Failure, Mono};
+use crate::model::{Failure, FailureKind, Mono};
 use crate::sys::clock;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 use cache::CachedName;
@@ -83,12 +83,13 @@ impl Resolver {
     ///
     /// # Errors
     ///
-    /// Fails with [`FailureKind::Dns`](crate::model::FailureKind::Dns) if a name server says that the name has no
-    /// address, and with [`FailureKind::Local`](crate::model::FailureKind::Local) if no name server answers and no
+    /// Fails with [`FailureKind::Dns`] if a name server says that the name has no
+    /// address, and with [`FailureKind::Local`] if no name server answers and no
     /// addresses are cached.
     pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
         let host = match &address.host {
             Host::Ip(ip) => return Ok(vec![SocketAddr::new(*ip, address.port)]),
+            Host::Name(_) if address.host.zoned().is_some() => return resolve_zone(address),
             Host::Name(host) => host,
         };
         let now = clock::mono();
@@ -115,14 +116,14 @@ impl Resolver {
         until: Mono,
         has_failed: bool,
     ) -> bool {
-        let Host::Name(host) = &address.host else { return false };
+        let Some(host) = dns_name(address) else { return false };
         let state = self.wait_for_lookup(lock(&self.0.state), host, since, until);
         state.names.get(host).is_some_and(|entry| entry.has_moved(since, has_failed))
     }
 
     /// Records that `addr` accepted a connection, so that it is tried first from now on.
     pub fn prefer_address(&self, address: &HostPort, addr: SocketAddr) {
-        if let Host::Name(host) = &address.host {
+        if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).prefer(addr);
         }
     }
@@ -130,20 +131,20 @@ impl Resolver {
     /// Returns whether `address` resolves to cached addresses that lookups have long failed to
     /// confirm.
     pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
-        let Host::Name(host) = &address.host else { return false };
+        let Some(host) = dns_name(address) else { return false };
         let state = lock(&self.0.state);
         state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
     }
 
     /// Returns whether `address` has cached addresses, but its latest lookup is pending or has failed.
     pub(crate) fn is_unconfirmed(&self, address: &HostPort) -> bool {
-        let Host::Name(host) = &address.host else { return false };
+        let Some(host) = dns_name(address) else { return false };
         lock(&self.0.state).names.get(host).is_some_and(CachedName::is_unconfirmed)
     }
 
     /// Repeats the lookup of `address` in the background, if the latest one failed.
     pub(crate) fn retry_failed_lookup(&self, address: &HostPort) {
-        let Host::Name(host) = &address.host else { return };
+        let Some(host) = dns_name(address) else { return };
         let mut state = lock(&self.0.state);
         let entry = state.entry(host);
         if entry.last_lookup_failed() && entry.needs_refresh(clock::mono()) {
@@ -163,7 +164,7 @@ impl Resolver {
 
     /// Stops the lookups of `address` that have failed so far from making it stale.
     pub(crate) fn excuse_failures(&self, address: &HostPort) {
-        if let Host::Name(host) = &address.host {
+        if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).excuse_failures(clock::mono());
         }
     }
@@ -216,6 +217,26 @@ impl Resolver {
         self.start_queued_lookups(&mut state);
         drop(state);
         self.0.lookup_finished.notify_all();
+    }
+}
+
+/// Returns the name that must be looked up for `address`, or `None` if it is an IP address.
+fn dns_name(address: &HostPort) -> Option<&str> {
+    match &address.host {
+        Host::Name(name) if address.host.zoned().is_none() => Some(name),
+        _ => None,
+    }
+}
+
+/// Converts the zone of a link-local address to the index of this host's interface, which involves
+/// no name server. The index is not cached, because it changes when an interface is recreated.
+fn resolve_zone(address: &HostPort) -> Result<Vec<SocketAddr>, Failure> {
+    match (address.host.to_string(), address.port).to_socket_addrs() {
+        Ok(addrs) => Ok(addrs.take(1).collect()),
+        Err(_) => Err(Failure {
+            why: FailureKind::Local,
+            text: format!("connect to {address}: this host has no such network interface"),
+        }),
     }
 }
 

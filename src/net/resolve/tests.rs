@@ -104,3 +104,13 @@ fn lookups_that_hang_do_not_delay_other_names() {
     }
     assert!(resolver.resolve(&address(), within(20_000)).is_ok());
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_zone_of_a_link_local_address_selects_an_interface_without_a_lookup() {
+    let resolver = Resolver::with(|name| panic!("{name} was looked up"));
+    let resolve = |text: &str| resolver.resolve(&text.parse().unwrap(), clock::mono());
+    assert_eq!(resolve("[fe80::7%lo]:22").unwrap(), ["[fe80::7%1]:22".parse().unwrap()]);
+    let failure = resolve("[fe80::7%absent0]:22").unwrap_err();
+    assert_eq!(failure.why, FailureKind::Local, "{}", failure.text);
+}

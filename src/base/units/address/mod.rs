@@ -12,6 +12,9 @@ use crate::base::json::text_fields;
 use crate::base::keyword::words;
 use crate::base::text::QUOTES;
 
+/// Maximum length of the name of a network interface.
+const ZONE_LEN_MAX: usize = 32;
+
 text_fields!(HostPort);
 
 /// A host name or IP address with a port from 1 to 65535.
@@ -35,6 +38,9 @@ impl Default for HostPort {
 }
 
 /// An IP address or a host name. An IPv6 address is displayed without brackets.
+///
+/// A link-local address with a zone, such as `fe80::7%eth0`, is stored as a name, because only the
+/// host that connects can resolve the zone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Host {
     Ip(IpAddr),
@@ -44,6 +50,34 @@ pub enum Host {
 impl From<&str> for Host {
     fn from(text: &str) -> Host {
         text.parse().map_or_else(|_| Host::Name(text.into()), Host::Ip)
+    }
+}
+
+impl Host {
+    /// Returns the address and the zone if this is an IPv6 address with a zone (RFC 4007).
+    pub(crate) fn zoned(&self) -> Option<(Ipv6Addr, &str)> {
+        let Host::Name(name) = self else { return None };
+        let (ip, zone) = name.split_once('%')?;
+        Some((ip.parse().ok()?, zone))
+    }
+
+    /// Returns whether this is an IPv6 address, which needs brackets before a port and in a URL.
+    pub(crate) fn is_ipv6(&self) -> bool {
+        matches!(self, Host::Ip(IpAddr::V6(_))) || self.zoned().is_some()
+    }
+
+    /// Parses an IPv6 address without brackets. A link-local address may have a zone.
+    pub(crate) fn parse_ipv6(text: &str) -> Option<Host> {
+        let Some((ip, zone)) = text.split_once('%') else {
+            return text.parse::<Ipv6Addr>().ok().map(|ip| Host::Ip(ip.into()));
+        };
+        let ip: Ipv6Addr = ip.parse().ok()?;
+        // URLs write the percent sign as `%25` (RFC 6874).
+        let is_encoded = zone.starts_with("25") && zone.contains(char::is_alphabetic);
+        let zone = if is_encoded { &zone[2..] } else { zone };
+        let is_valid = (1..=ZONE_LEN_MAX).contains(&zone.len())
+            && zone.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'));
+        (is_valid && ip.is_unicast_link_local()).then(|| Host::Name(format!("{ip}%{zone}").into()))
     }
 }
 
@@ -57,9 +91,13 @@ impl fmt::Display for Host {
 }
 
 impl HostPort {
-    /// Returns the socket address if the host is an IP address, which needs no name resolution.
+    /// Returns the socket address if the host is an IP address, which needs no name server. The
+    /// result omits any zone.
     pub fn literal(&self) -> Option<SocketAddr> {
-        let Host::Ip(ip) = self.host else { return None };
+        let ip = match self.host {
+            Host::Ip(ip) => ip,
+            Host::Name(_) => self.host.zoned()?.0.into(),
+        };
         Some(SocketAddr::new(ip, self.port))
     }
 
@@ -114,10 +152,10 @@ impl FromStr for HostPort {
             _ => return Err("expected HOST:PORT with a port from 1 to 65535".into()),
         };
         let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-        let host = match in_brackets.map(str::parse::<Ipv6Addr>) {
-            Some(Ok(ip)) => Host::Ip(ip.into()),
+        let host = match in_brackets.map(Host::parse_ipv6) {
+            Some(Some(host)) => host,
             None if is_host(&host_to_ascii(host)) => (&*host_to_ascii(host)).into(),
-            None if host.parse::<Ipv6Addr>().is_ok() => {
+            None if Host::parse_ipv6(host).is_some() => {
                 return Err("expected HOST:PORT with an IPv6 address in brackets".into());
             }
             _ => return Err(ADDRESS_EXPECTED.into()),
@@ -142,9 +180,10 @@ pub fn is_host(host: &str) -> bool {
 impl fmt::Display for HostPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let HostPort { host, port } = self;
-        match host {
-            Host::Ip(IpAddr::V6(ip)) => f.pad(&format!("[{ip}]:{port}")),
-            _ => f.pad(&format!("{host}:{port}")),
+        if host.is_ipv6() {
+            f.pad(&format!("[{host}]:{port}"))
+        } else {
+            f.pad(&format!("{host}:{port}"))
         }
     }
 }

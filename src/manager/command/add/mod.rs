@@ -1,5 +1,7 @@
 //! `tcpmon-manager add` and `remove`: edit the targets in the fleet file.
 
+mod names;
+
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::io::{self, Read};
@@ -10,13 +12,13 @@ use std::slice::from_ref;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, format_list, truncate};
-use crate::base::units::{format_size, pluralize};
+use crate::base::units::{Host, format_size, pluralize};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE};
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::config::{
     Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, NO_PORT, Service, SkipReason,
-    TARGETS_MAX, default_name_for, parse_service_list, quoted,
+    TARGETS_MAX, default_name_for, misspelled_scheme, parse_service_list, quoted,
 };
 use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{CheckKind, Name, TargetAddress};
@@ -27,10 +29,8 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length, in bytes, of a name component that is derived from free text.
-const NAME_PART_MAX: usize = 50;
-/// Space-separated entries, each a non-ASCII letter followed by its ASCII transliteration.
-const TRANSLITERATIONS: &str = "äae öoe üue ÄAe ÖOe ÜUe ßss æae øoe åa àa áa âa ãa çc čc èe ée êe ëe ìi íi îi łl ñn òo óo ôo õo šs ùu úu ûu ýy žz";
+/// Maximum length of a name as typed that is kept in its target's comment, in bytes.
+const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
 /// Maximum number of names that a message lists.
@@ -245,6 +245,10 @@ pub struct AddOutcome {
     invalid: usize,
     /// The groups that have their own agents. Only set if targets were added outside these groups.
     sites: Vec<Name>,
+    /// The group of the new targets, if it has no agent although other groups do.
+    group_without_agent: Option<Name>,
+    /// For each new target whose name could not be kept, the old and the new name.
+    renamed: Vec<String>,
     /// The names of the new ping targets.
     pinged: Vec<String>,
     /// Whether a row was skipped only because it has no port.
@@ -257,6 +261,10 @@ impl AddOutcome {
     /// Returns lines that tell the user where the kind of check may not be the expected one.
     pub(super) fn hints(&self) -> Vec<String> {
         let mut hints = Vec::new();
+        if !self.renamed.is_empty() {
+            let renamed = format_list(&self.renamed, LISTED_NAMES_MAX);
+            hints.push(format!("a name can have only Latin letters, so {renamed}; to change a name, edit the fleet file"));
+        }
         if !self.pinged.is_empty() {
             let names = format_list(&self.pinged, LISTED_NAMES_MAX);
             hints.push(format!("checked with ping, because there is no port: {names}"));
@@ -294,10 +302,17 @@ impl fmt::Display for AddOutcome {
         }
         if let Some(site) = self.sites.first() {
             let targets = if self.added.len() == 1 { "this target" } else { "these targets" };
+
             write!(f, "\nevery site will probe {targets}; to use one site, add --group {site}")?;
             if self.sites.len() > 1 {
                 write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
             }
+        }
+        if let Some(group) = &self.group_without_agent {
+            write!(
+                f,
+                "\nif {group} is a site of its own, give it an agent now: tcpmon-manager invite NAME --group {group}"
+            )?;
         }
         Ok(())
     }
@@ -316,11 +331,16 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     }
 
     let mut outcome = AddOutcome::default();
+    let mut next_numbers = HashMap::new();
     for row in rows {
-        match new_target(row, fleet, &index) {
+        match new_target(row, fleet, &index, &mut next_numbers) {
             Ok(None) => outcome.existing += 1,
-            Ok(Some(target)) => {
+            Ok(Some(mut target)) => {
                 outcome.added.push(target.name.to_string());
+                if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
+                    outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
+                    target.comment = Some(truncate(typed, TYPED_NAME_BYTES_MAX).to_string());
+                }
                 if target.kind == CheckKind::Ping {
                     outcome.pinged.push(target.name.to_string());
                 }
@@ -349,6 +369,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
     if !outcome.added.is_empty() && !all_in_sites {
         outcome.sites = sites;
+        outcome.group_without_agent = rows.iter().find_map(|row| row.group.clone());
     }
     outcome
 }
@@ -390,9 +411,18 @@ fn new_target(
     row: &Service,
     fleet: &Fleet,
     index: &TargetIndex,
+    next_numbers: &mut HashMap<String, usize>,
 ) -> Result<Option<FleetTarget>, SkipReason> {
+    if let Some(message) = misspelled_scheme(&row.text) {
+        return Err(SkipReason::Unparsable(message));
+    }
     let (address, exchange) = row.endpoint.clone()?;
-    let mut names = candidate_names(row, &address);
+    if matches!(address.endpoint.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
+        let expected =
+            "expected a link-local address with its interface, such as [fe80::7%eth0]:22";
+        return Err(SkipReason::Unparsable(expected.to_string()));
+    }
+    let mut names = names::candidates(row, &address);
     if let Some(group) = &row.group {
         // Different sites often have devices with the same name, so prefix the group on a clash.
         let is_taken = look_up(fleet, index, &names[0])
@@ -410,7 +440,12 @@ fn new_target(
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
         exchange_matches && (!row.is_named || address == target.full_address())
     });
-    if exists {
+    // The fleet may have the target under the name that its own shorthand gives it.
+    let exists_unnamed = row.names.is_empty()
+        && look_up(fleet, index, &default_name_for(&address)).any(|target| {
+            target.name.as_str().starts_with('-') && target.full_address() == address
+        });
+    if exists || exists_unnamed {
         return Ok(None);
     }
     if row.is_named {
@@ -422,48 +457,29 @@ fn new_target(
         }
     }
 
-    let numbered = (2..).map(|number| format!("{}-{number}", names[0]));
-    let unused = names.iter().cloned().chain(numbered).find(|name| !index.contains_key(name));
-    let name = unused.unwrap_or_default().parse().map_err(SkipReason::Unparsable)?;
+    let name = unused_name(names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;
     Ok(Some(FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::at(name, address) }))
 }
 
-/// Returns possible names for a row in order of preference: its own name, then that name with the
-/// service appended, then with the port. A row without a name is named after its address.
-fn candidate_names(row: &Service, address: &TargetAddress) -> Vec<String> {
-    let name = row.names.first().map(|name| sanitize_name(name)).unwrap_or_default();
-    if name.is_empty() {
-        return vec![default_name_for(address)];
+/// Returns the first of the `candidates` that no target has, or else the first candidate with a
+/// number appended. `next_numbers` remembers where the search for each name's number ended.
+fn unused_name(
+    candidates: Vec<String>,
+    index: &TargetIndex,
+    next_numbers: &mut HashMap<String, usize>,
+) -> String {
+    let base = candidates[0].clone();
+    if let Some(name) = candidates.into_iter().find(|name| !index.contains_key(name)) {
+        return name;
     }
-    let with_service = match row.names.get(1) {
-        // Text with spaces or dots is more likely a description than the name of a service.
-        Some(service) if !service.contains([' ', '.']) => {
-            format!("{name}-{}", sanitize_name(service))
+    let number = next_numbers.entry(base.clone()).or_insert(2);
+    loop {
+        let name = format!("{base}-{number}");
+        if !index.contains_key(&name) {
+            return name;
         }
-        _ => name.clone(),
-    };
-    let with_port = match address.kind {
-        CheckKind::Ping => format!("{name}-ping"),
-        _ => format!("{name}-{}", address.endpoint.port),
-    };
-    vec![name, with_service, with_port]
-}
-
-/// Converts free text to a name: `Web shop` becomes `Web-shop`, and `Küche` becomes `Kueche`.
-fn sanitize_name(text: &str) -> String {
-    if text.parse::<Name>().is_ok() {
-        return text.to_string();
+        *number += 1;
     }
-    let mut name = String::new();
-    for letter in text.chars() {
-        match TRANSLITERATIONS.split(' ').find_map(|entry| entry.strip_prefix(letter)) {
-            Some(ascii) => name += ascii,
-            None if letter.is_ascii_alphanumeric() || "._".contains(letter) => name.push(letter),
-            None if name.ends_with('-') => {}
-            None => name.push('-'),
-        }
-    }
-    truncate(name.trim_matches('-'), NAME_PART_MAX).to_string()
 }
 
 /// Removes and returns the targets that match the given names, patterns or addresses.

@@ -60,7 +60,7 @@ fn the_same_list_adds_nothing_again() {
         ("a=h:1 b=h:2\nc=H:1", "a h:1, b h:2"),
         (
             r#"[{"targets":["10.0.0.1:9100","[::1]:9100"],"labels":{"job":"a:b"}}]"#,
-            "10.0.0.1-9100 10.0.0.1:9100, --1-9100 [::1]:9100",
+            "10.0.0.1-9100 10.0.0.1:9100, ip6--1-9100 [::1]:9100",
         ),
         (
             "- job_name: node\n  static_configs:\n  - targets: ['h:1', \"h:2\"]\n  # - targets: ['old:1']\n  - targets:\n    - h:3\n    labels: {a: b}",
@@ -136,8 +136,8 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
 fn sites_may_have_devices_with_one_name_and_address() {
     let text = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"c3","agents":["pi"]},{"name":"c7","agents":["pi"]}]}"#;
     let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-    let everywhere =
-        "\nevery site will probe this target; to use one site, add --group c3 (other sites: c7)";
+    let everywhere = "\nevery site will probe this target; to use one site, add --group c3 (other sites: c7)\n\
+         if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     for (group, is_named, expected) in [
         ("c3", false, "1 added, 0 already present\nnew: nas".to_string()),
         ("c7", true, "1 added, 0 already present\nnew: c7-nas".to_string()),
@@ -201,7 +201,7 @@ fn targets_are_removed_by_name_pattern_or_address() {
         Ok(removed.iter().map(|target| target.name.to_string()).collect::<Vec<_>>().join(" "))
     };
     for (texts, expected) in [
-        ("db* [::1]:22 h:80", Ok("db-1 db-2 --1-22 web")),
+        ("db* [::1]:22 h:80", Ok("db-1 db-2 ip6--1-22 web")),
         ("xyz*", Err("no target is named xyz*")),
         ("h:80", Err("no target is named h:80")),
         ("h:443", Err("h:443 is the address of a, b: use a name instead")),
@@ -230,4 +230,32 @@ fn each_site_has_its_own_addresses() {
     );
     let removed = remove_targets(&mut fleet, &["group:c1".to_string()]).unwrap();
     assert_eq!((removed.len(), fleet.targets.len()), (2, 2));
+}
+
+#[test]
+fn surprising_names_schemes_and_groups_come_with_a_next_step() {
+    let text = r#"{"agents":[{"name":"a","dials_in":true}],"groups":[{"name":"home","agents":["a"]}],
+        "targets":["[::1]:25"]}"#;
+    for (list, group, expected) in [
+        ("[::1]:22", "home", "new: ip6--1-22"),
+        ("Сервер;10.0.0.7;445", "home", "so \"Сервер\" is 10.0.0.7-445; to change"),
+        ("shop htps://h:443", "home", "did you mean https://?"),
+        ("switch [fe80::7]:22", "home", "such as [fe80::7%eth0]:22"),
+        ("nas 10.0.0.7:445", "shop", "tcpmon-manager invite NAME --group shop"),
+        ("[::1]:25", "home", "0 added, 1 already present"),
+    ] {
+        let mut fleet =
+            crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let mut rows = parse_service_list(list);
+        rows[0].group = group.parse().ok();
+        let outcome = add_rows(&mut fleet, &rows).to_string();
+        assert!(outcome.contains(expected), "{list}: {outcome}");
+    }
+}
+
+#[test]
+fn rows_with_the_same_name_get_the_lowest_unused_numbers() {
+    let list = "cam-3 h:9\ncam a:1\ncam b:1\ncam c:1\ncam d:1";
+    let names = "cam-3 h:9, cam a:1, cam-1 b:1, cam-2 c:1, cam-4 d:1";
+    assert_eq!(added(&mut Fleet::default(), list), names);
 }

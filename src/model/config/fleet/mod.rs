@@ -41,8 +41,8 @@ pub use groups::{FleetGroup, Selection};
 pub(crate) use import::NO_PORT;
 pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
-pub(crate) use target_address::default_name_for;
 pub use target_address::default_target_name;
+pub(crate) use target_address::{default_name_for, misspelled_scheme};
 pub use targets::FleetTarget;
 
 /// The contents of a fleet file.

@@ -1,6 +1,7 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
 //! also determine the kind of check and the script.
 
+use crate::base::text::closest_match;
 use crate::base::units::{HostPort, host_to_ascii};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode, path as check_path};
 use crate::model::script::preset::{NAMES, Preset};
@@ -41,6 +42,40 @@ const SCHEMES: &[Scheme] = &[
     Scheme { name: "mongodb", preset: None, port: 27017, tls_port: None },
     Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
 ];
+
+/// Other schemes that select a check.
+const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
+/// Schemes of real protocols that resemble one of ours, and are therefore no misspellings.
+const SIMILAR_SCHEMES: [&str; 20] = [
+    "tcp4", "tcp6", "tcps", "ssl", "scp", "rsh", "mssql", "pgsql", "lmtp", "ntp", "tftp", "rtsps",
+    "rtmps", "nntps", "xmpps", "ipps", "udp", "rtp", "tds", "stomp",
+];
+
+/// If `text` contains a URL whose scheme looks like a misspelling, returns a message that says so.
+/// The parser treats an unknown scheme as a plain TCP check.
+pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
+    let (before, _) = text.split_once("://")?;
+    let scheme = before.rsplit(|c: char| !c.is_ascii_alphanumeric()).next()?.to_ascii_lowercase();
+    let is_known = scheme_defaults(&scheme).port.is_some()
+        || CHECK_SCHEMES.contains(&scheme.as_str())
+        || SIMILAR_SCHEMES.contains(&scheme.as_str());
+    if is_known {
+        return None;
+    }
+    let known = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
+    // Two swapped letters are two edits, which is too many for a short word.
+    let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
+    let similar = known.clone().find(is_swapped).or_else(|| closest_match(&scheme, known))?;
+    Some(format!(
+        "{scheme}:// would only check that the port is open: did you mean {similar}://? If not, write HOST:PORT"
+    ))
+}
+
+fn sorted_bytes(text: &str) -> Vec<u8> {
+    let mut bytes = text.as_bytes().to_vec();
+    bytes.sort_unstable();
+    bytes
+}
 
 /// The probe settings that a URL scheme implies.
 #[derive(Default)]
@@ -162,7 +197,7 @@ fn encode_path(path: &str) -> String {
 
 /// Returns the default name for a target at `address`, such as `10.0.0.7-443`.
 pub fn default_target_name(address: &HostPort) -> String {
-    format!("{}-{}", address.host, address.port).replace(':', "-")
+    format!("{}-{}", address.host, address.port).replace([':', '%'], "-")
 }
 
 /// Returns the default name for a target of any kind, such as `10.0.0.7-443` or `10.0.0.7-ping`.
@@ -172,7 +207,7 @@ pub(crate) fn default_name_for(address: &TargetAddress) -> String {
         CheckKind::Dns(_) => "dns",
         _ => return default_target_name(&address.endpoint),
     };
-    format!("{}-{suffix}", address.endpoint.host).replace(':', "-")
+    format!("{}-{suffix}", address.endpoint.host).replace([':', '%'], "-")
 }
 
 #[cfg(test)]
@@ -193,6 +228,9 @@ mod tests {
             ("www.example.org:443", "www.example.org-443 www.example.org:443"),
             ("www.example.org 443", "www.example.org-443 www.example.org:443"),
             ("[2001:db8::7]:22", "2001-db8--7-22 [2001:db8::7]:22"),
+            ("[fe80::7%eth0]:22", "fe80--7-eth0-22 [fe80::7%eth0]:22"),
+            ("a=ping://fe80::7%eth0", "a ping://[fe80::7%eth0]"),
+            ("a=http://[fe80::7%25eth0]/", "a [fe80::7%eth0]:80"),
             ("2001:db8::7 22", "2001-db8--7-22 [2001:db8::7]:22"),
             ("nas\t\t10.0.0.7:445", "nas 10.0.0.7:445"),
             ("nas=\t10.0.0.7:445", "nas 10.0.0.7:445"),
@@ -246,6 +284,21 @@ mod tests {
             let read =
                 text.parse::<FleetTarget>().map(|t| format!("{} {}", t.name, t.full_address()));
             assert_eq!(read.unwrap_or_else(|problem| problem), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_misspelled_schemes_are_reported() {
+        for (scheme, meant) in
+            [("htps", "https"), ("HTTSP", "https"), ("htp", "http"), ("pign", "ping")]
+        {
+            let message = misspelled_scheme(&format!("a={scheme}://h:1")).unwrap();
+            assert!(message.contains(&format!("did you mean {meant}://")), "{message}");
+        }
+        for scheme in
+            ["https", "imaps", "tcp", "smb", "rtsp", "vnc", "mssql", "telnet", "nfs", "wss"]
+        {
+            assert_eq!(misspelled_scheme(&format!("a {scheme}://h:1")), None, "{scheme}");
         }
     }
 

@@ -1,0 +1,135 @@
+//! Chooses the names of the targets that `add` creates.
+//!
+//! These rules apply only when a target is added. A fleet file's own shorthand for unnamed targets
+//! never changes, because a target's history is recorded under its name.
+
+use crate::base::text::truncate;
+use crate::model::config::{Service, default_name_for};
+use crate::model::{CheckKind, Name, TargetAddress};
+
+/// Maximum length, in bytes, of a name component that is derived from free text.
+const NAME_PART_MAX: usize = 50;
+/// Lowercase letters, and the ASCII text that replaces each of them.
+const TRANSLITERATIONS: &[(&str, &str)] = &[
+    ("äæ", "ae"),
+    ("öøœ", "oe"),
+    ("ü", "ue"),
+    ("ß", "ss"),
+    ("þ", "th"),
+    ("åàáâãāăą", "a"),
+    ("çčć", "c"),
+    ("ďđð", "d"),
+    ("èéêëēėęě", "e"),
+    ("ğģ", "g"),
+    ("ìíîïīįı", "i"),
+    ("ķ", "k"),
+    ("łľĺļ", "l"),
+    ("ñńňņ", "n"),
+    ("òóôõōő", "o"),
+    ("řŕ", "r"),
+    ("šśşș", "s"),
+    ("ťţț", "t"),
+    ("ùúûūůűų", "u"),
+    ("ýÿ", "y"),
+    ("žźż", "z"),
+];
+const COMBINING_DIAERESIS: char = '\u{308}';
+
+/// Returns possible names for a row in order of preference: its own name, then that name with the
+/// service appended, then with the port. A row without a usable name is named after its address.
+pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> {
+    let name = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
+    if name.is_empty() {
+        return vec![name_after(address)];
+    }
+    let with_service = match row.names.get(1) {
+        // Text with spaces or dots is more likely a description than the name of a service.
+        Some(service) if !service.contains([' ', '.']) => format!("{name}-{}", sanitize(service)),
+        _ => name.clone(),
+    };
+    let with_port = match address.kind {
+        CheckKind::Ping => format!("{name}-ping"),
+        _ => format!("{name}-{}", address.endpoint.port),
+    };
+    vec![name, with_service, with_port]
+}
+
+/// Returns a name that is derived from `address`, and that no command mistakes for an option.
+fn name_after(address: &TargetAddress) -> String {
+    let name = default_name_for(address);
+    if name.starts_with('-') { format!("ip6{name}") } else { name }
+}
+
+/// Returns whether `text` has letters that a name can't represent, such as Cyrillic or Chinese ones.
+pub(super) fn loses_letters(text: &str) -> bool {
+    text.chars().any(|letter| letter.is_alphanumeric() && transliterate(letter).is_none())
+}
+
+/// Converts free text to a name: `Web shop` becomes `Web-shop`, and `Küche` becomes `Kueche`.
+/// Returns an empty string if nothing recognizable is left.
+fn sanitize(text: &str) -> String {
+    if text.parse::<Name>().is_ok() {
+        return text.trim_start_matches('-').to_string();
+    }
+    let mut name = String::new();
+    for letter in text.chars() {
+        match transliterate(letter) {
+            // macOS stores an accent as a separate character after its letter.
+            Some(_) if letter == COMBINING_DIAERESIS => {
+                if name.ends_with(['a', 'o', 'u', 'A', 'O', 'U']) {
+                    name.push('e');
+                }
+            }
+            Some(ascii) => name += &ascii,
+            None if name.ends_with('-') => {}
+            None => name.push('-'),
+        }
+    }
+    if loses_letters(text) && !name.contains(|letter: char| letter.is_ascii_alphabetic()) {
+        return String::new();
+    }
+    truncate(name.trim_matches('-'), NAME_PART_MAX).to_string()
+}
+
+/// Returns the text that stands for `letter` in a name, or `None` if there is none. Combining
+/// accents become an empty string.
+fn transliterate(letter: char) -> Option<String> {
+    if letter.is_ascii_alphanumeric() || "._".contains(letter) {
+        return Some(letter.to_string());
+    }
+    if ('\u{300}'..='\u{36f}').contains(&letter) {
+        return Some(String::new());
+    }
+    let lowercase = letter.to_lowercase().next()?;
+    if lowercase.is_ascii_alphabetic() {
+        return Some(lowercase.to_ascii_uppercase().to_string());
+    }
+    let (_, ascii) = TRANSLITERATIONS.iter().find(|(letters, _)| letters.contains(lowercase))?;
+    let mut ascii = ascii.to_string();
+    if letter != lowercase {
+        ascii[..1].make_ascii_uppercase();
+    }
+    Some(ascii)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn free_text_becomes_a_name_that_commands_accept() {
+        for (text, name, has_lost_letters) in [
+            ("Web shop", "Web-shop", false),
+            ("Küche", "Kueche", false),
+            ("Ku\u{308}che", "Kueche", false),
+            ("Übergabe École", "Uebergabe-Ecole", false),
+            ("Cafe\u{301} Noe\u{308}l", "Cafe-Noel", false),
+            ("İzmir Łódź", "Izmir-Lodz", false),
+            ("-nas", "nas", false),
+            ("Сервер 1", "", true),
+            ("打印机 HP", "HP", true),
+        ] {
+            assert_eq!((&*sanitize(text), loses_letters(text)), (name, has_lost_letters), "{text}");
+        }
+    }
+}
