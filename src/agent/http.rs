@@ -1,5 +1,4 @@
-//! The agent's HTTP server, which runs probes on demand like the TCP modules of
-//! `blackbox_exporter`.
+//! The agent's HTTP server, which runs probes on demand like `blackbox_exporter`.
 //!
 //! An address that is not a configured target is only probed if `--allow` permits it. The results
 //! of on-demand probes are not recorded.
@@ -11,11 +10,11 @@ use std::time::Duration;
 
 use super::Agent;
 use crate::base::error::Result;
-use crate::base::units::{AddressFilter, HostPort, parse_seconds};
-use crate::model::config::{MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
+use crate::base::units::{AddressFilter, parse_seconds};
+use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
-use crate::model::{FailureKind, ProbeSettings, Sample, Target, Wall};
+use crate::model::{TargetAddress, Want, FailureKind, ProbeSettings, Sample, Target, Wall};
 use crate::net::http::access::Access;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Request, method_not_allowed};
@@ -23,6 +22,7 @@ use crate::net::http::server::{self, Answer};
 use crate::net::resolve::Resolver;
 use crate::net::tls;
 use crate::probe::tcp::{self, OpenConnection};
+use crate::probe::{self, ProbeRequest};
 use crate::sys::clock;
 use crate::sys::files::{open_files_limit, write_process_metrics};
 
@@ -110,7 +110,7 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
 /// error is the response to send instead.
 fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let text = request.query("target").unwrap_or_default();
-    let address: HostPort = text.parse().map_err(|expected: String| {
+    let address: TargetAddress = text.parse().map_err(|expected: String| {
         Reply::text(400, &format!("target: {expected}, found \"{text}\""))
     })?;
     let name = request.query("module").filter(|name| !name.is_empty()).unwrap_or(MODULE_DEFAULT);
@@ -119,7 +119,12 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
         return Err(Reply::text(400, &format!("module: unknown module {name}")));
     };
 
-    let anywhere = AddressFilter::default();
+    let needs_tcp = module.want != Want::Open || module.exchange != Exchange::default();
+if needs_tcp && !address.kind.uses_tcp() {
+return Err(Reply::text(400, &format!("module: {name} only applies to a TCP address (HOST:PORT)")));
+}
+
+let anywhere = AddressFilter::default();
     let reach = match &web.options.allowed {
         Some(reach) => reach,
         None if web.agent.recorder.has_target_at(&address) => &anywhere,
@@ -131,6 +136,11 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
     // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
+if !target.kind.uses_tcp() {
+let request = ProbeRequest { resolver: &resolver, reach, target: &target, retries: target.retries, due: clock::mono(), is_first: true };
+let sample = probe::run(request).map_err(|text| Reply::text(503, &text))?;
+return Ok(Reply::new(metrics::CONTENT_TYPE, format_metrics(&sample, &target, None)));
+}
     let (sample, connection) =
         tcp::probe_once(&resolver, reach, &target, target.retries, clock::mono())
             .map_err(|text| Reply::text(503, &text))?;
@@ -159,16 +169,17 @@ fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
     shortest.unwrap_or(TIMEOUT_DEFAULT).min(MODULE_TIMEOUT_MAX)
 }
 
-fn target(module: &ProbeModule, address: HostPort, timeout: Duration) -> Target {
-    let settings = ProbeSettings {
+fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Target {
+let settings = ProbeSettings {
+kind: address.kind,
         interval: timeout,
         timeout,
         family: module.family,
         want: module.want,
-        script: module.exchange.expand(&address),
+        script: module.exchange.expand(&address.endpoint),
         ..ProbeSettings::default()
     };
-    Target::new(module.name.clone(), address, settings)
+    Target::new(module.name.clone(), address.endpoint, settings)
 }
 
 /// Formats a probe's result as Prometheus metrics, using the same names as `blackbox_exporter`.

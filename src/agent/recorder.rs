@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::spool::Spool;
-use crate::base::units::HostPort;
+
 use crate::model::record::Body;
-use crate::model::{Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
+use crate::model::{TargetAddress, Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;
@@ -233,9 +233,9 @@ impl Recorder {
     }
 
     /// Returns whether any target that has been probed has this address.
-    pub fn has_target_at(&self, address: &HostPort) -> bool {
+    pub fn has_target_at(&self, address: &TargetAddress) -> bool {
         let table = lock(&self.table);
-        table.rows.values().any(|latest| latest.target.address == *address)
+        table.rows.values().any(|latest| latest.target.full_address() == *address)
     }
 }
 

@@ -12,6 +12,7 @@ mod guest;
 mod guide;
 mod help;
 mod history;
+mod kinds;
 mod protocol;
 mod reference;
 mod rehearse;

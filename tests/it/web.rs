@@ -19,7 +19,7 @@ use super::support::{
 };
 
 /// The address where a program answers HTTP, from its line on stdout.
-fn http_of(program: &mut Running) -> SocketAddr {
+pub fn http_of(program: &mut Running) -> SocketAddr {
     let line = program.stdout.line("http on ");
     line.strip_prefix("http on ").unwrap().parse().unwrap()
 }
