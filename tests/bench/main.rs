@@ -4,6 +4,7 @@
 mod agent;
 mod edits;
 mod fake;
+mod kinds;
 mod load;
 mod manager;
 mod parts;
@@ -16,12 +17,14 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 15] = [
+const PARTS: [(&str, Measure); 17] = [
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
     ("growth", agent::growth),
     ("tls", agent::tls),
+    ("ping", kinds::ping),
+    ("dns", kinds::dns),
     ("parts", parts::parts),
     ("backlog", manager::backlog),
     ("latency", manager::latency),
@@ -36,6 +39,7 @@ const PARTS: [(&str, Measure); 15] = [
 
 fn main() {
     load::be_what_is_asked();
+    kinds::measure_pings_if_asked();
     // `cargo test --all-targets` starts this, too, and must not take so long.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;

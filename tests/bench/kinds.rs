@@ -1,0 +1,182 @@
+//! Benchmarks of ping and DNS targets.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::process::Command;
+use std::time::Duration;
+
+use tcpmon::sys::clock;
+
+use crate::load::{Sink, Site, Stretch, target_ip};
+use crate::support::{Dir, NAME, Running, SCRIPT_TIMEOUT, arg, until};
+use crate::table::Table;
+
+/// With this argument, the benchmark program measures pings in the namespace that it was started in.
+const BE_IN_NAMESPACE: &str = "--be-in-a-namespace";
+/// Prepares a network namespace in which nothing in 192.0.2.0/24 replies, and runs a program in it.
+const NAMESPACE_SETUP: &str = r#"ip link set lo up && ip route add 192.0.2.0/24 dev lo && exec "$@""#;
+const BLACKBOX: &str = "prometheus-blackbox-exporter";
+const DNS_PROBES_PER_SECOND: u32 = 500;
+const DNS_SECONDS: u32 = 10;
+
+/// Starts an agent and its manager, and waits until the agent has a target for each address and
+/// interval.
+fn start(dir: &Dir, name: &str, targets: &[(String, &str)]) -> Site {
+    let mut site = Site::start(dir, name, None, &[]);
+    let mut entries = Vec::new();
+    for (n, (address, interval)) in targets.iter().enumerate() {
+        entries.push(format!(r#"{{"name":"t{n}","address":"{address}","interval":"{interval}"}}"#));
+    }
+    let agent = format!(r#"{{"name":"{NAME}","address":"{}"}}"#, site.agent_addr);
+    site.manage(dir, name, &format!(r#"{{"agents":[{agent}],"targets":[{}]}}"#, entries.join(",")));
+    site.until_rows(targets.len() as u64);
+    site
+}
+
+/// 250 ping targets every 10 s, half of them dead, next to 250 TCP probes a second.
+pub fn ping(_dir: &Dir, table: &mut Table) {
+    let own = std::env::current_exe().expect("this program's path");
+    let output = Command::new("unshare")
+        .args(["-rn", "sh", "-c", NAMESPACE_SETUP, "sh", arg(&own), BE_IN_NAMESPACE])
+        .output();
+    let said = output.map(|output| output.stdout).unwrap_or_default();
+    let said = String::from_utf8_lossy(&said);
+    let figures: Vec<f64> = said.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+    let [late_ms, skipped, zombies, up] = figures[..] else {
+        return eprintln!("ping: skipped, as it needs ip and a network namespace");
+    };
+    table.at_most("250 pings, half dead: lateness of all probes, p99", "ms", 1.0, late_ms);
+    table.at_most("250 pings, half dead: ticks skipped", "", 0.0, skipped);
+    table.at_most("250 pings, half dead: zombies", "", 0.0, zombies);
+    table.at_least("250 pings, half dead: ping targets up", "", 125.0, up);
+}
+
+/// If the arguments ask for it, prints the figures for [`ping`] and exits.
+pub fn measure_pings_if_asked() {
+    if std::env::args().nth(1).as_deref() == Some(BE_IN_NAMESPACE) {
+        measure_pings(&Dir::new("ping"));
+        std::process::exit(0);
+    }
+}
+
+fn measure_pings(dir: &Dir) {
+    let sink = Sink::start(dir, 1, None);
+    let mut targets = Vec::new();
+    for n in 0..125 {
+        targets.push((format!("ping://{}", target_ip(n)), "10s"));
+        targets.push((format!("ping://192.0.2.{}", n + 1), "10s"));
+    }
+    for n in 0..250 {
+        targets.push((format!("{}:{}", target_ip(n), sink.ports[0]), "1s"));
+    }
+    let site = start(dir, "ping", &targets);
+    clock::sleep(Duration::from_secs(12));
+    let seen = Stretch::watch(&site, 20);
+
+    // A process is a zombie for a moment after it has exited, so only those that stay count.
+    let before = zombies_of(&site.agent);
+    clock::sleep(Duration::from_secs(1));
+    let zombies = zombies_of(&site.agent).intersection(&before).count();
+
+    let args = ["status", "--json", "--data", arg(&site.manager_data)];
+    let status = Running::start(crate::support::MANAGER, &args, &dir.join("status")).wait();
+    let replying = status.split(r#""address":"ping://"#).skip(1);
+    let up = replying.filter(|rest| first_state(rest) == Some("up")).count();
+    println!("{} {} {zombies} {up}", seen.late_ms(990), site.look().skipped);
+}
+
+fn first_state(json: &str) -> Option<&str> {
+    json.split_once(r#""state":""#)?.1.split('"').next()
+}
+
+/// Returns the IDs of the children of `parent` that have exited but have not been reaped.
+fn zombies_of(parent: &Running) -> BTreeSet<String> {
+    let marker = format!(") Z {} ", parent.status("Pid"));
+    let mut zombies = BTreeSet::new();
+    for entry in fs::read_dir("/proc").expect("list the processes").flatten() {
+        if fs::read_to_string(entry.path().join("stat")).is_ok_and(|stat| stat.contains(&marker)) {
+            zombies.insert(entry.file_name().to_string_lossy().into_owned());
+        }
+    }
+    zombies
+}
+
+/// The CPU time of a DNS probe, compared with blackbox_exporter's at the same rate.
+pub fn dns(dir: &Dir, table: &mut Table) {
+    if Command::new(BLACKBOX).arg("--version").output().is_err() {
+        return eprintln!("dns: skipped, as there is no {BLACKBOX}");
+    }
+    let server = start_name_server();
+    let target = (format!("dns://{server}/example.org"), "1s");
+    let site = start(dir, "dns", &vec![target; DNS_PROBES_PER_SECOND as usize]);
+    clock::sleep(Duration::from_secs(3));
+    let agent_us = Stretch::watch(&site, DNS_SECONDS.into()).cpu_us_per_probe();
+    drop(site);
+
+    let blackbox_us = blackbox_cpu_us(dir, server);
+    eprintln!("  CPU a probe: agent {agent_us:.0} µs, blackbox_exporter {blackbox_us:.0} µs");
+    table.at_most("DNS: CPU a probe, to blackbox_exporter's", "", 1.0 / 3.0, agent_us / blackbox_us);
+}
+
+/// Starts a thread that answers every query with one address.
+fn start_name_server() -> SocketAddr {
+    let socket = UdpSocket::bind("127.0.0.1:0").expect("bind");
+    let addr = socket.local_addr().expect("bound");
+    std::thread::spawn(move || {
+        let mut query = [0; 512];
+        while let Ok((len, client)) = socket.recv_from(&mut query) {
+            let mut reply = query[..len].to_vec();
+            reply[2] |= 0x80;
+            reply[7] = 1;
+            reply.extend(b"\xc0\x0c\0\x01\0\x01\0\0\0\x05\0\x04\xc0\0\x02\x07");
+            let _ = socket.send_to(&reply, client);
+        }
+    });
+    addr
+}
+
+/// Returns blackbox_exporter's CPU time per DNS probe in microseconds, without that of a scraper.
+fn blackbox_cpu_us(dir: &Dir, server: SocketAddr) -> f64 {
+    let config = dir.join("blackbox.yml");
+    let module = "{ prober: dns, dns: { query_name: example.org, query_type: A } }";
+    fs::write(&config, format!("modules: {{ dns: {module} }}")).expect("write the modules");
+    let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+    let listen = free.expect("a free port").to_string();
+    let args = ["--config.file", arg(&config), "--web.listen-address", &listen];
+    let blackbox = Running::start(BLACKBOX, &args, &dir.join("blackbox"));
+    let stream = until("it listens", SCRIPT_TIMEOUT, || TcpStream::connect(&listen).ok());
+
+    let mut stream = BufReader::new(stream);
+    let request = format!("GET /probe?module=dns&target={server} HTTP/1.1\r\nHost: h\r\n\r\n");
+    let count = DNS_PROBES_PER_SECOND * DNS_SECONDS;
+    let before_ms = blackbox.cpu_ms();
+    let began = clock::mono();
+    for n in 0..count {
+        let due = began.after(Duration::from_secs(1) * n / DNS_PROBES_PER_SECOND);
+        clock::sleep(due.since(clock::mono()));
+        stream.get_mut().write_all(request.as_bytes()).expect("send a request");
+        assert!(read_body(&mut stream).contains("\nprobe_success 1"), "the probe failed");
+    }
+    (blackbox.cpu_ms() - before_ms) as f64 * 1e3 / f64::from(count)
+}
+
+/// Reads one HTTP response and returns its body. A chunked body keeps its chunk sizes.
+fn read_body(stream: &mut BufReader<TcpStream>) -> String {
+    let head = read_through(stream, "\r\n\r\n");
+    let Some(len) = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")) else {
+        return read_through(stream, "\r\n0\r\n\r\n");
+    };
+    let mut body = String::new();
+    stream.take(len.parse().expect("a length")).read_to_string(&mut body).expect("read the body");
+    body
+}
+
+fn read_through(stream: &mut BufReader<TcpStream>, end: &str) -> String {
+    let mut text = String::new();
+    while !text.ends_with(end) {
+        assert!(stream.read_line(&mut text).expect("read a line") > 0, "the response is cut short");
+    }
+    text
+}
