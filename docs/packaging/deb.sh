@@ -40,8 +40,9 @@ Section: net
 Priority: optional
 Installed-Size: $(du -ks "$dir" | cut -f1)
 Depends: libc6 (>= 2.36), libgcc-s1
+Recommends: iputils-ping
 Description: distributed TCP monitor that never loses a result
- Agents probe TCP services from several places, and write every result to
+ Agents check TCP, ping and DNS from several places, and write every result to
  their own disk. A manager configures the agents, collects their results,
  sends alerts, and shows what is up, down or slow, since when and why.
  Results from a time without a connection arrive later.

@@ -105,6 +105,7 @@ if [ -n "${2-}" ]; then
 fi
 
 echo "$version is running and will start at boot"
+command -v ping >/dev/null || echo "To monitor hosts without a TCP port, install ping (iputils-ping on Debian)"
 if [ "$1" = manager ]; then
     cat <<'END'
 

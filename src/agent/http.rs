@@ -14,7 +14,7 @@ use crate::base::units::{AddressFilter, parse_seconds};
 use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
-use crate::model::{TargetAddress, Want, FailureKind, ProbeSettings, Sample, Target, Wall};
+use crate::model::{FailureKind, ProbeSettings, Sample, Target, TargetAddress, Wall, Want};
 use crate::net::http::access::Access;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Request, method_not_allowed};
@@ -120,11 +120,14 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     };
 
     let needs_tcp = module.want != Want::Open || module.exchange != Exchange::default();
-if needs_tcp && !address.kind.uses_tcp() {
-return Err(Reply::text(400, &format!("module: {name} only applies to a TCP address (HOST:PORT)")));
-}
+    if needs_tcp && !address.kind.uses_tcp() {
+        return Err(Reply::text(
+            400,
+            &format!("module: {name} only applies to a TCP address (HOST:PORT)"),
+        ));
+    }
 
-let anywhere = AddressFilter::default();
+    let anywhere = AddressFilter::default();
     let reach = match &web.options.allowed {
         Some(reach) => reach,
         None if web.agent.recorder.has_target_at(&address) => &anywhere,
@@ -136,11 +139,18 @@ let anywhere = AddressFilter::default();
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
     // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
-if !target.kind.uses_tcp() {
-let request = ProbeRequest { resolver: &resolver, reach, target: &target, retries: target.retries, due: clock::mono(), is_first: true };
-let sample = probe::run(request).map_err(|text| Reply::text(503, &text))?;
-return Ok(Reply::new(metrics::CONTENT_TYPE, format_metrics(&sample, &target, None)));
-}
+    if !target.kind.uses_tcp() {
+        let request = ProbeRequest {
+            resolver: &resolver,
+            reach,
+            target: &target,
+            retries: target.retries,
+            due: clock::mono(),
+            is_first: true,
+        };
+        let sample = probe::run(request).map_err(|text| Reply::text(503, &text))?;
+        return Ok(Reply::new(metrics::CONTENT_TYPE, format_metrics(&sample, &target, None)));
+    }
     let (sample, connection) =
         tcp::probe_once(&resolver, reach, &target, target.retries, clock::mono())
             .map_err(|text| Reply::text(503, &text))?;
@@ -170,8 +180,8 @@ fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
 }
 
 fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Target {
-let settings = ProbeSettings {
-kind: address.kind,
+    let settings = ProbeSettings {
+        kind: address.kind,
         interval: timeout,
         timeout,
         family: module.family,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::spool::Spool;
 
 use crate::model::record::Body;
-use crate::model::{TargetAddress, Failure, Mono, Name, Sample, Target, Tls, Wall, micros, millis};
+use crate::model::{Failure, Mono, Name, Sample, Target, TargetAddress, Tls, Wall, micros, millis};
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;

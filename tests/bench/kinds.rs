@@ -16,7 +16,8 @@ use crate::table::Table;
 /// With this argument, the benchmark program measures pings in the namespace that it was started in.
 const BE_IN_NAMESPACE: &str = "--be-in-a-namespace";
 /// Prepares a network namespace in which nothing in 192.0.2.0/24 replies, and runs a program in it.
-const NAMESPACE_SETUP: &str = r#"ip link set lo up && ip route add 192.0.2.0/24 dev lo && exec "$@""#;
+const NAMESPACE_SETUP: &str =
+    r#"ip link set lo up && ip route add 192.0.2.0/24 dev lo && exec "$@""#;
 const BLACKBOX: &str = "prometheus-blackbox-exporter";
 const DNS_PROBES_PER_SECOND: u32 = 500;
 const DNS_SECONDS: u32 = 10;
@@ -117,7 +118,12 @@ pub fn dns(dir: &Dir, table: &mut Table) {
 
     let blackbox_us = blackbox_cpu_us(dir, server);
     eprintln!("  CPU a probe: agent {agent_us:.0} µs, blackbox_exporter {blackbox_us:.0} µs");
-    table.at_most("DNS: CPU a probe, to blackbox_exporter's", "", 1.0 / 3.0, agent_us / blackbox_us);
+    table.at_most(
+        "DNS: CPU a probe, to blackbox_exporter's",
+        "",
+        1.0 / 3.0,
+        agent_us / blackbox_us,
+    );
 }
 
 /// Starts a thread that answers every query with one address.

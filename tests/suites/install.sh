@@ -45,6 +45,7 @@ says() {
     case $said in *"$words"*) ;; *) return 1 ;; esac
 }
 stranger() { HOME=/home/stranger setpriv --reuid 61002 --clear-groups "$@"; }
+is_pinged() { tcpmon-manager status | grep "^pinged.* up .* $1"; }
 is_up() { [ "$(tcpmon-manager status | grep -c " up .* $1")" = "$2" ]; }
 # Whether all data of the manager belongs to one user, who is not root.
 is_services() {
@@ -97,6 +98,9 @@ server=$!
 systemctl daemon-reload
 check "both units start" systemctl enable --now tcpmon-agent tcpmon-manager
 check "targets are up, by address and by name" within is_up 1/1 2
+tcpmon-manager add pinged=127.0.0.1 >&2
+check "ping works under the agent's unit" within is_pinged 1/1
+tcpmon-manager remove pinged >&2
 check "root validates a file whose keys systemd has" tcpmon-manager validate fleet.json
 check "who forgets sudo is told" says "sudo tcpmon-manager status" stranger tcpmon-manager status
 check "also by add" says "sudo tcpmon-manager add a=h:1" stranger sh -c 'cd / && tcpmon-manager add a=h:1'
@@ -155,6 +159,15 @@ invitation=$(invite attic)
 check "it rejects an incomplete invitation" says "cut short" ./install.sh agent "${invitation%????}"
 check "the agent joins" ./install.sh agent "$invitation"
 check "the agent also probes the target" within is_up 2/2 1
+tcpmon-manager add pinged=127.0.0.1 >&2
+check "ping works in both services" within is_pinged 2/2
+tcpmon-manager remove pinged >&2
+# The services look in /usr/local/bin first.
+ln -s "$(command -v busybox)" /usr/local/bin/ping
+tcpmon-manager add pinged-by-busybox=127.0.0.2 >&2
+check "so does BusyBox's ping" within is_pinged 2/2
+tcpmon-manager remove pinged-by-busybox >&2
+rm /usr/local/bin/ping
 check "who forgets sudo is told" says "sudo tcpmon-agent --status" stranger tcpmon-agent --status
 check "the agent does not join a second time" says "has already joined" ./install.sh agent "$invitation"
 for name in tcpmon-agent tcpmon-manager; do
@@ -211,7 +224,7 @@ contained() {
 }
 for release in bookworm trixie; do
     root=${DEBIAN:-$dir}/$release
-    [ -d "$root/opt" ] || debootstrap --variant=minbase --include=systemd,dbus,openrc $release "$root" >"$dir/log" 2>&1 || { tail "$dir/log"; exit 1; }
+    [ -d "$root/opt" ] || debootstrap --variant=minbase --include=systemd,dbus,openrc,iputils-ping,busybox $release "$root" >"$dir/log" 2>&1 || { tail "$dir/log"; exit 1; }
     echo "127.0.0.1 localhost" >"$root/etc/hosts"
     cp "$dir/check.service" "$root/etc/systemd/system"
     mkdir -p "$root/etc/systemd/system/multi-user.target.wants"
