@@ -35,6 +35,11 @@ impl TimedStream {
         self.stream.peer_addr().ok().map(|addr| addr.ip())
     }
 
+    /// Returns the IP address at this end of the connection.
+    pub(crate) fn local(&self) -> Option<IpAddr> {
+        self.stream.local_addr().ok().map(|addr| addr.ip())
+    }
+
     /// Returns another handle to the socket. The deadline does not apply to it.
     pub fn try_clone_socket(&self) -> io::Result<TcpStream> {
         self.stream.try_clone()

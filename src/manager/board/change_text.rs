@@ -41,7 +41,7 @@ impl Board {
             Some(subject) if change.is_past() => {
                 describe_past_outage(change, self.zone_of(subject))
             }
-            Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change),
+            Some(SubjectIndex::Agent(agent)) => self.describe_agent(agent, change, now),
             Some(SubjectIndex::Certificate(target)) => {
                 let zone = self.zone_of(SubjectIndex::Certificate(target));
                 let about = self.certificate(target).map(|found| describe(found, now, zone));
@@ -101,7 +101,7 @@ impl Board {
         }
     }
 
-    fn describe_agent(&self, agent: AgentNo, change: &Change) -> String {
+    fn describe_agent(&self, agent: AgentNo, change: &Change, now: Wall) -> String {
         let Change { was, is, .. } = change;
         let link = self.agents[agent].link.as_ref();
         let after = duration_suffix(change);
@@ -121,10 +121,17 @@ impl Board {
             }
             (_, Condition::UplinkDown) => {
                 let lost = if self.plan.anchors[agent].is_empty() { "network" } else { "uplink" };
-                format!("has its {lost} again{after}")
+                let causes = self.describe_site_outage(agent, change, now).unwrap_or_default();
+                with_cause(&format!("has its {lost} again{after}"), &causes)
             }
             (_, Condition::Trouble) => format!("works again{after}"),
-            _ => format!("connected{after}"),
+            _ => match self.describe_site_outage(agent, change, now) {
+                Some(causes) => {
+                    let lasted = format_duration(Duration::from_secs(change.counted().as_secs()));
+                    format!("is back after {lasted}: {causes}")
+                }
+                None => format!("connected{after}"),
+            },
         };
         format!("agent {} {description}", self.agents[agent].name)
     }
@@ -144,7 +151,13 @@ impl Board {
             .filter(|row| row.agent == self.agents[agent].name && !row.last_probe_succeeded())
             .map(|row| row.target.name.as_str())
             .collect();
-        format!("lost its network: no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES))
+        let mut details = Vec::new();
+        details.extend(self.agents[agent].describe_path_fault());
+        if !unresponsive.is_empty() {
+            details
+                .push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
+        }
+        with_cause("lost its network", &details.join("; "))
     }
 }
 

@@ -119,6 +119,7 @@ impl Board {
         let targets = self.update_timelines(now);
         for agent in AgentNo::all(&self.agents) {
             self.update_uplink(agent);
+            self.review_absence(agent, now);
             self.announce_agent(agent, now);
         }
         self.update_mutes(now, muted);

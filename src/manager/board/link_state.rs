@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Condition, LiveAgent, MAX_LISTED_NAMES, TimedCondition};
+use super::{Condition, LiveAgent, MAX_LISTED_NAMES, Origin, TimedCondition};
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
 use crate::model::config::Limitations;
-use crate::model::{Id, Name, PathState, Wall};
+use crate::model::{Epoch, Id, Name, PathState, Wall};
 
 /// The clock skew, in milliseconds, above which it is displayed and the agent's timestamps are
 /// corrected.
 pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 /// How long an agent may take to connect for the first time before it is announced as away.
-const AWAY_AFTER: Duration = Duration::from_secs(60);
+pub(crate) const AWAY_AFTER: Duration = Duration::from_secs(60);
 
 /// The state of the connection to an agent, and the status that the agent last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -25,10 +25,14 @@ pub struct LinkState {
     pub last_error: String,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
+    /// The addresses of the latest connection. The built-in agent has none.
+    pub(crate) origin: Option<Origin>,
     /// The agent's clock minus the manager's, as measured in this session.
     pub clock_offset_ms: Option<i64>,
     /// The number of records that the manager has yet to fetch from the agent.
     pub to_fetch: u64,
+    /// The epoch and sequence number of the agent's newest record when it connected.
+    pub(crate) backlog_end: Option<(Epoch, u64)>,
     /// The number of records in the agent's spool, whether fetched or not.
     pub held: u64,
     /// The revision of the agent's active configuration, or empty if it has none.
@@ -61,6 +65,12 @@ impl LinkState {
     /// Returns the agent's clock offset if it exceeds [`MAX_CLOCK_SKEW_MS`] in either direction.
     pub fn clock_skew_ms(&self) -> Option<i64> {
         self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_SKEW_MS.unsigned_abs())
+    }
+
+    /// Returns when a disconnected agent was last heard from. A dead connection is only noticed some
+    /// time after that.
+    pub(super) fn last_contact(&self) -> Wall {
+        self.last_seen.map_or(self.since, |seen| seen.min(self.since))
     }
 
     /// Describes each problem that keeps the agent from working properly, most severe first.
@@ -110,7 +120,7 @@ impl LiveAgent {
         let link = self.link.as_ref()?;
         if !link.connected {
             let is_known = !link.last_error.is_empty() || now.since(link.since) >= AWAY_AFTER;
-            return is_known.then_some(Condition::Away.since(link.since));
+            return is_known.then_some(Condition::Away.since(link.last_contact()));
         }
         let previous = self.announced.map(|fact| fact.condition);
         Some(match self.uplink_down {

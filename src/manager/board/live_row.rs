@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::RECENT_MAX;
 use crate::base::json::object_fields;
+use crate::base::units::AddressScope;
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
@@ -69,6 +70,8 @@ pub(super) struct LiveRow {
     pub last: Option<RowResult>,
     /// The certificate that the target last presented, if it uses TLS.
     pub certificate: Option<Certificate>,
+    /// The scope of the address that the target's host name last resolved to.
+    resolved_scope: Option<AddressScope>,
     /// When a result last confirmed the row's state.
     pub last_seen: Option<Wall>,
     /// When a probe last succeeded.
@@ -162,6 +165,9 @@ impl LiveRow {
 
     /// Stores a result's certificate and, unless a newer result is known, its latency and error.
     pub fn apply_sample(&mut self, sample: &Sample) {
+        if let Some(addr) = &sample.addr {
+            self.resolved_scope = Some(AddressScope::classify(addr.ip(), |_| false));
+        }
         if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
             self.certificate.clone_from(&tls.certificate);
             self.mark_changed();
@@ -235,6 +241,14 @@ impl LiveRow {
                 self.timeline = *present;
             }
             self.timeline.changed = true;
+        }
+    }
+
+    /// Returns the scope of the target's address, or `None` if its name has not been resolved yet.
+    pub fn scope(&self) -> Option<AddressScope> {
+        match self.target.address.literal() {
+            Some(addr) => Some(AddressScope::classify(addr.ip(), |_| false)),
+            None => self.resolved_scope,
         }
     }
 

@@ -21,11 +21,13 @@ mod downtime;
 mod event;
 mod link_state;
 mod live_row;
+mod origin;
 mod partial_outage;
 mod reload;
 pub mod rounds;
 mod shared_agent;
 mod sight;
+mod site;
 mod snapshot;
 mod unassigned;
 
@@ -51,12 +53,15 @@ pub use change_text::{MAX_LISTED_NAMES, describe_observers, describe_slow_criter
 pub use conditions::{AlertSource, BoardView};
 use dirty_set::DirtySet;
 pub use event::{Event, SavedAnnouncements};
+pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS};
 pub use live_row::RowState;
 use live_row::{LiveRow, RowResult};
+pub(crate) use origin::Origin;
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
 pub(crate) use shared_agent::VisibleTrouble;
 pub(crate) use sight::{BlindSpot, Visibility};
+use site::LiveSite;
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
@@ -95,6 +100,7 @@ struct LiveAgent {
     result_at: Option<Wall>,
     /// When the agent last reconnected or regained its uplink, or the manager woke from sleep.
     resumed_at: Wall,
+    site: LiveSite,
 }
 
 /// The current state of all targets, rows and agents, and the most recent events.
@@ -136,6 +142,8 @@ pub struct Board {
     group_zones: HashMap<Name, Zone>,
     /// When the first fleet was set.
     started_at: Wall,
+    /// When the manager's host last woke from sleep. Zero means never.
+    woke_at: Wall,
     /// When the last usable result arrived, and the shortest probe interval among the results
     /// leading up to it.
     last_usable_result: (Wall, Duration),
@@ -246,6 +254,7 @@ impl Board {
         let plan = &self.plan;
         let recorded_at = manager_time(record.at);
         agent.newest = Some((epoch, record.seq));
+        agent.site.apply_record(epoch, record, recorded_at);
 
         let mut result_row = None;
         let has_restarted = agent.records.route(
@@ -287,6 +296,7 @@ impl Board {
     pub fn set_link(&mut self, agent: &Name, link: LinkState, now: Wall) {
         if let Some(agent) = self.agent_nos.get(agent).copied() {
             self.log_repeated_disconnect(agent, &link, now);
+            self.agents[agent].track_absence(&link);
             self.agents[agent].has_delivered &= link.connected;
             self.agents[agent].link = Some(link);
             self.update_uplink(agent);
@@ -339,12 +349,13 @@ impl Board {
             row.shift_times(since, by_ms);
         }
 
-        let mut times = vec![&mut self.started_at];
+        let mut times = vec![&mut self.started_at, &mut self.woke_at];
         for agent in &mut self.agents {
             times.extend(agent.announced.as_mut().map(|fact| &mut fact.since));
             times.extend(&mut agent.uplink_down);
             times.extend(&mut agent.result_at);
             times.push(&mut agent.resumed_at);
+            times.extend(&mut agent.site.lost_at);
         }
         for target in &mut self.targets {
             times.extend(target.announced.as_mut().map(|fact| &mut fact.since));

@@ -188,7 +188,7 @@ impl Board {
     /// An agent that was away counts as away until its results arrive again, because a link can be
     /// good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
-        if self.awaits_results(index, now) {
+        if self.awaits_results(index, now) || self.awaits_cause(index, now) {
             return;
         }
         let before = self.agents[index].announced.map(|was| was.condition);
@@ -246,7 +246,7 @@ impl Board {
         let mut notes: BTreeMap<&Name, Vec<String>> = BTreeMap::new();
         for agent in &self.agents {
             let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
-            if is_connected && agent.has_condition(Condition::Away) {
+            if is_connected && agent.has_condition(Condition::Away) && !agent.has_delivered {
                 notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
             }
         }
@@ -261,6 +261,7 @@ impl Board {
 
     /// Gives all agents time to deliver again, after the manager's host was asleep or paused.
     pub(super) fn wake(&mut self, now: Wall) {
+        self.woke_at = now;
         for agent in &mut self.agents {
             agent.resumed_at = now;
         }
@@ -274,7 +275,7 @@ const NOTES_MAX: usize = 3;
 
 impl LiveAgent {
     /// Returns whether `condition` is the one last announced for the agent.
-    fn has_condition(&self, condition: Condition) -> bool {
+    pub(super) fn has_condition(&self, condition: Condition) -> bool {
         self.announced.is_some_and(|fact| fact.condition == condition)
     }
 

@@ -9,7 +9,8 @@
 //! 4. [`quorum`] combines the rows of a target into the target's state.
 //!
 //! [`fleet_timelines`] runs the last two stages for a whole fleet, in the dependency order that
-//! [`layout`] computes. Nothing here does I/O or reads the clock.
+//! [`layout`] computes. `site` builds the timeline of each agent's own line, LAN and host. Nothing
+//! here does I/O or reads the clock.
 
 pub(crate) mod blindness;
 pub mod certificate;
@@ -20,5 +21,6 @@ pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;
 pub mod row;
+pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;

@@ -5,6 +5,7 @@ use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
+use crate::manager::evaluate::site::SiteRecords;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::config::Fleet;
@@ -33,13 +34,14 @@ pub struct HistoricalRow<C> {
 pub struct AgentReplay<C> {
     records: RecordRouter,
     pub rows: ByName<Box<HistoricalRow<C>>>,
+    pub(super) site: SiteRecords,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
     pub fn new(fleet: &Fleet, agent: &Name) -> AgentReplay<C> {
         let mut records = RecordRouter::default();
         records.set_anchors(fleet, agent);
-        AgentReplay { records, rows: ByName::default() }
+        AgentReplay { records, rows: ByName::default(), site: SiteRecords::default() }
     }
 
     /// Applies the next record of the history.
@@ -55,12 +57,14 @@ impl<C: ResultAccumulator> AgentReplay<C> {
     ) {
         let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
         let is_estimate = clocks.is_estimate(epoch, record.seq);
+        self.site.apply(epoch, record, manager_time(record.at));
+        self.site.keep_latest(scope.changes_max);
         let has_restarted = self.records.route(
             record,
             manager_time,
             |target, at| scope.target(target, at),
             |(_, target)| target.host,
-            &mut row_updater(&mut self.rows, scope, is_estimate, now),
+            &mut row_updater(&mut self.rows, &mut self.site, scope, is_estimate, now),
         );
         if has_restarted {
             let restarted_at = manager_time(record.at);
@@ -72,7 +76,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 
     /// Applies the results that are still buffered at the end of the history.
     pub fn flush(&mut self, scope: &Scope, now: Wall) {
-        let mut update_row = row_updater(&mut self.rows, scope, false, now);
+        let mut update_row = row_updater(&mut self.rows, &mut self.site, scope, false, now);
         self.records.finish(|target, at| scope.target(target, at), &mut update_row);
     }
 }
@@ -80,6 +84,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 /// Returns a callback that applies a [`RowRecord`] to its row, creating the row if necessary.
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &'w mut ByName<Box<HistoricalRow<C>>>,
+    site: &'w mut SiteRecords,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,
@@ -107,6 +112,10 @@ fn row_updater<'w, C: ResultAccumulator>(
         }
 
         let Some(sample) = sample else { return };
+        let blames_network = sample.network == Some(false) || sample.is_unresponsive();
+        if record == RowRecord::Unknown && blames_network {
+            site.excuse(at, row.timeline.interval);
+        }
         if let Some(failure) = &sample.failure {
             row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
         }

@@ -8,6 +8,7 @@ mod agent_rows;
 mod daily_stats;
 pub mod report;
 pub mod scope;
+pub(crate) mod sites;
 pub mod trends;
 pub mod uptime;
 pub mod window;

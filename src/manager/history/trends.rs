@@ -137,7 +137,10 @@ impl Trends {
             }
         }
         let TrendData { past, settling, .. } = &mut *self.lock_data();
-        settling.get(|| past.update_timelines(now));
+        settling.get(|| {
+            past.connections.extend(core.site_contexts(now));
+            past.update_timelines(now);
+        });
     }
 
     /// Spawns the background thread that keeps the statistics up to date.
@@ -182,12 +185,14 @@ impl Trends {
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
         let saved = sums.past.long_term_stats(core.now()).with_current_names(&fleet.edits.names);
+        sums.past.connections.extend(core.site_contexts(core.now()));
+        let sites = sums.past.sites_to_save(core.now());
         let counters = sums.counters.clone();
         // Release the lock before writing to disk.
         drop(sums);
 
         let counters_result = files::save_json(&core.data().join(COUNTERS_FILE), &counters);
-        for result in [saved.save(core.data()), counters_result] {
+        for result in [saved.save(core.data()), sites.save(core.data()), counters_result] {
             if let Err(error) = result {
                 core.report_failure(error.to_string());
             }

@@ -14,11 +14,13 @@ use std::sync::Arc;
 use super::agent_rows::{AgentReplay, HistoricalRow};
 use super::daily_stats::DailyStats;
 use super::scope::Scope;
+use super::sites::{SavedSites, SiteReport};
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{FleetLayout, RowNo};
+use crate::manager::evaluate::site::{SiteContext, SiteRecords, SiteTimeline};
 use crate::manager::evaluate::timeline::{StateChange, Timeline};
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
@@ -74,6 +76,9 @@ pub struct HistoryWindow<C> {
     verdicts: FleetTimelines,
     /// Long-term statistics, which cover the time for which records have been deleted.
     pub saved: DailyStats,
+    saved_sites: SavedSites,
+    /// What the manager has observed of each agent's connection.
+    pub(super) connections: HashMap<Name, SiteContext>,
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
@@ -90,9 +95,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let saved = DailyStats::load(data, &fleet.edits.names);
         let mut past =
             HistoryWindow { scope, fleet: Arc::clone(fleet), saved, ..HistoryWindow::default() };
+        past.saved_sites = SavedSites::load(data);
         for (agent, id, dir) in replay::histories(data)? {
-            let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+            let state = AgentState::load(data, &agent)?;
+            past.connections.insert(agent.clone(), state.site_context(state.saved));
+            let clocks = Clocks::new(&state, id);
             let mut walk = AgentReplay::new(&past.fleet, &agent);
+            // The window may begin in the middle of a site's outage.
+            if let Some((epoch, end)) =
+                replay::last_end_before(&dir, &clocks, past.scope.read.from)?
+            {
+                walk.site.add_earlier_run(epoch, end);
+            }
             replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
                 walk.apply(&past.scope, &clocks, epoch, &record, now);
                 on_record(&past.scope, &agent, (id, epoch), &record);
@@ -321,6 +335,64 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.verdicts.row(row).periods().any(|(period, state)| {
             state == State::Down && period.from < span.until && span.from < period.until
         })
+    }
+}
+
+impl<C: ResultAccumulator> HistoryWindow<C> {
+    /// Returns the availability within `window` of the fleet's sites, in fleet file order, followed
+    /// by those that have left the fleet but were monitored then.
+    pub(crate) fn sites(&self, window: Span, now: Wall) -> Vec<SiteReport> {
+        let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
+        let mut former: Vec<&Name> =
+            self.walks.keys().filter(|name| !current.contains(name)).collect();
+        former.sort();
+
+        let report = |name: &Name| SiteReport::new(name.clone(), &self.site(name, now), window);
+        let mut sites: Vec<SiteReport> = current.into_iter().map(report).collect();
+        sites.extend(former.into_iter().map(report).filter(|site| site.uptime.known_ms > 0));
+        sites
+    }
+
+    /// Returns the timeline of an agent's site as of `now`. For the time whose records were deleted,
+    /// the saved timeline is used.
+    pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
+        let Some(walks) = self.walks.get(agent) else { return SiteTimeline::default() };
+        let histories: Vec<&SiteRecords> = walks.values().map(|walk| &walk.site).collect();
+        let timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
+
+        let retained_from = self.certain_from.get(agent).copied().unwrap_or_default();
+        let ids: Vec<Id> = walks.keys().copied().collect();
+        self.saved_sites.complete(&ids, timeline, retained_from.max(self.scope.read.from))
+    }
+
+    fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
+        let mut context = self.connections.get(agent).cloned().unwrap_or_default();
+        if let Some(row) = self.rows.iter().position(|row| row.agent == *agent) {
+            self.verdicts.add_anchors(&self.plan, self.plan.agents[row], &mut context);
+        }
+        if context.connected_at.is_some() {
+            return context;
+        }
+
+        let built_in = self.fleet.agents.iter().find(|known| known.is_built_in());
+        if !self.fleet.agents.iter().any(|known| known.name == *agent) {
+            // Nobody expects a former agent to reconnect.
+            context.excuse_disconnection(Wall(0));
+        } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
+            if let Some(since) = self.site(&built_in.name, now).offline_since() {
+                context.excuse_disconnection(since);
+            }
+        }
+        context
+    }
+
+    /// Returns the timelines of all sites in the form in which they are saved.
+    pub(super) fn sites_to_save(&self, now: Wall) -> SavedSites {
+        let timelines = self
+            .walks
+            .iter()
+            .filter_map(|(agent, walks)| Some((*walks.keys().next()?, self.site(agent, now))));
+        SavedSites::new(timelines, now)
     }
 }
 

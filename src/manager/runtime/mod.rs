@@ -16,6 +16,7 @@ use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{BoardView, Snapshot};
 use crate::manager::collect::link::Link;
+use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
 use crate::manager::fleet_file;
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
@@ -174,7 +175,7 @@ impl Core {
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
-            if is_saving {
+            if link.update_absences() || is_saving {
                 if let Err(error) = link.save_if_changed() {
                     self.report_failure(error.to_string());
                 }
@@ -200,6 +201,11 @@ impl Core {
     /// a link.
     pub(super) fn all_links(&self) -> Vec<Arc<Link>> {
         lock(&self.links).values().cloned().collect()
+    }
+
+    /// Returns what the manager has observed of each agent's connection up to `now`.
+    pub(crate) fn site_contexts(&self, now: Wall) -> Vec<(Name, SiteContext)> {
+        self.all_links().iter().map(|link| (link.name.clone(), link.site_context(now))).collect()
     }
 
     /// Returns the size on disk, in bytes, of each open history.

@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::board::RowState;
+use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext};
+use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::net::link::protocol::EpochRange;
 use crate::sys::files;
@@ -17,8 +19,10 @@ use crate::sys::log;
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(); has_compared);
 
-/// Maximum number of disconnections kept per agent. The oldest are dropped first.
-const AWAY_MAX: usize = 100;
+/// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
+const BRIEF_AWAY_MAX: usize = 100;
+/// Maximum number of longer disconnections kept per agent. Reports use them to time site outages.
+const LONG_AWAY_MAX: usize = 500;
 
 /// A period during which the agent was disconnected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,9 +35,23 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
+    /// Set if the agent had not connected since the manager started, which is then `heard`.
+    pub(crate) since_start: bool,
+    /// Set if the disconnection counts as an outage of the site, although its cause is unknown.
+    pub(crate) unexplained: bool,
 }
 
-object_fields!(Disconnection: heard, from, until, text);
+object_fields!(Disconnection: heard, from, until, text, since_start or false, unexplained or false);
+
+impl Disconnection {
+    fn span(&self) -> Span {
+        Span { from: self.heard, until: self.until.unwrap_or(ONGOING) }
+    }
+
+    fn is_brief(&self) -> bool {
+        self.until.is_some_and(|until| until.since(self.heard) < RESTART_MAX)
+    }
+}
 
 /// The setting of an agent's clock for a range of records. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -89,8 +107,44 @@ impl AgentState {
 
     /// Records the start of a disconnection.
     pub fn record_disconnect(&mut self, heard: Wall, from: Wall, text: &str) {
-        self.away.drain(..(self.away.len() + 1).saturating_sub(AWAY_MAX));
-        self.away.push(Disconnection { heard, from, until: None, text: text.to_string() });
+        for (is_brief, limit) in [(true, BRIEF_AWAY_MAX), (false, LONG_AWAY_MAX)] {
+            let count = self.away.iter().filter(|away| away.is_brief() == is_brief).count();
+            let oldest = self.away.iter().position(|away| away.is_brief() == is_brief);
+            if let Some(oldest) = oldest.filter(|_| count >= limit) {
+                self.away.remove(oldest);
+            }
+        }
+        self.away.push(Disconnection {
+            heard,
+            from,
+            until: None,
+            text: text.to_string(),
+            since_start: false,
+            unexplained: false,
+        });
+    }
+
+    /// Returns whether the latest disconnection has not ended.
+    pub(crate) fn is_away(&self) -> bool {
+        self.away.last().is_some_and(|away| away.until.is_none())
+    }
+
+    /// Returns the agent's disconnections as of `now`, for its site's timeline.
+    pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
+        let absences = self.away.iter().map(|away| Absence {
+            span: away.span(),
+            follows_contact: !away.since_start,
+            is_unexplained: away.unexplained,
+        });
+        let connected_at = if self.is_away() { None } else { Some(now) };
+        SiteContext { absences: absences.collect(), connected_at, ..SiteContext::default() }
+    }
+
+    /// Marks the disconnections that overlap `span` as outages of the site.
+    pub(crate) fn mark_unexplained(&mut self, span: Span) {
+        for away in &mut self.away {
+            away.unexplained |= away.span().overlap(span).is_some();
+        }
     }
 
     /// Ends the current disconnection, if there is one.
@@ -192,6 +246,8 @@ mod tests {
                 from: Wall(2),
                 until: None,
                 text: "silent".into(),
+                since_start: true,
+                unexplained: true,
             }],
         };
         for state in [AgentState::default(), full] {

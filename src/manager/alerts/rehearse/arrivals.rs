@@ -131,9 +131,13 @@ impl AgentHistory {
     /// Returns the agent's disconnects and reconnects, oldest first.
     fn link_changes(&self) -> Vec<LinkChange> {
         let mut changes = Vec::new();
-        for Disconnection { from, until, text, .. } in &self.disconnections {
-            let state =
-                LinkState { since: *from, last_error: text.clone(), ..LinkState::default() };
+        for Disconnection { heard, from, until, text, .. } in &self.disconnections {
+            let state = LinkState {
+                since: *from,
+                last_seen: Some(*heard),
+                last_error: text.clone(),
+                ..LinkState::default()
+            };
             changes.push(LinkChange { at: *from, agent: self.agent.clone(), state });
             if let Some(at) = *until {
                 let state = LinkState { connected: true, since: at, ..LinkState::default() };

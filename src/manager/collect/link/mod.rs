@@ -6,6 +6,7 @@
 //! One thread reads and another writes. Each record reaches the board immediately. It is stored in
 //! the background and acknowledged after the next fsync, so a slow disk delays nothing else.
 
+mod absences;
 mod admission;
 mod config_offer;
 mod intake;
@@ -86,6 +87,8 @@ struct Inner {
     sync_took: Duration,
     /// `state` has changed since it was last saved.
     unsaved: bool,
+    /// A disconnection has begun or been classified, which reports need to learn promptly.
+    has_unsaved_absence: bool,
     /// The number of sessions so far, which identifies the current one.
     sessions: u64,
     session: Option<ActiveSession>,
@@ -295,6 +298,7 @@ impl Link {
             let now = self.manager.now();
             let last_seen = inner.shown.last_seen.unwrap_or(now);
             inner.state.record_disconnect(last_seen, now, &text);
+            inner.has_unsaved_absence = true;
         }
         inner.shown.last_error.clone_from(&text);
         inner.offer_at = Mono(0);
@@ -351,7 +355,10 @@ impl Link {
             channel.refuse(&error.to_string());
             return Err(error);
         }
-        lock(&self.inner).listed_capabilities = channel.capabilities.take();
+        self.with(|inner| {
+            inner.listed_capabilities = channel.capabilities.take();
+            inner.shown.origin = board::Origin::of(&channel.writer.stream, channel.reported_addr);
+        });
         // `stop` may have been called before this session existed.
         if self.is_stopped() {
             self.end_session("the fleet has changed");
@@ -365,6 +372,10 @@ impl Link {
         let mut intake = Intake::new(self);
         let Err(ended) = intake.read(&mut reader);
         intake.finish();
+        if reader.is_closed && !self.is_session_over() {
+            // Only an agent that can still reach the manager is able to close the connection.
+            lock(&self.inner).shown.last_seen = Some(self.manager.now());
+        }
         self.end_session(&ended.to_string());
         sender.join();
         Err(ended)

@@ -15,6 +15,7 @@ use std::time::Duration;
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
+use super::site::SiteContext;
 use super::suppression::{Suppression, suppressed, suppressions};
 use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
@@ -75,6 +76,17 @@ impl FleetTimelines {
     pub fn uplink_down(&self, agent: AgentNo) -> Option<Wall> {
         let last = self.uplinks[agent].last()?;
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
+    }
+
+    /// Tells a site's `context` when `agent` had anchors, and when all of them were down.
+    pub(crate) fn add_anchors(
+        &self,
+        plan: &FleetLayout,
+        agent: AgentNo,
+        context: &mut SiteContext,
+    ) {
+        context.anchored = plan.anchors_over_time[agent].iter().map(|(era, _)| *era).collect();
+        context.anchors_down = self.uplinks[agent].iter().map(|outage| outage.span).collect();
     }
 
     /// Re-evaluates the targets that may have changed since the last call, and returns them.

@@ -15,6 +15,7 @@ use std::time::Duration;
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::history::scope::Scope;
+use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
 use crate::model::config::{Fleet, FleetTarget, Selection};
@@ -117,6 +118,8 @@ pub struct Report {
     pub tags: Vec<(Name, ReportStats)>,
     /// The outages, newest first.
     pub outages: Vec<Outage>,
+    /// The availability and the outages of each agent's site.
+    pub(crate) sites: Vec<SiteReport>,
     /// Agents with deleted records in the report's window, each with the time of its oldest
     /// remaining record.
     pub deleted: Vec<(Name, Wall)>,
@@ -134,6 +137,7 @@ pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<
         groups: totals_by(&targets, |target| target.group.as_slice()),
         tags: totals_by(&targets, |target| &target.tags),
         outages: past.outages(past.scope.window, |_| true),
+        sites: past.sites(past.scope.window, until),
         deleted: past.deleted(),
         targets,
     })
@@ -152,10 +156,17 @@ impl Report {
             outage.agents.retain(|agent| part.has_agent(agent));
         }
 
+        self.sites.retain(|site| part.has_agent(&site.name));
         self.deleted.retain(|(agent, _)| part.has_agent(agent));
         self.groups = totals_by(&self.targets, |target| target.group.as_slice());
         self.tags = totals_by(&self.targets, |target| &target.tags);
         self
+    }
+
+    /// Returns the share of an agent's connections to the report's targets that lost a packet.
+    pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
+        let rows = self.targets.iter().flat_map(|target| &target.agents);
+        rows.filter(|(agent, _)| agent == site).map(|(_, stats)| stats.counted.loss).sum()
     }
 }
 

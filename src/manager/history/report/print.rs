@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::{ProbeCounts, Report, ReportStats, TargetReport};
+use super::{Report, ReportStats, TargetReport};
 use crate::base::json::{Object, document};
 use crate::base::text::table::following_table;
 use crate::base::units::{format_count, format_duration, format_latency, pluralize, timestamp};
 use crate::manager::board::PARTIAL_OUTAGE_DELAY;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::manager::evaluate::certificate::short_status;
+use crate::manager::history::sites::newest_outages;
 use crate::manager::history::window::Outage;
 use crate::model::stats::{Ratio, percent};
 use crate::model::{Name, Wall, millis};
@@ -20,7 +21,11 @@ impl Report {
                 .field("until", &self.until)
                 .objects("targets", &self.targets, write_target)
                 .objects("groups", &self.groups, |o, (name, sum)| write_numbers(o, name, sum))
-                .objects("tags", &self.tags, |o, (name, sum)| write_numbers(o, name, sum));
+                .objects("tags", &self.tags, |o, (name, sum)| write_numbers(o, name, sum))
+                .objects("sites", &self.sites, |o, site| {
+                    site.write(o);
+                    o.f64("loss", self.loss_at(&site.name).fraction());
+                });
         })
     }
 
@@ -38,12 +43,15 @@ impl Report {
             out += &stats_table(title, totals.iter().map(|(name, sum)| row(name, sum)).collect());
         }
 
+        out += &self.site_table();
+
         let never_down = self.targets.iter().filter(|target| target.all.uptime.down_ms == 0);
-        out += &share_table("FAILED PROBES", never_down, ProbeCounts::failed);
-        out += &share_table("PACKET LOSS", self.targets.iter(), |counted| counted.loss);
+        out += &failed_probes_table(never_down);
+        out += &self.packet_loss_table();
 
         let outage_rows = self.outages.iter().map(outage_row).collect();
         out += &following_table(["OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], outage_rows);
+        out += &self.site_outage_table();
         out += &self.partly_up_table();
         out += &self.certificate_table();
 
@@ -57,6 +65,55 @@ impl Report {
             out += &(format_count(estimated) + "\n");
         }
         out
+    }
+
+    fn site_table(&self) -> String {
+        let mut rows = Vec::new();
+        for site in &self.sites {
+            let longest_ms = site.outages.iter().map(|outage| outage.until.0 - outage.from.0).max();
+            rows.push([
+                site.name.to_string(),
+                percent_text(site.uptime.share().hundredths()),
+                format_count(site.outages.len() as u64),
+                or_dash(longest_ms.map(length_text)),
+                share_text(self.loss_at(&site.name)),
+            ]);
+        }
+        following_table(["SITE", "UPTIME", "OUTAGES", "LONGEST", "PACKET LOSS"], rows)
+    }
+
+    /// Lists the outages of all sites, newest first.
+    fn site_outage_table(&self) -> String {
+        let mut rows = Vec::new();
+        for (site, outage) in newest_outages(&self.sites) {
+            let mut lasted = length_text(outage.until.0 - outage.from.0);
+            if site.end_of(outage).is_none() {
+                lasted += ", ongoing";
+            }
+            rows.push([site.name.to_string(), time_text(outage.from), lasted, outage.describe()]);
+        }
+        following_table(["SITE OUTAGE", "BEGAN (UTC)", "LASTED", "WHY"], rows)
+    }
+
+    /// Lists the connections that lost a packet. Each site has its own row, because an average over
+    /// all sites would hide a single bad line.
+    fn packet_loss_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            for (agent, stats) in &target.agents {
+                let loss = stats.counted.loss;
+                if loss.0 > 0 {
+                    let count = format_count(loss.0);
+                    rows.push([
+                        target.name.to_string(),
+                        agent.to_string(),
+                        count,
+                        share_text(loss),
+                    ]);
+                }
+            }
+        }
+        following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
     }
 
     /// Lists per-agent uptime for the targets that some agent saw down for noticeably longer than
@@ -91,22 +148,22 @@ impl Report {
     }
 }
 
-/// Lists the count and percentage of affected probes for each target that has any. The percentage
-/// is rounded up, so a single affected probe never shows as zero.
-fn share_table<'r>(
-    title: &str,
-    targets: impl Iterator<Item = &'r TargetReport>,
-    affected: impl Fn(&ProbeCounts) -> Ratio,
-) -> String {
+/// Lists the count and percentage of failed probes for each target that has any.
+fn failed_probes_table<'r>(targets: impl Iterator<Item = &'r TargetReport>) -> String {
     let mut rows = Vec::new();
     for target in targets {
-        let Ratio(count, total) = affected(&target.all.counted);
-        if count > 0 {
-            let percentage = percent_text(Ratio(total - count, total).missing());
-            rows.push([target.name.to_string(), format_count(count), percentage]);
+        let failed = target.all.counted.failed();
+        if failed.0 > 0 {
+            rows.push([target.name.to_string(), format_count(failed.0), share_text(failed)]);
         }
     }
-    following_table([title, "COUNT", "PART"], rows)
+    following_table(["FAILED PROBES", "COUNT", "PART"], rows)
+}
+
+/// Formats a share as a percentage. It is rounded up, so a single affected probe never shows as
+/// zero.
+fn share_text(Ratio(count, total): Ratio) -> String {
+    percent_text(Ratio(total - count, total).missing())
 }
 
 fn outage_row(outage: &Outage) -> [String; 4] {
@@ -214,6 +271,7 @@ fn or_dash(text: Option<String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::history::report::ProbeCounts;
     use crate::manager::history::uptime::{DownSpan, Uptime};
     use crate::model::Wall;
 

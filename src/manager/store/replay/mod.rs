@@ -146,6 +146,21 @@ pub(super) fn first_since(
     firsts
 }
 
+/// Returns the last run that ended before `since`, and the corrected time of its last record.
+pub(crate) fn last_end_before(
+    dir: &Path,
+    clocks: &Clocks,
+    since: Wall,
+) -> Result<Option<(Epoch, Wall)>> {
+    for segments in epochs(dir)?.iter().rev() {
+        let end = segments.iter().rev().find_map(|segment| ends(dir, segment, clocks));
+        if let Some(end) = end.filter(|end| *end < since) {
+            return Ok(Some((segments[0].epoch, end)));
+        }
+    }
+    Ok(None)
+}
+
 /// Returns the corrected time of a segment's first record, or `None` if it can't be read.
 pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let mut scanner = Scanner::open(&dir.join(&segment.name), segment.first).ok()?;

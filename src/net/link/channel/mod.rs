@@ -5,7 +5,7 @@
 //! [`HANDSHAKE_TIMEOUT_S`] seconds.
 
 use std::io::{self, ErrorKind::TimedOut, Write};
-use std::net::{Shutdown, TcpStream};
+use std::net::{IpAddr, Shutdown, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +38,8 @@ pub struct Channel {
     pub peer: Hello,
     /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
+    /// The address that the peer sees at its own end of the connection, if it reports one.
+    pub(crate) reported_addr: Option<IpAddr>,
     pub key: Option<Key>,
     /// A secret that is unique to this session and known only to its two ends.
     pub session_secret: [u8; 32],
@@ -64,6 +66,8 @@ pub struct ChannelReader {
     lines: LineReader<TimedStream>,
     opener: CipherState,
     plain: Vec<u8>,
+    /// Whether the stream has ended in an orderly way, as opposed to a reset or a timeout.
+    pub(crate) is_closed: bool,
 }
 
 impl ChannelReader {
@@ -84,7 +88,10 @@ impl ChannelReader {
                 self.opener.open(self.lines.line(), &mut self.plain)?;
                 Ok(true)
             }
-            Ok(LineEnd::Eof) => Err(Error::new(format!("closed by the {peer}"))),
+            Ok(LineEnd::Eof) => {
+                self.is_closed = true;
+                Err(Error::new(format!("closed by the {peer}")))
+            }
             Ok(LineEnd::Partial) => Err(Error::new(format!("closed by the {peer} within a line"))),
             Err(error) if error.kind() != TimedOut => {
                 Err(Error::new(tidy_os_message(&error.to_string())))
@@ -246,6 +253,16 @@ pub fn accept_handshake<T>(
     select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
     admit: impl FnOnce(&Hello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
 ) -> Result<(Channel, T), AcceptError> {
+    accept_proven(stream, me, select_key, |peer, key, secret| admit(&peer.hello, key, secret))
+}
+
+/// Like [`accept_handshake`], but passes the peer's complete hello to `admit`.
+pub(crate) fn accept_proven<T>(
+    stream: impl Into<Arc<TcpStream>>,
+    me: &LocalEndpoint<'_>,
+    select_key: impl FnOnce(&Open) -> Result<Option<Key>, Refusal>,
+    admit: impl FnOnce(&ProvenHello, Option<&Key>, &[u8; 32]) -> Result<T, Refusal>,
+) -> Result<(Channel, T), AcceptError> {
     let mut handshake = Handshake::new(TimedStream::new(stream, clock::mono()));
     let Some(line) = handshake.read_first_line()? else {
         return Err(AcceptError::ClosedEarly);
@@ -260,7 +277,7 @@ pub fn accept_handshake<T>(
     handshake.asked = clock::mono();
     let peer = handshake.read_hello(me.role)?;
     let fresh = handshake.secrets().session_secret;
-    let admitted = admit(&peer.hello, key.as_ref(), &fresh);
+    let admitted = admit(&peer, key.as_ref(), &fresh);
     let admitted = handshake.or_refuse(admitted).map_err(AcceptError::Refused)?;
     handshake.send_hello(me, key.as_ref())?;
     Ok((handshake.into_channel(peer, key)?, admitted))
@@ -339,7 +356,8 @@ impl Handshake {
     }
 
     fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
-        let line = self.secrets().introduce(&me.hello(key), me.identity);
+        let addr = self.lines.source().local();
+        let line = self.secrets().introduce_from(&me.hello(key), me.identity, addr);
         self.asked = clock::mono();
         self.send(&line)
     }
@@ -377,11 +395,17 @@ impl Handshake {
         Ok(Channel {
             peer: peer.hello,
             capabilities: peer.capabilities,
+            reported_addr: peer.addr,
             key,
             session_secret: fresh,
             hello_requested_at: self.asked,
             hello_received_at: self.heard,
-            reader: ChannelReader { lines: self.lines, opener, plain: Vec::new() },
+            reader: ChannelReader {
+                lines: self.lines,
+                opener,
+                plain: Vec::new(),
+                is_closed: false,
+            },
             writer: ChannelWriter { stream, sealer },
         })
     }

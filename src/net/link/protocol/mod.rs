@@ -10,6 +10,8 @@ pub mod flow_control;
 pub mod handshake;
 mod parse;
 
+use std::net::IpAddr;
+
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Object, object_fields};
 use crate::base::keyword::words;
@@ -95,6 +97,9 @@ pub struct ProvenHello {
     pub hello: Hello,
     /// What an agent can do. Managers and older agents do not send it.
     pub capabilities: Option<Capabilities>,
+    /// The IP address at an agent's own end of the connection, which tells the manager whether the
+    /// agent is behind NAT. Managers and older agents do not send it.
+    pub(crate) addr: Option<IpAddr>,
     /// The long-term X25519 public key from which the ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],
@@ -294,10 +299,11 @@ impl Message {
     fn write(&self, o: &mut Object<'_>) {
         match self {
             Message::Open(open) => o.str("msg", "open").flatten(open),
-            Message::Hello(ProvenHello { hello, capabilities, public, proof }) => o
+            Message::Hello(ProvenHello { hello, capabilities, addr, public, proof }) => o
                 .str("msg", "hello")
                 .flatten(hello)
                 .field("capabilities", capabilities)
+                .field("addr", &addr.map(|addr| addr.to_string()))
                 .field("public", public)
                 .field("proof", proof),
             Message::Beat { at, status } => {

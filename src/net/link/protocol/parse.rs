@@ -30,6 +30,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
         "hello" => Message::Hello(ProvenHello {
             hello: Hello::read(value)?,
             capabilities: value.field("capabilities")?,
+            addr: value.field::<Option<String>>("addr")?.and_then(|text| text.parse().ok()),
             public: value.field("public")?,
             proof: value.field("proof")?,
         }),

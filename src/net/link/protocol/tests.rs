@@ -14,6 +14,7 @@ pub fn revision() -> Revision {
 fn every_message() -> Vec<Message> {
     let hello = |role| {
         Message::Hello(ProvenHello {
+            addr: Some([192, 168, 1, 6].into()),
             capabilities: Some(Capabilities::default()),
             hello: Hello {
                 role,

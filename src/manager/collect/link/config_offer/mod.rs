@@ -71,6 +71,7 @@ impl Link {
         drop(inner);
 
         if !can_configure {
+            self.close_absence();
             self.end_after_leaving("it is not connected, so it keeps probing");
             return;
         }

@@ -318,6 +318,7 @@ impl Inner {
         if first {
             self.shown.since = now;
             self.shown.last_error.clear();
+            self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
         // Offer the configuration again if it was rejected, because the cause may be gone. If another

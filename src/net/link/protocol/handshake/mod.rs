@@ -14,6 +14,8 @@
 //!
 //! This module does no I/O, and takes its random numbers as arguments.
 
+use std::net::IpAddr;
+
 use super::encryption::CipherState;
 use super::{Hello, Message, Open, ProvenHello, Role, VERSION};
 use crate::base::crypto::{
@@ -158,10 +160,21 @@ pub struct Secrets {
 impl Secrets {
     /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
+        self.introduce_from(hello, identity, None)
+    }
+
+    /// Like [`Secrets::introduce`], but an agent also reports `addr` as its own address.
+    pub(crate) fn introduce_from(
+        &self,
+        hello: &Hello,
+        identity: &Identity,
+        addr: Option<IpAddr>,
+    ) -> String {
         let shared = identity.shared_secret(&self.their_public);
         let introduction = ProvenHello {
             hello: hello.clone(),
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
+            addr: addr.filter(|_| hello.role == Role::Agent),
             public: identity.public(),
             // `Opening::agree` has already rejected an invalid public key, so the default is never
             // used.

@@ -1,0 +1,91 @@
+//! Locates an agent in the network, from the addresses of its connection to the manager.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
+
+use crate::base::units::AddressScope;
+
+/// The addresses at both ends of an agent's connection, as the manager sees them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Origin {
+    agent: IpAddr,
+    manager: IpAddr,
+    /// Whether the agent knows itself by another address, which means that it is behind NAT.
+    is_translated: bool,
+}
+
+/// A network within which private addresses are unambiguous.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Network {
+    /// The manager's network, which includes the private networks that it reaches without NAT.
+    Home,
+    /// The network behind this IPv4 address or IPv6 prefix.
+    Behind(IpAddr),
+}
+
+impl Origin {
+    /// Creates the origin of a connection between `agent` and `manager`. `reported` is the address
+    /// that the agent sees at its own end. Older agents don't report it.
+    pub fn new(agent: IpAddr, manager: IpAddr, reported: Option<IpAddr>) -> Origin {
+        let agent = agent.to_canonical();
+        let is_translated = reported.is_some_and(|reported| reported.to_canonical() != agent);
+        Origin { agent, manager: manager.to_canonical(), is_translated }
+    }
+
+    /// Returns the origin of the connection `socket`, or `None` if it is not an IP connection.
+    pub fn of(socket: &TcpStream, reported: Option<IpAddr>) -> Option<Origin> {
+        Some(Origin::new(socket.peer_addr().ok()?.ip(), socket.local_addr().ok()?.ip(), reported))
+    }
+
+    /// Returns whether the agent connects through NAT or from a public address.
+    pub fn is_outside(self) -> bool {
+        let scope = AddressScope::classify(self.agent, |ip| ip == self.manager);
+        // Hosts in one LAN have public IPv6 addresses.
+        let is_neighbour = self.agent.is_ipv6() && subnet(self.agent) == subnet(self.manager);
+        self.is_translated || (scope == AddressScope::Public && !is_neighbour)
+    }
+
+    pub fn network(self) -> Network {
+        match self.agent {
+            _ if !self.is_outside() => Network::Home,
+            IpAddr::V4(_) => Network::Behind(self.agent),
+            IpAddr::V6(_) => Network::Behind(subnet(self.agent)),
+        }
+    }
+}
+
+/// Returns the typical subnet of an address: a /24 for IPv4, and a /64 for IPv6.
+fn subnet(ip: IpAddr) -> IpAddr {
+    match ip {
+        IpAddr::V4(ip) => Ipv4Addr::from_bits(ip.to_bits() >> 8 << 8).into(),
+        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_is_outside_if_it_is_behind_nat_or_has_a_public_address() {
+        for (agent, manager, reported, network) in [
+            ("127.0.0.1", "127.0.0.1", "127.0.0.1", "home"),
+            ("192.168.1.6", "192.168.1.5", "192.168.1.6", "home"),
+            ("::ffff:192.168.1.6", "::ffff:192.168.1.5", "192.168.1.6", "home"),
+            ("10.8.0.2", "192.168.1.5", "", "home"),
+            ("203.0.113.9", "203.0.113.9", "203.0.113.9", "home"),
+            ("2001:db8:1::6", "2001:db8:1::5", "2001:db8:1::6", "home"),
+            ("192.168.1.1", "192.168.1.5", "192.168.7.6", "192.168.1.1"),
+            ("198.51.100.2", "192.168.1.5", "192.168.1.6", "198.51.100.2"),
+            ("203.0.113.10", "203.0.113.9", "", "203.0.113.10"),
+            ("2001:db8:2::6", "2001:db8:1::5", "2001:db8:2::6", "2001:db8:2::"),
+        ] {
+            let origin = Origin::new(
+                agent.parse().unwrap(),
+                manager.parse().unwrap(),
+                reported.parse().ok(),
+            );
+            let expected = network.parse().map_or(Network::Home, Network::Behind);
+            assert_eq!(origin.network(), expected, "{agent} {manager} {reported}");
+        }
+    }
+}

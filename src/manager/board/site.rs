@@ -1,0 +1,232 @@
+//! Explains why an agent was disconnected or offline, from the timeline of its site.
+//!
+//! The cause of a disconnection is in the records that the agent delivers when it returns, so its
+//! return is announced only after that backlog has arrived, or after a short time. If the records
+//! show nothing wrong, either the manager was unreachable or the agent could not measure its line.
+//! The board decides between the two, because only it knows how the other agents fared meanwhile.
+
+use std::time::Duration;
+
+use super::{Board, Condition, LinkState, LiveAgent, Origin};
+use crate::base::units::AddressScope;
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::evaluate::site::{
+    Absence, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteRecords,
+    SiteTimeline, describe_evidence,
+};
+use crate::model::alert::Change;
+use crate::model::config::BUILT_IN;
+use crate::model::maintenance::Span;
+use crate::model::record::Record;
+use crate::model::{Epoch, Name, PathEvidence, Wall};
+
+/// How long the announcement of an agent's return waits for the backlog that explains its absence.
+const CAUSE_WITHIN: Duration = Duration::from_secs(15);
+/// Maximum number of runs, faults and disconnections that are kept per site.
+const RECENT_MAX: usize = 16;
+
+/// The recent history of one agent's site.
+#[derive(Debug, Default)]
+pub(super) struct LiveSite {
+    records: SiteRecords,
+    /// The disconnections that have been reviewed, oldest first.
+    absences: Vec<Absence>,
+    /// The last contact before a disconnection that has not been reviewed yet.
+    pub lost_at: Option<Wall>,
+    /// The latest unexplained disconnection, until the agent's link has saved it.
+    unsaved: Option<Span>,
+}
+
+impl LiveSite {
+    /// Applies one of the agent's records. `at` is on the manager's clock.
+    pub fn apply_record(&mut self, epoch: Epoch, record: &Record, at: Wall) {
+        self.records.apply(epoch, record, at);
+        self.records.keep_latest(RECENT_MAX);
+    }
+}
+
+impl LiveAgent {
+    /// Remembers the last contact if the `new` state of the link is the start of a disconnection.
+    pub(super) fn track_absence(&mut self, new: &LinkState) {
+        if self.connected_link().is_some() && !new.connected {
+            self.site.lost_at.get_or_insert(new.last_contact());
+        }
+    }
+
+    pub(super) fn connected_link(&self) -> Option<&LinkState> {
+        self.link.as_ref().filter(|link| link.connected)
+    }
+
+    /// Returns whether all records from before the agent's current session have arrived.
+    fn has_caught_up(&self, link: &LinkState, now: Wall) -> bool {
+        let Some((epoch, seq)) = link.backlog_end else { return true };
+        match self.newest {
+            Some((current, newest)) if current == epoch => newest >= seq,
+            // After a rollback to a snapshot, the run continues under another epoch.
+            _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
+        }
+    }
+
+    /// Describes the fault that the agent has measured in its LAN or line, if there is one.
+    pub(super) fn describe_path_fault(&self) -> Option<String> {
+        let path = self.link.as_ref()?.path?;
+        let (part, fault) = match (path.lan, path.line) {
+            (Some(fault), _) => ("LAN", fault),
+            (None, fault) => ("line", fault?),
+        };
+        if fault.evidence == PathEvidence::Guess {
+            return None;
+        }
+        Some(format!("its {part} is down ({})", describe_evidence(fault.evidence)))
+    }
+}
+
+impl Board {
+    /// Returns the latest disconnection of an agent that turned out to be an outage of its site
+    /// without a known cause. Each is returned once.
+    pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
+        self.agent_mut(agent)?.site.unsaved.take()
+    }
+
+    /// Returns whether an agent's return should not be announced yet, because the cause of its
+    /// absence will be known shortly.
+    pub(super) fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
+        let agent = &self.agents[index];
+        let Some(link) = agent.connected_link() else { return false };
+        let Some(away) = agent.announced.filter(|fact| fact.condition == Condition::Away) else {
+            return false;
+        };
+        let is_pending = agent.site.lost_at.is_some() || !agent.has_caught_up(link, now);
+        is_pending
+            && link.backlog_end.is_some()
+            && link.since.since(away.since) >= RESTART_MAX
+            && now.since(link.since) < CAUSE_WITHIN
+    }
+
+    /// Classifies an agent's latest disconnection, once it has ended and the backlog has arrived.
+    pub(super) fn review_absence(&mut self, index: AgentNo, now: Wall) {
+        let agent = &self.agents[index];
+        let Some(from) = agent.site.lost_at else { return };
+        let Some(link) = agent.connected_link().filter(|link| agent.has_caught_up(link, now))
+        else {
+            return;
+        };
+        let span = Span { from, until: link.since };
+        let length = span.until.since(span.from);
+        let is_unexplained = length >= SIGNIFICANT
+            && self.site_outages(index, span, now).is_empty()
+            && !self.had_working_line(index, span)
+            && !self.was_manager_away(index, span, now);
+
+        let agent = &mut self.agents[index];
+        let is_announced = !agent.has_condition(Condition::Away);
+        let site = &mut agent.site;
+        site.lost_at = None;
+        site.absences.push(Absence { span, follows_contact: true, is_unexplained });
+        site.absences.drain(..site.absences.len().saturating_sub(RECENT_MAX));
+        if is_unexplained {
+            site.unsaved = Some(span);
+        }
+
+        if is_announced && length >= RESTART_MAX {
+            // The backlog took too long to be waited for.
+            if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
+                let name = &self.agents[index].name;
+                self.log_event(format!("agent {name} has caught up: {causes}"), now);
+            }
+        }
+    }
+
+    /// Returns whether there is evidence that an agent's line worked throughout `span`, given that
+    /// it has recorded no fault.
+    fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
+        let Some(link) = &self.agents[index].link else { return false };
+        let mut public_rows = RowNo::all(&self.rows).filter(|row| {
+            self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
+        });
+
+        // An agent only measures its line if it talks to a public address.
+        let has_public_peer =
+            public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
+        if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
+            return true;
+        }
+        public_rows.any(|row| {
+            let timeline = &self.verdicts.measured[row];
+            let mut periods =
+                timeline.periods().filter(|(period, _)| period.overlap(span).is_some());
+            timeline.at(span.from).is_some_and(|state| state.is_responding() == Some(true))
+                && periods.all(|(_, state)| state.is_responding() == Some(true))
+        })
+    }
+
+    /// Returns whether the manager seems to have been asleep or cut off while an agent was
+    /// disconnected during `span`.
+    fn was_manager_away(&self, index: AgentNo, span: Span, now: Wall) -> bool {
+        if self.woke_at > span.from {
+            return true;
+        }
+        let mut others_lost = false;
+        let mut others_stayed = false;
+        for other in AgentNo::all(&self.agents).filter(|other| *other != index) {
+            let agent = &self.agents[other];
+            if agent.name.as_str() == BUILT_IN {
+                if !self.site_outages(other, span, now).is_empty() {
+                    return true;
+                }
+            } else if agent.connected_link().is_some_and(|link| link.since <= span.from) {
+                others_stayed = true;
+            } else {
+                let reviewed = agent.site.absences.iter().map(|absence| absence.span.from);
+                let mut lost_at = reviewed.chain(agent.site.lost_at);
+                others_lost |=
+                    lost_at.any(|at| at.since(span.from).max(span.from.since(at)) < SIGNIFICANT);
+            }
+        }
+        others_lost && !others_stayed
+    }
+
+    /// Returns the outages of an agent's site within `span`.
+    fn site_outages(&self, index: AgentNo, span: Span, now: Wall) -> Vec<SiteOutage> {
+        let agent = &self.agents[index];
+        let mut context =
+            SiteContext { absences: agent.site.absences.clone(), ..SiteContext::default() };
+        if let Some((from, link)) = agent.site.lost_at.zip(agent.connected_link()) {
+            let span = Span { from, until: link.since };
+            context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
+        }
+        self.verdicts.add_anchors(&self.plan, index, &mut context);
+        SiteTimeline::new(&[&agent.site.records], &context, now).outages_within(span)
+    }
+
+    /// Describes why an agent was away or offline before `change`. Returns `None` if its site had no
+    /// outage then.
+    pub(super) fn describe_site_outage(
+        &self,
+        index: AgentNo,
+        change: &Change,
+        now: Wall,
+    ) -> Option<String> {
+        let span = Span { from: change.was.since, until: change.is.since };
+        let mut outages = self.site_outages(index, span, now);
+        if change.was.condition == Condition::UplinkDown {
+            // The message already says that the network was down, so only measurements add to it.
+            outages
+                .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
+        }
+        describe_causes(&outages)
+    }
+}
+
+/// Describes each distinct cause among `outages`, in the order in which they first occurred.
+fn describe_causes(outages: &[SiteOutage]) -> Option<String> {
+    let mut causes: Vec<SiteCause> = Vec::new();
+    let mut texts = Vec::new();
+    for outage in outages {
+        if !causes.contains(&outage.cause) {
+            causes.push(outage.cause);
+            texts.push(outage.describe());
+        }
+    }
+    if texts.is_empty() { None } else { Some(texts.join(", then ")) }
+}

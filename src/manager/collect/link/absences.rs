@@ -1,0 +1,56 @@
+//! Keeps the saved list of an agent's disconnections up to date, because reports derive site outages
+//! from it.
+
+use super::{Link, lock};
+use crate::manager::board::AWAY_AFTER;
+use crate::manager::evaluate::site::{SIGNIFICANT, SiteContext};
+use crate::model::Wall;
+
+impl Link {
+    /// Returns the agent's disconnections as of `now`, for its site's timeline.
+    pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
+        lock(&self.inner).state.site_context(now)
+    }
+
+    /// Adds what the manager has learned about the agent's disconnections to its state. Returns
+    /// whether the state should be saved now.
+    pub(crate) fn update_absences(&self) -> bool {
+        let now = self.manager.now();
+        let unexplained = self.manager.board().take_unexplained_absence(&self.name);
+        let inner = &mut *lock(&self.inner);
+        if let Some(span) = unexplained {
+            inner.state.mark_unexplained(span);
+            inner.has_unsaved_absence = true;
+        }
+
+        // An agent can also disappear while the manager is stopped.
+        let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
+        if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
+            inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);
+            if let Some(away) = inner.state.away.last_mut() {
+                away.since_start = true;
+            }
+            inner.has_unsaved_absence = true;
+        }
+
+        inner.unsaved |= inner.has_unsaved_absence;
+        std::mem::take(&mut inner.has_unsaved_absence)
+    }
+
+    /// Ends the disconnection of an agent that was removed from the fleet. No backlog will explain
+    /// it any more, so it remains an outage of the site.
+    pub(super) fn close_absence(&self) {
+        let now = self.manager.now();
+        let mut inner = lock(&self.inner);
+        let Some(away) = inner.state.away.last_mut().filter(|away| away.until.is_none()) else {
+            return;
+        };
+        away.until = Some(now);
+        away.unexplained = now.since(away.heard) >= SIGNIFICANT;
+        inner.unsaved = true;
+        drop(inner);
+        if let Err(error) = self.save_if_changed() {
+            self.manager.report_failure(error.to_string());
+        }
+    }
+}

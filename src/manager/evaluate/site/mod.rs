@@ -1,0 +1,281 @@
+//! The timeline of a site: when its line, its LAN, its host or its agent was down.
+//!
+//! A site is the location of one agent. Its outages come from these sources:
+//!
+//! | evidence | cause |
+//! |---|---|
+//! | a gap between two runs of the agent, and a new boot ID | `host` |
+//! | a gap between two runs, and the same boot ID | `agent` |
+//! | the agent recorded that its LAN or line was down | `lan`, `line` |
+//! | all of the agent's anchors were down | `line` |
+//! | a gap on a system without boot IDs, or a pause within a run | `unknown` |
+//! | the agent blamed its network for failures, but recorded no evidence | `unknown` |
+//! | the agent is disconnected, or was and could not tell whether its line worked | `unknown` |
+//!
+//! A disconnection alone is not an outage once the agent has delivered its records, because the
+//! manager may have been the one that was unreachable. Where outages overlap, the cause that is
+//! nearest to the agent wins, since it hides the others.
+
+mod records;
+
+use std::time::Duration;
+
+use crate::base::json::object_fields;
+use crate::base::keyword::words;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{PathEvidence, Wall};
+
+pub(crate) use records::SiteRecords;
+
+/// The end of an outage that is still in progress.
+pub(crate) const ONGOING: Wall = Wall(u64::MAX);
+/// The minimum length of a disconnection or a pause that counts as an outage without further
+/// evidence. A shorter outage that directly adjoins a longer one is merged into it.
+pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
+/// The minimum gap between two runs that counts as an outage. A shorter gap is an ordinary restart.
+pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
+
+words! {
+    /// The cause of a site's outage. An earlier variant hides the later ones.
+    pub enum SiteCause {
+        /// The agent's host was off or rebooted.
+        Host = "host",
+        /// The host was running, but the agent was not.
+        Agent = "agent",
+        Lan = "lan",
+        Line = "line",
+        Unknown = "unknown",
+    }
+}
+
+/// A period in which a site was down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SiteOutage {
+    pub from: Wall,
+    /// The end of the outage, or [`ONGOING`].
+    pub until: Wall,
+    pub cause: SiteCause,
+    /// How the agent determined that its LAN or line was down.
+    pub evidence: Option<PathEvidence>,
+}
+
+object_fields!(SiteOutage: from, until, cause, evidence);
+
+impl SiteOutage {
+    fn new(span: Span, cause: SiteCause) -> SiteOutage {
+        SiteOutage { from: span.from, until: span.until, cause, evidence: None }
+    }
+
+    pub fn span(&self) -> Span {
+        Span { from: self.from, until: self.until }
+    }
+
+    /// Returns the part of the outage that lies within `span`.
+    pub fn within(&self, span: Span) -> Option<SiteOutage> {
+        let Span { from, until } = self.span().overlap(span)?;
+        Some(SiteOutage { from, until, ..*self })
+    }
+
+    fn length(&self) -> Duration {
+        self.until.since(self.from)
+    }
+
+    /// Describes the cause in the past tense, as in `its line was down (the router answered, the
+    /// provider did not)`.
+    pub fn describe(&self) -> String {
+        let cause = match self.cause {
+            SiteCause::Host => "its host was off or rebooted",
+            SiteCause::Agent => "the agent was stopped while its host kept running",
+            SiteCause::Lan => "its LAN was down",
+            SiteCause::Line => "its line was down",
+            SiteCause::Unknown => "the cause is unknown",
+        };
+        match self.evidence {
+            Some(evidence) => format!("{cause} ({})", describe_evidence(evidence)),
+            None => cause.to_string(),
+        }
+    }
+}
+
+/// Describes what an agent observed when it concluded that its LAN or line was down.
+pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
+    match evidence {
+        PathEvidence::Gateway => "the router did not answer",
+        PathEvidence::Provider => "the router answered, the provider did not",
+        PathEvidence::Networks => "nothing beyond the provider's first router answered",
+        PathEvidence::Guess => "presumably, because several hosts stopped answering at once",
+    }
+}
+
+/// A period in which the manager had no connection to an agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Absence {
+    /// The period up to the reconnection, or to [`ONGOING`].
+    pub span: Span,
+    /// Whether the agent was connected before. If not, the period begins with the manager's start.
+    pub follows_contact: bool,
+    /// Whether the site is the only suspect: the manager was reachable, and the agent's records show
+    /// neither a cause nor that its line worked.
+    pub is_unexplained: bool,
+}
+
+/// What the manager knows about a site in addition to the agent's records.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SiteContext {
+    /// The agent's disconnections, oldest first.
+    pub absences: Vec<Absence>,
+    /// A recent time at which the agent was connected, or `None` if it is disconnected.
+    pub connected_at: Option<Wall>,
+    /// The periods in which the agent had anchors.
+    pub anchored: Vec<Span>,
+    /// The periods in which all of its anchors were down.
+    pub anchors_down: Vec<Span>,
+}
+
+impl SiteContext {
+    /// Forgets an ongoing disconnection that began when the manager itself went offline at `since`.
+    pub fn excuse_disconnection(&mut self, since: Wall) {
+        self.absences.retain(|absence| {
+            absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
+        });
+    }
+}
+
+/// The availability of a site over time. The state is unknown outside of both lists.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct SiteTimeline {
+    /// The periods in which the agent is known to have run, sorted and disjoint.
+    pub running: Vec<Span>,
+    /// The outages, sorted and disjoint.
+    pub outages: Vec<SiteOutage>,
+}
+
+impl SiteTimeline {
+    /// Builds a site's timeline as of `now`. `histories` holds the records of each machine that has
+    /// used the agent's name.
+    pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
+        let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
+
+        // Anchors replace the agent's inferences, but not what it measured.
+        outages.retain(|outage| {
+            let is_inferred =
+                matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
+            !is_inferred || !context.anchored.iter().any(|era| era.contains(outage.from))
+        });
+        for span in &context.anchors_down {
+            outages.push(SiteOutage::new(*span, SiteCause::Line));
+        }
+
+        let explained = Spans::new(outages.iter().map(SiteOutage::span).collect());
+        for span in histories.iter().flat_map(|records| records.excused_periods()) {
+            if explained.overlap_ms(span.from, span.until) == 0 {
+                outages.push(SiteOutage::new(span, SiteCause::Unknown));
+            }
+        }
+        let last_running = running.last().map_or(Wall(0), |span| span.until);
+        for absence in &context.absences {
+            if absence.is_unexplained {
+                outages.push(SiteOutage::new(absence.span, SiteCause::Unknown));
+            } else if absence.span.until == ONGOING {
+                let from = absence.span.from.max(last_running);
+                if now.since(from) >= SIGNIFICANT {
+                    outages
+                        .push(SiteOutage::new(Span { from, until: ONGOING }, SiteCause::Unknown));
+                }
+            }
+        }
+        SiteTimeline { running, outages: absorb_short(resolve_overlaps(outages)) }
+    }
+
+    /// Returns when the LAN or the line went down, if it still is.
+    pub fn offline_since(&self) -> Option<Wall> {
+        let last = self.outages.last()?;
+        let is_offline =
+            last.until == ONGOING && matches!(last.cause, SiteCause::Lan | SiteCause::Line);
+        is_offline.then_some(last.from)
+    }
+
+    /// Returns the parts of the outages that lie within `span`, oldest first.
+    pub fn outages_within(&self, span: Span) -> Vec<SiteOutage> {
+        self.outages.iter().filter_map(|outage| outage.within(span)).collect()
+    }
+
+    /// Returns a timeline that equals `self` before `at`, and `later` from then on.
+    pub fn spliced(&self, at: Wall, later: &SiteTimeline) -> SiteTimeline {
+        let before = Span { from: Wall(0), until: at };
+        let after = Span { from: at, until: ONGOING };
+        let mut running: Vec<Span> =
+            self.running.iter().filter_map(|span| span.overlap(before)).collect();
+        running.extend(later.running.iter().filter_map(|span| span.overlap(after)));
+
+        let mut outages = self.outages_within(before);
+        outages.extend(later.outages_within(after));
+        merge_same_cause(&mut outages);
+        SiteTimeline { running: Spans::new(running).into(), outages }
+    }
+}
+
+/// Makes outages disjoint and sorts them by time. The earliest [`SiteCause`] wins an overlap.
+fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
+    outages.sort_by_key(|outage| (outage.cause, outage.from));
+    merge_same_cause(&mut outages);
+
+    let mut resolved: Vec<SiteOutage> = Vec::new();
+    for same_cause in outages.chunk_by(|a, b| a.cause == b.cause) {
+        let taken: Vec<Span> = resolved.iter().map(SiteOutage::span).collect();
+        for outage in same_cause {
+            let parts = subtract(outage.span(), &taken);
+            resolved.extend(parts.into_iter().filter_map(|part| outage.within(part)));
+        }
+        resolved.sort_by_key(|outage| outage.from);
+    }
+    resolved
+}
+
+/// Joins consecutive outages that have the same cause, and that overlap or touch.
+fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
+    outages.dedup_by(|next, previous| {
+        let is_joined = next.cause == previous.cause && next.from <= previous.until;
+        if is_joined {
+            previous.until = previous.until.max(next.until);
+            previous.evidence = previous.evidence.or(next.evidence);
+        }
+        is_joined
+    });
+}
+
+/// Merges each short outage into a longer one that it adjoins.
+///
+/// One fault is often detected in steps. For example, a dead router silences the line a few seconds
+/// before the agent notices that its gateway is gone too.
+fn absorb_short(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
+    outages.dedup_by(|next, previous| {
+        let is_short = next.length().min(previous.length()) < SIGNIFICANT;
+        if next.from != previous.until || !is_short {
+            return false;
+        }
+        let longer = if next.length() > previous.length() { *next } else { *previous };
+        *previous = SiteOutage { from: previous.from, until: next.until, ..longer };
+        true
+    });
+    merge_same_cause(&mut outages);
+    outages
+}
+
+/// Returns the parts of `span` that lie outside of `holes`, which must be sorted and disjoint.
+fn subtract(span: Span, holes: &[Span]) -> Vec<Span> {
+    let first = holes.partition_point(|hole| hole.until <= span.from);
+    let mut parts = Vec::new();
+    let mut from = span.from;
+    for hole in holes[first..].iter().take_while(|hole| hole.from < span.until) {
+        parts.push(Span { from, until: hole.from });
+        from = hole.until;
+    }
+    parts.push(Span { from, until: span.until });
+    parts.retain(|part| part.from < part.until);
+    parts
+}
+
+#[cfg(test)]
+mod tests;

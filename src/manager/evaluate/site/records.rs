@@ -1,0 +1,302 @@
+//! Collects the evidence about a site from one agent's records, and derives outages from it.
+//!
+//! The evidence is kept per run, because a backlog can deliver several runs interleaved. Compaction
+//! preserves every record that matters here, and a summary still shows when the agent was running.
+
+use std::time::Duration;
+
+use super::{
+    ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, SiteTimeline, subtract,
+};
+use crate::model::maintenance::Span;
+use crate::model::record::{Body, Record, SkipReason};
+use crate::model::stats::Spans;
+use crate::model::{Epoch, PathFault, PathState, Wall};
+
+/// How far an agent's corrected timestamps may differ from the manager's clock.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
+/// How long a host may take to start the agent. Any further delay is an outage of the agent.
+const BOOT_MAX: Duration = Duration::from_secs(300);
+/// How long a fault counts as ongoing after the agent's last record. An agent repeats its record of
+/// an ongoing fault more often than this.
+const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
+
+/// The evidence from one history.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SiteRecords {
+    /// The runs, in the order in which their first records arrived.
+    runs: Vec<Run>,
+    /// The finished faults of the LAN and the line, and the pauses within runs.
+    outages: Vec<SiteOutage>,
+    /// The periods whose records were lost.
+    lost: Vec<Span>,
+    excused: Vec<ExcusedPeriod>,
+}
+
+/// What is known about one run of the agent.
+#[derive(Debug, Clone, Default)]
+struct Run {
+    epoch: Epoch,
+    /// The times of the first and the last known record.
+    first: Wall,
+    last: Wall,
+    /// Whether `first` is the real start of the run.
+    has_start: bool,
+    has_results: bool,
+    /// The host's boot ID, which is empty on systems without one, and the time of the boot.
+    boot: Option<(String, Wall)>,
+    /// The schedule that the run took over from the previous one, or `None` if that one was idle.
+    resumed: Option<Schedule>,
+    /// The number of records that were lost after `last`.
+    lost_count: u64,
+    /// The ongoing faults.
+    lan: Option<SiteOutage>,
+    line: Option<SiteOutage>,
+}
+
+/// The shortest interval among an agent's targets, and the number of targets that have it.
+#[derive(Debug, Clone, Copy)]
+struct Schedule {
+    interval: Duration,
+    targets: u32,
+}
+
+/// A series of failures that the agent blamed on its own network.
+#[derive(Debug, Clone, Copy)]
+struct ExcusedPeriod {
+    first: Wall,
+    last: Wall,
+    /// The shortest interval among the affected targets.
+    interval: Duration,
+}
+
+impl SiteRecords {
+    /// Adds a run whose records are not going to be read, because it ended at `last`.
+    pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
+        self.runs.push(Run { epoch, first: last, last, ..Run::default() });
+    }
+
+    /// Applies the next record of `epoch`. `at` is the record's time on the manager's clock.
+    pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
+        let index = self.runs.iter().rposition(|run| run.epoch == epoch);
+        if let Body::Gap { .. } = record.body {
+            // A gap may be written long after the records that it replaces, so its time is useless.
+            if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
+                let lost_count = &mut self.runs[index].lost_count;
+                *lost_count = lost_count.saturating_add(record.span().count());
+            }
+            return;
+        }
+
+        let index = index.unwrap_or_else(|| {
+            self.add_earlier_run(epoch, at);
+            self.runs.len() - 1
+        });
+        let run = &mut self.runs[index];
+        let pause = Span { from: run.last, until: at };
+        let follows_loss = std::mem::take(&mut run.lost_count) > 0;
+        if follows_loss {
+            self.lost.push(pause);
+        }
+        run.first = run.first.min(at);
+        run.last = run.last.max(at);
+
+        // Converts the other timestamps in the record to the manager's clock.
+        let offset_ms = at.0 as i64 - record.at.0 as i64;
+        match &record.body {
+            Body::Result(_) => run.has_results = true,
+            Body::Summary { of: summaries, .. } => {
+                run.has_results = true;
+                for summary in summaries {
+                    run.last = run.last.max(summary.to.offset_by(offset_ms));
+                }
+            }
+            Body::Start { .. } => run.has_start = true,
+            Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
+            Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
+            Body::Path { path, .. } => run.apply_path(path, at, offset_ms, &mut self.outages),
+            Body::Skip { why: SkipReason::Stall, .. } => {
+                if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT {
+                    self.outages.push(SiteOutage::new(pause, SiteCause::Unknown));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that a failure at `at` did not count against its target, which is probed every
+    /// `interval`, because the agent's network seemed to be down.
+    pub fn excuse(&mut self, at: Wall, interval: Duration) {
+        match self.excused.last_mut() {
+            // Probes of an unresponsive target don't keep to their interval exactly.
+            Some(period) if at.since(period.last) < period.interval * 2 => {
+                period.first = period.first.min(at);
+                period.last = period.last.max(at);
+                period.interval = period.interval.min(interval);
+            }
+            _ => self.excused.push(ExcusedPeriod { first: at, last: at, interval }),
+        }
+    }
+
+    /// Returns the periods in which failures were excused.
+    pub(super) fn excused_periods(&self) -> impl Iterator<Item = Span> {
+        let periods = self.excused.iter();
+        periods.map(|period| Span { from: period.first, until: period.last.after(period.interval) })
+    }
+
+    /// Drops all but the newest `limit` entries of each list.
+    pub fn keep_latest(&mut self, limit: usize) {
+        keep_latest(&mut self.runs, limit);
+        keep_latest(&mut self.outages, limit);
+        keep_latest(&mut self.lost, limit);
+        keep_latest(&mut self.excused, limit);
+    }
+}
+
+fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
+    if list.len() > limit {
+        list.drain(..list.len() - limit);
+    }
+}
+
+impl Run {
+    fn apply_clock(&mut self, boot: &str, up_ms: u64, at: Wall) {
+        // Earlier timestamps may have been taken from a clock that was wrong.
+        self.last = at;
+        if self.boot.is_none() {
+            if self.has_start {
+                self.first = at;
+            }
+            self.boot = Some((boot.to_string(), at.before(Duration::from_millis(up_ms))));
+        }
+    }
+
+    fn resume_target(&mut self, interval: Duration) {
+        match &mut self.resumed {
+            Some(schedule) if schedule.interval < interval => {}
+            Some(schedule) if schedule.interval == interval => {
+                schedule.targets = schedule.targets.saturating_add(1);
+            }
+            _ => self.resumed = Some(Schedule { interval, targets: 1 }),
+        }
+    }
+
+    /// Applies the state of the LAN and the line at `at`, and moves faults that have ended to
+    /// `finished`.
+    fn apply_path(
+        &mut self,
+        path: &PathState,
+        at: Wall,
+        offset_ms: i64,
+        finished: &mut Vec<SiteOutage>,
+    ) {
+        for (ongoing, fault, cause) in [
+            (&mut self.lan, path.lan, SiteCause::Lan),
+            (&mut self.line, path.line, SiteCause::Line),
+        ] {
+            let Some(PathFault { since, evidence }) = fault else {
+                finished.extend(ongoing.take().map(|outage| SiteOutage { until: at, ..outage }));
+                continue;
+            };
+            let from = since.offset_by(offset_ms).min(at);
+            let outage = SiteOutage { from, until: ONGOING, cause, evidence: Some(evidence) };
+            ongoing.get_or_insert(outage);
+        }
+    }
+
+    /// Estimates when this run stopped, given that the `next` one started later. Returns `None` if
+    /// it may have run until then.
+    fn stopped_at(&self, next: &Run, context: &SiteContext) -> Option<Wall> {
+        if !next.has_start {
+            return None;
+        }
+        // If the manager was connected up to the end of the run, its last contact is the best
+        // evidence.
+        let absences = &context.absences;
+        let index = absences.partition_point(|absence| absence.span.from < next.first);
+        if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
+            let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
+            let saw_start = absence.span.until >= next.first.before(CLOCK_TOLERANCE);
+            if saw_end && saw_start && self.lost_count == 0 {
+                return Some(absence.span.from.max(self.last));
+            }
+        }
+
+        // Otherwise the run had stopped by the time that its next probe was due.
+        let Schedule { interval, targets } = next.resumed?;
+        let spacing = interval / targets;
+        let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
+        let last = self.last.after(spacing.saturating_mul(lost_count));
+        let has_missed_probe = next.first > last.after(interval);
+        has_missed_probe.then_some(last.after(spacing))
+    }
+
+    /// Returns the outages that make up the gap from `stopped_at` to the `next` run.
+    fn gap_outages(&self, stopped_at: Wall, next: &Run) -> Vec<SiteOutage> {
+        let gap = Span { from: stopped_at, until: next.first };
+        if gap.until.since(gap.from) < RESTART_MAX {
+            return Vec::new();
+        }
+        let Some((boot, booted_at)) = next.boot.as_ref().filter(|(id, _)| !id.is_empty()) else {
+            return vec![SiteOutage::new(gap, SiteCause::Unknown)];
+        };
+        let has_rebooted = match &self.boot {
+            Some((previous_boot, _)) => previous_boot != boot,
+            // The start of this run was deleted or not read, but the uptime shows a reboot too.
+            None => *booted_at >= self.last,
+        };
+        if !has_rebooted {
+            return vec![SiteOutage::new(gap, SiteCause::Agent)];
+        }
+        if *booted_at <= gap.from || gap.until.since(*booted_at) <= BOOT_MAX {
+            return vec![SiteOutage::new(gap, SiteCause::Host)];
+        }
+        vec![
+            SiteOutage::new(Span { until: *booted_at, ..gap }, SiteCause::Host),
+            SiteOutage::new(Span { from: *booted_at, ..gap }, SiteCause::Agent),
+        ]
+    }
+}
+
+/// Returns when the agent was running, and the outages that its records show. The outages may
+/// overlap, and are not sorted.
+pub(super) fn run_timeline(
+    histories: &[&SiteRecords],
+    context: &SiteContext,
+    now: Wall,
+) -> SiteTimeline {
+    let mut runs: Vec<&Run> = histories.iter().flat_map(|records| &records.runs).collect();
+    runs.sort_by_key(|run| run.first);
+    let lost = histories.iter().flat_map(|records| &records.lost);
+    let lost = Vec::from(Spans::new(lost.copied().collect()));
+
+    let mut running = Vec::new();
+    let mut outages: Vec<SiteOutage> =
+        histories.iter().flat_map(|records| &records.outages).copied().collect();
+    for (index, run) in runs.iter().enumerate() {
+        let mut end = run.last;
+        let mut fault_end = run.last;
+        if let Some(next) = runs.get(index + 1) {
+            if let Some(stopped_at) = run.stopped_at(next, context) {
+                outages.extend(run.gap_outages(stopped_at, next));
+                end = stopped_at;
+                fault_end = stopped_at;
+            }
+        } else {
+            if !run.has_results {
+                // An agent without targets writes no records, so only its connection shows that it
+                // is running.
+                end = end.max(context.connected_at.unwrap_or(end));
+            }
+            if now.since(run.last) < FAULT_LIFETIME {
+                fault_end = ONGOING;
+            }
+        }
+
+        running.extend(subtract(Span { from: run.first, until: end }, &lost));
+        for fault in run.lan.iter().chain(&run.line) {
+            outages.push(SiteOutage { until: fault_end, ..*fault });
+        }
+    }
+    SiteTimeline { running: Spans::new(running).into(), outages }
+}

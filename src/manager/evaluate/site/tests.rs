@@ -1,0 +1,361 @@
+//! Tests site timelines on scripted records. All times are in seconds.
+
+use super::*;
+use crate::model::record::{Body, GapReason, Record, SkipReason, TargetSummary};
+use crate::model::{Epoch, Name, PathFault, PathState, Phases, Sample};
+
+const ZERO: u64 = 1_000_000_000;
+
+fn at(second: u64) -> Wall {
+    Wall(ZERO + second * 1000)
+}
+
+fn span(from: u64, until: u64) -> Span {
+    Span { from: at(from), until: at(until) }
+}
+
+fn web() -> Name {
+    "web".parse().unwrap()
+}
+
+/// The records of an agent that probes one target.
+#[derive(Default)]
+struct Script {
+    records: SiteRecords,
+    context: SiteContext,
+    epoch: u64,
+    seq: u64,
+    /// How far the agent's clock is behind the manager's.
+    behind: Duration,
+}
+
+impl Script {
+    fn put(&mut self, second: u64, body: Body) -> &mut Script {
+        self.seq += 1;
+        let record = Record { seq: self.seq, at: at(second).before(self.behind), body };
+        self.records.apply(Epoch(self.epoch), &record, at(second));
+        self
+    }
+
+    /// Starts a run without targets, on a host that booted `up` seconds earlier.
+    fn start_idle(&mut self, second: u64, boot: &str, up: u64) -> &mut Script {
+        self.epoch += 1;
+        self.seq = 0;
+        self.put(second, Body::Start { version: String::new() });
+        self.put(second, Body::Clock { boot: boot.into(), up_ms: up * 1000 })
+    }
+
+    fn start(&mut self, second: u64, boot: &str, up: u64) -> &mut Script {
+        self.start_idle(second, boot, up).resume(second, 10)
+    }
+
+    fn resume(&mut self, second: u64, interval: u64) -> &mut Script {
+        let address = "h:1".parse().unwrap();
+        let interval = Duration::from_secs(interval);
+        self.put(second, Body::Began { target: web(), address, interval, resumed: true })
+    }
+
+    /// Adds a successful result every ten seconds, from `first` to `last` inclusive.
+    fn probe(&mut self, first: u64, last: u64) -> &mut Script {
+        for second in (first..=last).step_by(10) {
+            let sample = Sample {
+                target: web(),
+                at: at(second),
+                us: 1,
+                phases: Phases::default(),
+                failure: None,
+                network: None,
+                tries: 1,
+                late_us: 0,
+                addr: None,
+                slow_addr: None,
+                tls: None,
+            };
+            self.put(second, Body::Result(sample));
+        }
+        self
+    }
+
+    /// Records the state of the path. `lan` and `line` are the times since which they are down.
+    fn path(&mut self, second: u64, lan: Option<u64>, line: Option<u64>) -> &mut Script {
+        let lan = lan.map(|since| self.fault(since, PathEvidence::Gateway));
+        let line = line.map(|since| self.fault(since, PathEvidence::Provider));
+        self.state(second, PathState { lan, line, ..PathState::default() })
+    }
+
+    fn guess(&mut self, second: u64) -> &mut Script {
+        let line = Some(self.fault(second, PathEvidence::Guess));
+        self.state(second, PathState { line, guessing: true, ..PathState::default() })
+    }
+
+    fn fault(&self, since: u64, evidence: PathEvidence) -> PathFault {
+        PathFault { since: at(since).before(self.behind), evidence }
+    }
+
+    fn state(&mut self, second: u64, path: PathState) -> &mut Script {
+        self.put(second, Body::Path { boot: "a".into(), up_ms: 0, path })
+    }
+
+    fn lose(&mut self, count: u64) -> &mut Script {
+        let first = self.seq + 1;
+        self.seq += count - 1;
+        self.put(9_999, Body::Gap { first, why: GapReason::Deleted })
+    }
+
+    fn absent(&mut self, from: u64, until: Option<u64>) -> &mut Absence {
+        let span = Span { from: at(from), until: until.map_or(ONGOING, at) };
+        self.context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
+        self.context.absences.last_mut().unwrap()
+    }
+
+    fn timeline(&self, now: u64) -> SiteTimeline {
+        SiteTimeline::new(&[&self.records], &self.context, at(now))
+    }
+}
+
+/// Formats outages as in `line 100-160, host 200-`.
+fn outages(timeline: &SiteTimeline) -> String {
+    let second = |at: Wall| ((at.0 - ZERO) / 1000).to_string();
+    let mut texts = Vec::new();
+    for outage in &timeline.outages {
+        let until = if outage.until == ONGOING { String::new() } else { second(outage.until) };
+        texts.push(format!("{} {}-{until}", outage.cause, second(outage.from)));
+    }
+    texts.join(", ")
+}
+
+type Case = (&'static str, fn(&mut Script), &'static str);
+
+/// Runs each script after a run that has probed from second 0 to 100, and evaluates it at 2,000.
+fn check(cases: &[Case]) {
+    for (what, play, expected) in cases {
+        let mut script = Script::default();
+        script.start(0, "a", 500).probe(0, 100);
+        play(&mut script);
+        assert_eq!(outages(&script.timeline(2_000)), *expected, "{what}");
+    }
+}
+
+#[test]
+fn a_gap_between_runs_is_an_outage_of_the_host_or_the_agent() {
+    check(&[
+        ("power cut", |s| _ = s.start(250, "b", 20), "host 110-250"),
+        ("agent stopped", |s| _ = s.start(250, "a", 750), "agent 110-250"),
+        ("no boot ID", |s| _ = s.start(250, "", 0), "unknown 110-250"),
+        ("quick restart", |s| _ = s.start(115, "a", 615), ""),
+        ("started late", |s| _ = s.start(1_500, "b", 1_300), "host 110-200, agent 200-1500"),
+        (
+            "no probe was due",
+            |s| _ = s.start_idle(350, "a", 850).resume(350, 300).resume(350, 300),
+            "",
+        ),
+        (
+            "the probes of two targets alternate",
+            |s| _ = s.start(250, "b", 20).resume(250, 10).resume(250, 60),
+            "host 105-250",
+        ),
+        ("it had no targets", |s| _ = s.start_idle(900, "a", 1_400), ""),
+        (
+            "the manager saw it go",
+            |s| {
+                s.absent(160, Some(205));
+                s.start_idle(200, "b", 5).resume(200, 300);
+            },
+            "host 160-200",
+        ),
+        (
+            "the manager was stopped when it went",
+            |s| {
+                s.absent(400, Some(505)).follows_contact = false;
+                s.start(500, "b", 5);
+            },
+            "host 110-500",
+        ),
+        (
+            "the last results were summarised",
+            |s| {
+                let sums = TargetSummary::from_results(web(), &[(at(110), 1), (at(400), 1)]);
+                s.put(110, Body::Summary { first: 1, of: vec![sums] }).start(500, "b", 5);
+            },
+            "host 410-500",
+        ),
+    ]);
+}
+
+#[test]
+fn lost_records_are_not_an_outage() {
+    check(&[
+        ("at the end of a run", |s| _ = s.lose(80).start(900, "a", 1_400), ""),
+        ("a few, before a power cut", |s| _ = s.lose(2).start(900, "b", 5), "host 130-900"),
+        (
+            "a whole run",
+            |s| {
+                s.epoch += 1;
+                s.lose(80).start(900, "b", 5);
+            },
+            "",
+        ),
+        (
+            "the start of a run",
+            |s| {
+                s.epoch += 1;
+                s.probe(900, 950);
+            },
+            "",
+        ),
+    ]);
+    let mut script = Script::default();
+    script.start(0, "a", 5).probe(0, 100).lose(30).probe(400, 500);
+    assert_eq!(script.timeline(500).running, [span(0, 100), span(400, 500)]);
+}
+
+#[test]
+fn faults_of_the_path_last_from_their_first_sign_until_they_are_lifted() {
+    check(&[
+        (
+            "line cut",
+            |s| _ = s.path(130, None, Some(105)).path(150, None, Some(105)).path(170, None, None),
+            "line 105-170",
+        ),
+        ("a brief one", |s| _ = s.path(108, None, Some(105)).path(110, None, None), "line 105-110"),
+        ("still down", |s| _ = s.path(130, None, Some(105)), "line 105-"),
+        (
+            "the router is rebooted meanwhile",
+            |s| {
+                s.path(130, None, Some(105)).path(230, Some(200), Some(105));
+                s.path(300, None, Some(105)).path(400, None, None);
+            },
+            "line 105-200, lan 200-300, line 300-400",
+        ),
+        (
+            "a dead router is noticed in steps",
+            |s| {
+                s.path(130, None, Some(105)).path(140, Some(112), Some(105));
+                s.path(300, None, Some(105)).path(310, None, None);
+            },
+            "lan 105-310",
+        ),
+        (
+            "the power fails meanwhile",
+            |s| _ = s.path(130, None, Some(105)).probe(130, 200).start(400, "b", 5),
+            "line 105-210, host 210-400",
+        ),
+        (
+            "the agent's clock is wrong",
+            |s| {
+                s.behind = Duration::from_secs(3_600);
+                s.path(130, None, Some(105)).path(170, None, None);
+            },
+            "line 105-170",
+        ),
+        (
+            "the agent was paused",
+            |s| _ = s.put(300, Body::Skip { target: web(), count: 19, why: SkipReason::Stall }),
+            "unknown 100-300",
+        ),
+    ]);
+}
+
+#[test]
+fn a_fault_is_not_ongoing_long_after_the_last_record() {
+    let mut script = Script::default();
+    script.start(0, "a", 5).path(130, None, Some(105)).probe(130, 200);
+    assert_eq!(outages(&script.timeline(9_000)), "line 105-200");
+}
+
+#[test]
+fn a_disconnection_counts_only_while_it_lasts_or_if_nothing_explains_it() {
+    check(&[
+        ("the manager was away", |s| _ = s.probe(110, 400).absent(100, Some(300)), ""),
+        ("still away", |s| _ = s.absent(103, None), "unknown 103-"),
+        ("only just", |s| _ = s.probe(110, 1_980).absent(1_980, None), ""),
+        (
+            "unexplained",
+            |s| s.probe(110, 400).absent(100, Some(300)).is_unexplained = true,
+            "unknown 100-300",
+        ),
+        (
+            "the manager's own line is down",
+            |s| {
+                s.absent(103, None);
+                s.context.excuse_disconnection(at(110));
+            },
+            "",
+        ),
+        (
+            "the manager's line failed later",
+            |s| {
+                s.absent(103, None);
+                s.context.excuse_disconnection(at(900));
+            },
+            "unknown 103-",
+        ),
+    ]);
+}
+
+#[test]
+fn excused_failures_become_an_outage_even_without_evidence() {
+    fn excuse(script: &mut Script, first: u64, last: u64) {
+        script.records.excuse(at(first), Duration::from_secs(3_600));
+        for second in (first..=last).step_by(10) {
+            script.records.excuse(at(second), Duration::from_secs(10));
+        }
+    }
+    check(&[
+        (
+            "an older agent",
+            |s| {
+                excuse(s, 110, 200);
+                excuse(s, 300, 300);
+            },
+            "unknown 110-210, unknown 300-310",
+        ),
+        (
+            "with evidence",
+            |s| excuse(s.path(130, None, Some(105)).path(170, None, None), 100, 300),
+            "line 105-170",
+        ),
+    ]);
+}
+
+#[test]
+fn anchors_replace_guesses_but_not_measurements() {
+    check(&[
+        ("a guess", |s| _ = s.guess(110).path(170, None, None), "line 110-170"),
+        (
+            "a guess while the anchors answer",
+            |s| s.guess(110).path(170, None, None).context.anchored.push(Span::ALL),
+            "",
+        ),
+        ("anchors down", |s| s.context.anchors_down.push(span(20, 80)), "line 20-80"),
+        (
+            "anchors down behind a dead gateway",
+            |s| {
+                s.path(130, Some(105), None).path(200, None, None);
+                s.context.anchored.push(Span::ALL);
+                s.context.anchors_down.push(span(101, 208));
+            },
+            "lan 101-208",
+        ),
+    ]);
+}
+
+#[test]
+fn runs_may_arrive_interleaved() {
+    let mut script = Script::default();
+    script.start(0, "a", 5).probe(0, 50).start(300, "b", 5).probe(300, 400);
+    script.epoch = 1;
+    script.probe(60, 200);
+    assert_eq!(outages(&script.timeline(400)), "host 210-300");
+}
+
+#[test]
+fn a_spliced_timeline_keeps_an_outage_whole() {
+    let line = |from, until| SiteOutage::new(span(from, until), SiteCause::Line);
+    let saved =
+        SiteTimeline { running: vec![span(0, 90)], outages: vec![line(10, 20), line(40, 90)] };
+    let known = SiteTimeline { running: vec![span(30, 200)], outages: vec![line(30, 120)] };
+    let spliced = saved.spliced(at(50), &known);
+    assert_eq!(outages(&spliced), "line 10-20, line 40-120");
+    assert_eq!(spliced.running, [span(0, 200)]);
+}

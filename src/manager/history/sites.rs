@@ -1,0 +1,158 @@
+//! The availability of sites over a period, and their saved timelines in `sites.json`.
+//!
+//! The saved timelines outlive the records. They stand in for the time whose records were deleted,
+//! in the same way as the saved timelines of targets.
+
+use std::cmp::Reverse;
+use std::path::Path;
+use std::time::Duration;
+
+use super::uptime::Uptime;
+use crate::base::error::Result;
+use crate::base::json::{Object, object_fields};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::site::{ONGOING, SiteOutage, SiteTimeline};
+use crate::manager::evaluate::timeline::StateChange;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{Id, Name, Wall};
+use crate::sys::files;
+
+const FILE: &str = "sites.json";
+/// The maximum number of outages, and of running periods, that are saved per site.
+const SAVED_MAX: usize = 1_000;
+/// How long saved timelines are kept.
+const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
+
+/// The availability of one site within a period.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SiteReport {
+    /// The name of the site's agent.
+    pub name: Name,
+    pub uptime: Uptime,
+    /// The outages, oldest first, clipped to the period.
+    pub outages: Vec<SiteOutage>,
+    /// Whether the last outage had not ended by the end of the period.
+    pub is_down: bool,
+}
+
+impl SiteReport {
+    pub fn new(name: Name, timeline: &SiteTimeline, window: Span) -> SiteReport {
+        SiteReport {
+            name,
+            uptime: Uptime::new(window, &Spans::default(), &state_changes(timeline)),
+            outages: timeline.outages_within(window),
+            is_down: timeline
+                .outages
+                .iter()
+                .any(|outage| outage.from < window.until && window.until < outage.until),
+        }
+    }
+
+    /// Returns when one of the site's outages ended, or `None` if it outlasted the period.
+    pub fn end_of(&self, outage: &SiteOutage) -> Option<Wall> {
+        let is_ongoing = self.is_down && self.outages.last() == Some(outage);
+        if is_ongoing { None } else { Some(outage.until) }
+    }
+
+    /// Writes the fields that reports and the API have in common.
+    pub fn write(&self, o: &mut Object<'_>) {
+        o.field("name", &self.name).f64("uptime", self.uptime.share().fraction());
+        o.objects("outages", &self.outages, |o, outage| {
+            o.field("from", &outage.from)
+                .or_null("until", self.end_of(outage))
+                .field("cause", &outage.cause);
+        });
+    }
+}
+
+/// Returns the outages of all `sites`, newest first.
+pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOutage)> {
+    let mut all = Vec::new();
+    for site in sites {
+        all.extend(site.outages.iter().map(|outage| (site, outage)));
+    }
+    all.sort_by_key(|(_, outage)| Reverse(outage.from));
+    all
+}
+
+/// Converts a site's timeline to the form that targets use.
+fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
+    let down: Vec<Span> = timeline.outages.iter().map(SiteOutage::span).collect();
+    let edges = down.iter().chain(&timeline.running).flat_map(|span| [span.from, span.until]);
+    let mut times: Vec<Wall> = edges.filter(|at| *at < ONGOING).collect();
+    times.sort_unstable();
+
+    let down = Spans::new(down);
+    let running = Spans::new(timeline.running.clone());
+    let mut changes = Vec::new();
+    for at in times {
+        let state = if down.contains(at) {
+            State::Down
+        } else if running.contains(at) {
+            State::Up
+        } else {
+            State::Stale
+        };
+        changes.push((at, state));
+    }
+    changes.dedup_by_key(|(_, state)| *state);
+    changes
+}
+
+/// The contents of `sites.json`. The default value stands for a missing file.
+#[derive(Debug, Default)]
+pub(crate) struct SavedSites {
+    sites: Vec<SavedSite>,
+    /// The time up to which the timelines are complete.
+    until: Wall,
+}
+
+#[derive(Debug)]
+struct SavedSite {
+    /// The ID of one of the site's histories. It identifies the site across renames, and no longer
+    /// matches once the agent has been removed with its data.
+    id: Id,
+    running: Vec<(Wall, Wall)>,
+    outages: Vec<SiteOutage>,
+}
+
+object_fields!(SavedSites: sites, until);
+object_fields!(SavedSite: id, running, outages);
+
+impl SavedSites {
+    /// Collects the last year of each timeline. Each is paired with the ID of one of its histories.
+    pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
+        let kept = Span { from: until.before(SAVED_FOR), until };
+        let mut sites = Vec::new();
+        for (id, timeline) in timelines {
+            let running = timeline.running.iter().filter_map(|span| span.overlap(kept));
+            let mut running: Vec<_> = running.map(|span| (span.from, span.until)).collect();
+            running.drain(..running.len().saturating_sub(SAVED_MAX));
+            let mut outages = timeline.outages_within(kept);
+            outages.drain(..outages.len().saturating_sub(SAVED_MAX));
+            sites.push(SavedSite { id, running, outages });
+        }
+        SavedSites { sites, until }
+    }
+
+    /// Loads the file from the data directory. A missing or corrupt file is treated as empty.
+    pub fn load(data: &Path) -> SavedSites {
+        files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
+    }
+
+    pub fn save(&self, data: &Path) -> Result<()> {
+        files::save_json(&data.join(FILE), self)
+    }
+
+    /// Extends `known`, which is complete only from `from` onwards, with the saved timeline of the
+    /// site that owns the histories `ids`.
+    pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
+        let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
+            return known;
+        };
+        let running = site.running.iter().map(|&(from, until)| Span { from, until });
+        let saved = SiteTimeline { running: running.collect(), outages: site.outages.clone() };
+        saved.spliced(from.min(self.until), &known)
+    }
+}
