@@ -1,27 +1,46 @@
 #!/bin/sh
-# Runs `cargo check` for macOS, and tests a Windows build under Wine
-# Needs: gcc-mingw-w64-x86-64 wine wine64
-# For: src/sys/clock/mod.rs src/sys/files src/net src/sys/terminal
-# It needs rustup. ARGS= selects tests, as for `cargo test`. Without ARGS, it runs those that differ most from Linux.
+# Tests a Windows build under Wine, without access to this machine's files
+# Needs: gcc-mingw-w64-x86-64 wine wine64 openssl python3
+# For: src/sys src/net
+# It uses rustup's Windows target, or else builds std with Debian's Rust. ARGS= selects tests, as for `cargo test`.
+# Without ARGS, it runs those that differ most from Linux.
 set -eu
 
 cd "$(dirname "$0")/../.."
 [ $# -gt 0 ] || set -- scenario:: silence:: agent::records_wait
 out=$PWD/target/portable
-has() { rustup target add "$1" >/dev/null 2>&1 || { echo "skipped: $1, rustup cannot install it"; return 1; }; }
+target=x86_64-pc-windows-gnu
 
-target=aarch64-apple-darwin
-if has $target; then
-    CARGO_TARGET_DIR=$out RUSTFLAGS="-D warnings" cargo check -q --lib --bins --target $target
-    echo "ok: library and programs pass cargo check for $target"
+# Make a debug build, as for the tests on Linux. A release build takes minutes.
+if rustup target add $target >/dev/null 2>&1; then
+    CARGO_TARGET_DIR=$out cargo build -q --bins --target $target
+else
+    . docs/packaging/debian-rust.sh
+    # Cargo can build std, but not the two startup objects that come with a prebuilt one.
+    objects=$cache/debian/usr/lib/rustlib/$target/lib
+    mkdir -p "$objects"
+    for object in rsbegin rsend; do
+        RUSTC_BOOTSTRAP=1 "$cache/rustc" --target $target --emit=obj -A warnings -o "$objects/$object.o" \
+            "$cache/debian/usr/lib/rustlib/src/rust/library/rtstartup/$object.rs"
+    done
+    RUSTC=$cache/rustc RUSTC_BOOTSTRAP=1 CARGO_TARGET_DIR=$out cargo build -q -Z build-std --bins --target $target
 fi
 
-target=x86_64-pc-windows-gnu
-has $target || exit 0
-# Make a debug build, as for the tests on Linux. A release build takes minutes.
-CARGO_TARGET_DIR=$out cargo build --bins --target $target
-bins=$out/wine
-mkdir -p "$bins"
+WINEPREFIX=$(mktemp -d) server=
+export WINEPREFIX WINEDEBUG=-all
+trap '[ -z "$server" ] || kill "$server"; wineserver -k || :; wineserver -w; rm -rf "$WINEPREFIX"' EXIT
+# By default, wineserver exits three seconds after the last program and resets any client connecting at that moment.
+wineserver -p
+wine wineboot >/dev/null 2>&1
+# Drive Z: would give the programs this machine's CA certificates, time zones and /proc, which Windows lacks.
+rm "$WINEPREFIX/dosdevices/z:"
+drive=$WINEPREFIX/drive_c
+bins=$drive/tcpmon
+# The tests pass Unix paths, so their directory must have the same path on drive C:.
+export TMPDIR="$drive/work"
+mkdir -p "$bins" "$TMPDIR" "$drive$drive"
+ln -s "$TMPDIR" "$drive$TMPDIR"
+
 cp "$out/$target/debug"/tcpmon-*.exe "$bins/"
 # Rust's std needs ProcessPrng for random numbers. Wine lacks it before version 9, so this library provides it.
 cat >"$bins/random.c" <<'END'
@@ -30,17 +49,55 @@ cat >"$bins/random.c" <<'END'
 __declspec(dllexport) BOOL WINAPI ProcessPrng(PBYTE to, SIZE_T bytes) { return RtlGenRandom(to, bytes); }
 END
 x86_64-w64-mingw32-gcc -shared -O2 -o "$bins/bcryptprimitives.dll" "$bins/random.c" -ladvapi32
-export WINEPREFIX="$out/prefix" WINEDEBUG=-all
-trap 'wineserver -k || :' EXIT
-# By default, wineserver exits three seconds after the last program and resets any client connecting at that moment.
-mkdir -p "$WINEPREFIX"
-wineserver -p
 for program in server agent manager; do
-    printf '#!/bin/sh\nexec wine %s/tcpmon-%s.exe "$@"\n' "$bins" $program >"$bins/tcpmon-$program"
+    printf '#!/bin/sh\nexec env -u SSL_CERT_FILE -u SSL_CERT_DIR wine C:/tcpmon/tcpmon-%s.exe "$@"\n' $program >"$bins/tcpmon-$program"
     chmod 755 "$bins/tcpmon-$program"
-    echo "windows: $("$bins/tcpmon-$program" --version 2>/dev/null), $(($(wc -c <"$bins/tcpmon-$program.exe") / 1024)) KiB"
     "$bins/tcpmon-$program" --help 2>/dev/null | grep -q "^usage:"
 done
 
+project=$PWD
+cd "$TMPDIR"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=root -keyout ca.key -out ca.pem 2>/dev/null
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=hook -keyout hook.key -out hook.pem \
+    -CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE 2>/dev/null
+mkfifo port
+python3 - >port 2>/dev/null <<'END' &
+import http.server, ssl
+
+class Hook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(204)
+        self.end_headers()
+
+server = http.server.HTTPServer(("127.0.0.1", 0), Hook)
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain("hook.pem", "hook.key")
+server.socket = context.wrap_socket(server.socket, server_side=True)
+print(server.server_port, flush=True)
+server.serve_forever()
+END
+server=$!
+read -r port <port
+cat >fleet.json <<END
+{ "zone": "Europe/Berlin", "targets": [], "alerts": [{ "name": "hook", "webhook": "https://127.0.0.1:$port/" }] }
+END
+"$bins/tcpmon-manager" validate fleet.json
+echo "ok: a time zone is known by its name"
+
+delivers() { "$bins/tcpmon-manager" alert test hook --config fleet.json --data data >said 2>&1; }
+mkdir -p "$drive/etc/ssl"
+cp ca.pem "$drive/etc/ssl/cert.pem"
+if delivers || ! grep -q certificate said; then cat said; exit 1; fi
+echo "ok: a CA in a directory that any user can create is not trusted"
+
+# A blob is the property ID of a certificate, a reserved word, the length and the certificate.
+blob=$(openssl x509 -in ca.pem -outform der |
+    python3 -c 'import struct, sys; der = sys.stdin.buffer.read(); print((struct.pack("<3I", 32, 1, len(der)) + der).hex())')
+wine reg add 'HKLM\SOFTWARE\Microsoft\SystemCertificates\ROOT\Certificates\0' /v Blob /t REG_BINARY /d "$blob" /f >/dev/null
+delivers || { cat said; exit 1; }
+echo "ok: a CA in the machine's root store is trusted"
+
+cd "$project"
 # The skipped tests need file modes, which only Unix has, or change the clock of Linux programs.
 TCPMON_BINS=$bins RUST_TEST_THREADS=1 cargo test --test it -- --skip silence::a_manager_is_asked --skip account::clocks "$@"

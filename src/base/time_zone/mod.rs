@@ -155,6 +155,11 @@ impl Zone {
         Some(Zone::with_rule(&name, rule))
     }
 
+    /// Parses a POSIX `TZ` rule as the zone called `name`.
+    pub(crate) fn from_named_rule(name: &str, rule: &str) -> Option<Zone> {
+        Some(Zone::with_rule(name, Rule::parse(rule)?))
+    }
+
     /// Parses a TZif file (RFC 9636) as the zone called `name`. Returns `None` if the file is
     /// malformed or counts leap seconds.
     pub fn from_tzif(name: &str, file: &[u8]) -> Option<Zone> {

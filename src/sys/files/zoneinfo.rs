@@ -10,6 +10,9 @@ use crate::base::time_zone::Zone;
 
 /// The system's time zone database.
 const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
+/// The current rule of each zone, for systems that have no database, such as Windows and small
+/// containers. `docs/packaging/zone-rules.sh` generates the file.
+const BUILT_IN_RULES: &str = include_str!("zone_rules.txt");
 /// This machine's zone file, which is usually a link into the database.
 const LOCALTIME_FILE: &str = "/etc/localtime";
 /// Files in which some systems store the name or rule of their zone: Debian, FreeBSD and OpenWrt.
@@ -34,8 +37,9 @@ impl ZoneLoader {
         let mut zone: Zone = text.parse()?;
         if zone.needs_file() {
             zone = read_zone_file(text).map_err(|error| {
+                let install = if cfg!(unix) { " install tzdata," } else { "" };
                 format!(
-                    "{error}: check the name, install tzdata, or write the rule, such as {EXAMPLE_RULE}"
+                    "{error}: check the name,{install} or write the rule, such as {EXAMPLE_RULE}"
                 )
             })?;
         }
@@ -45,10 +49,24 @@ impl ZoneLoader {
 }
 
 fn read_zone_file(name: &str) -> Result<Zone> {
+    // On Windows, any user could create the database's directory.
+    if cfg!(not(unix)) || !Path::new(ZONEINFO_DIR).is_dir() {
+        return built_in_zone(name).ok_or_else(|| Error::new(format!("unknown time zone {name}")));
+    }
     let path = Path::new(ZONEINFO_DIR).join(name);
     Zone::from_tzif(name, &read_bounded(&path, ZONE_BYTES_MAX)?).ok_or_else(|| {
         Error::new(format!("read {}: not a time zone file for Unix time", path.display()))
     })
+}
+
+fn built_in_zone(name: &str) -> Option<Zone> {
+    for line in BUILT_IN_RULES.lines().filter(|line| !line.starts_with('#')) {
+        let (rule, zones) = line.split_once(' ')?;
+        if zones.split(' ').any(|zone| zone == name) {
+            return Zone::from_named_rule(name, rule);
+        }
+    }
+    None
 }
 
 /// Returns this machine's zone, under a name that [`ZoneLoader::load`] accepts, or `None` if the
@@ -115,6 +133,18 @@ fn zone_from_footer(path: &Path) -> Option<Zone> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_built_in_zone_has_a_valid_rule() {
+        for line in BUILT_IN_RULES.lines().filter(|line| !line.starts_with('#')) {
+            let name = line.rsplit(' ').next().unwrap();
+            assert_eq!(built_in_zone(name).as_ref().map(Zone::name), Some(name), "{line}");
+        }
+        let july = crate::model::Wall(1_782_907_200_000);
+        let berlin = built_in_zone("Europe/Berlin").unwrap();
+        assert_eq!(berlin.local(july).to_string(), "2026-07-01 14:00:00 CEST");
+        assert_eq!(built_in_zone("Europe"), None);
+    }
 
     #[test]
     fn the_tz_variable_is_a_name_a_path_or_a_rule() {
