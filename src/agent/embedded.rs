@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::heartbeat_route::HeartbeatRoute;
 use super::link::{accept, session};
 use super::options::AgentOptions;
 use super::{Agent, start};
@@ -29,12 +30,23 @@ impl EmbeddedAgent {
     /// Starts the agent, resuming from the state in `dir`.
     ///
     /// Successful results may wait up to `sync_plain_every` before they are fsynced.
-    pub fn start(dir: &Path, name: &Name, sync_plain_every: Duration) -> Result<EmbeddedAgent> {
+    /// `receives_heartbeats` is whether the manager serves HTTP.
+    pub fn start(
+        dir: &Path,
+        name: &Name,
+        sync_plain_every: Duration,
+        receives_heartbeats: bool,
+    ) -> Result<EmbeddedAgent> {
         files::ensure_dir(dir)?;
         let lock = files::lock(dir)?;
-        let agent =
-            start(dir, AgentOptions::built_in(name, sync_plain_every), Resolver::default())?;
+        let options =
+            AgentOptions { receives_heartbeats, ..AgentOptions::built_in(name, sync_plain_every) };
+        let agent = start(dir, options, Resolver::default())?;
         Ok(EmbeddedAgent { agent, _lock: lock })
+    }
+
+    pub(crate) fn heartbeat_route(&self) -> HeartbeatRoute {
+        HeartbeatRoute(Arc::clone(&self.agent.prober))
     }
 
     /// Opens an in-process connection, which the agent serves like any other link.

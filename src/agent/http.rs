@@ -1,4 +1,5 @@
-//! The agent's HTTP server, which runs probes on demand like `blackbox_exporter`.
+//! The agent's HTTP server, which receives heartbeats and runs probes on demand like
+//! `blackbox_exporter`.
 //!
 //! An address that is not a configured target is only probed if `--allow` permits it. The results
 //! of on-demand probes are not recorded.
@@ -9,6 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::Agent;
+use super::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, parse_seconds};
 use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
@@ -67,6 +69,9 @@ pub fn start(agent: &Arc<Agent>, options: WebOptions) -> Result<SocketAddr> {
 }
 
 fn answer(web: &AgentWeb, request: &Request) -> Answer {
+    if HeartbeatRoute::matches(request) {
+        return HeartbeatRoute(Arc::clone(&web.agent.prober)).answer(request).into();
+    }
     if !request.is_read_only() {
         return method_not_allowed().into();
     }
@@ -142,6 +147,7 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     if !target.kind.uses_tcp() {
         let request = ProbeRequest {
             resolver: &resolver,
+            heartbeats: &web.agent.prober.heartbeats,
             reach,
             target: &target,
             retries: target.retries,

@@ -6,6 +6,7 @@
 mod active_config;
 mod control;
 pub mod embedded;
+pub(crate) mod heartbeat_route;
 mod http;
 mod join;
 mod known_managers;
@@ -21,10 +22,11 @@ mod spool;
 
 use std::ffi::OsString;
 use std::fmt;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::base::error::Result;
 use crate::base::units::{AddressFilter, pluralize};
@@ -133,6 +135,8 @@ struct Agent {
     prober: Arc<Prober>,
     config: Mutex<ActiveConfig>,
     managers: Mutex<KnownManagers>,
+    /// The address to which `--http` is bound.
+    http_address: OnceLock<SocketAddr>,
 }
 
 impl Agent {
@@ -199,6 +203,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
 
     if let Some(web) = web {
         let bound = http::start(&agent, web)?;
+        agent.http_address.get_or_init(|| bound);
         cli::print(&format!("http on {bound}\n"));
     }
     if let Some(rule) = alert {
@@ -242,6 +247,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
 
     let revision = settings.revision.clone();
     let count = pluralize(targets.len(), "target");
+    prober.heartbeats.set_has_listener(options.receives_heartbeats);
     prober.replace_targets(targets, true);
     let agent = Agent {
         is_built_in: options.is_built_in,
@@ -254,6 +260,7 @@ fn start(dir: &Path, options: AgentOptions, resolver: Resolver) -> Result<Arc<Ag
         prober,
         config: Mutex::new(settings),
         managers: Mutex::new(managers),
+        http_address: OnceLock::new(),
     };
     if let Some(revision) = revision {
         let counter = revision.counter;

@@ -73,7 +73,7 @@ impl LatestResults {
         let Some(failure) = &sample.failure else {
             return;
         };
-        if !sample.is_unknown() {
+        if !sample.is_unknown() || sample.is_waiting() {
             return;
         }
         let previous = self.rows.get(&sample.target).and_then(|row| row.failure.as_deref());
@@ -107,7 +107,8 @@ impl Recorder {
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
         self.record_clock_if_stepped(&mut table, sample.at, started);
-        if sample.is_unresolved() && target.address.literal().is_none() {
+        let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
+        if sample.is_unresolved() && has_host_name {
             table.unresolved.entry(target.name.clone()).or_insert(started);
         } else if !table.unresolved.is_empty() {
             table.unresolved.remove(&target.name);
@@ -145,7 +146,12 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        if previous.failure.is_some() != fails {
+        // A heartbeat can wait for a year before it goes down, and must not seem to have been down
+        // all that time.
+        let has_new_reason = target.kind.is_heartbeat()
+            && previous.failure.as_ref().map(|failure| failure.why)
+                != latest.failure.as_ref().map(|failure| failure.why);
+        if previous.failure.is_some() != fails || has_new_reason {
             latest.unsettled = UNSETTLED_RESULTS;
         } else {
             latest.since = previous.since;

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use crate::agent::embedded::EmbeddedAgent;
+use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
@@ -101,6 +102,8 @@ pub struct Shared {
     pub history_limit: u64,
     /// The address on which agents are accepted, once the listener is bound.
     pub listens_on: OnceLock<SocketAddr>,
+    /// The value of `--http` and, once the listener is bound, its actual address.
+    http_address: Mutex<Option<SocketAddr>>,
     /// Counts the clock corrections that changed the times of records that were already stored.
     pub retroactive_corrections: AtomicUsize,
     /// The embedded agent, which is started on first use.
@@ -132,6 +135,7 @@ impl Shared {
             retaining: Mutex::default(),
             history_limit: files::disk_quota(data, options.history_limit),
             listens_on: OnceLock::new(),
+            http_address: Mutex::default(),
             retroactive_corrections: AtomicUsize::default(),
             built_in: Mutex::default(),
             options,
@@ -164,10 +168,31 @@ impl Shared {
                 // The agent's own fsyncs can be rare, because the history is synced first.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
-                built_in.insert(EmbeddedAgent::start(&dir, name, sync_plain_every)?).connect()?
+                let serves_http = self.http_address().is_some();
+                let agent = EmbeddedAgent::start(&dir, name, sync_plain_every, serves_http)?;
+                built_in.insert(agent).connect()?
             }
         };
         channel::initiate_handshake(TimedStream::new(wire, clock::mono()), &self.me(), None)
+    }
+
+    /// Returns the route for the embedded agent's heartbeats, or `None` if that agent is not running.
+    pub(crate) fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
+        self.built_in
+            .lock()
+            .expect("the built-in agent")
+            .as_ref()
+            .map(EmbeddedAgent::heartbeat_route)
+    }
+
+    pub(crate) fn http_address(&self) -> Option<SocketAddr> {
+        *self.http_address.lock().expect("the HTTP address")
+    }
+
+    /// Sets the address of `--http`. The first call must precede the loading of a fleet, because
+    /// the embedded agent needs to know whether heartbeats can arrive.
+    pub(crate) fn set_http_address(&self, address: Option<SocketAddr>) {
+        *self.http_address.lock().expect("the HTTP address") = address;
     }
 
     /// Returns the menu command that adds the agent at `address`, or `None` if there is no agent or

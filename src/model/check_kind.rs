@@ -1,6 +1,6 @@
 //! The kinds of check that a target can have.
 
-use super::DnsCheck;
+use super::{DnsCheck, Heartbeat};
 
 /// What a probe of a target does.
 ///
@@ -16,6 +16,8 @@ pub enum CheckKind {
     Ping,
     /// Sends a query to the name server at the target's address.
     Dns(Box<DnsCheck>),
+    /// Waits for a job to call. The target's address is a placeholder.
+    Heartbeat(Heartbeat),
 }
 
 impl CheckKind {
@@ -26,7 +28,21 @@ impl CheckKind {
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
             CheckKind::Tcp => true,
-            CheckKind::Ping | CheckKind::Dns(_) => false,
+            CheckKind::Ping | CheckKind::Dns(_) | CheckKind::Heartbeat(_) => false,
         }
+    }
+
+    /// Returns the settings of a heartbeat, or `None` for any other kind.
+    pub(crate) fn heartbeat(&self) -> Option<&Heartbeat> {
+        match self {
+            CheckKind::Heartbeat(heartbeat) => Some(heartbeat),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the target calls us. Such a target has no latency, and its state does not
+    /// depend on the agent's uplink.
+    pub(crate) fn is_heartbeat(&self) -> bool {
+        self.heartbeat().is_some()
     }
 }

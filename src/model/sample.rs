@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Name, Tls, Wall};
+use super::{Name, Tls, Wall, heartbeat};
 use crate::base::keyword::words;
 
 words! {
@@ -88,6 +88,13 @@ impl Sample {
     /// Returns whether the probe failed on the agent's side, leaving the target's state unknown.
     pub fn is_unknown(&self) -> bool {
         self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
+    }
+
+    /// Returns whether the target is a heartbeat that is waiting for its first call.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.failure
+            .as_ref()
+            .is_some_and(|failure| heartbeat::is_waiting(failure.why, &failure.text))
     }
 
     /// Returns whether the probe failed locally before name resolution completed, which indicates

@@ -6,6 +6,7 @@
 
 mod datagram;
 mod dns;
+pub(crate) mod heartbeat;
 pub mod network_state;
 mod ping;
 pub mod schedule;
@@ -27,6 +28,7 @@ pub(crate) struct ProbeRequest<'a> {
     pub resolver: &'a Resolver,
     /// The addresses that this agent may contact.
     pub reach: &'a AddressFilter,
+    pub heartbeats: &'a heartbeat::Inbox,
     pub target: &'a Target,
     /// The number of extra attempts that are allowed now, which may be fewer than the target's.
     pub retries: u32,
@@ -57,6 +59,7 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
         CheckKind::Tcp => tcp::run(request)?,
         CheckKind::Ping => ping::run(request)?,
         CheckKind::Dns(check) => dns::run(request, check)?,
+        CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
     };
 
     // Managers estimate packet loss from the connect time, which is only valid for TCP.

@@ -10,6 +10,7 @@ mod first;
 mod fleet;
 mod guest;
 mod guide;
+mod heartbeats;
 mod help;
 mod history;
 mod kinds;

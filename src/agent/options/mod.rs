@@ -87,6 +87,8 @@ pub struct AgentOptions {
     /// The addresses that may be probed.
     pub reach: AddressFilter,
     pub web: Option<http::WebOptions>,
+    /// Whether this process serves HTTP, so that jobs can call their heartbeats.
+    pub(crate) receives_heartbeats: bool,
     /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertRule>,
 }
@@ -138,6 +140,7 @@ impl AgentOptions {
             },
             reach: AddressFilter::parse(args.all("--allow"), args.all("--deny"))?,
             web: read_web(args)?,
+            receives_heartbeats: args.flag("--http"),
         })
     }
 }

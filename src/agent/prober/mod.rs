@@ -5,6 +5,7 @@
 //! takes a probe wakes another only if no idle worker would wake in time, and spawns a new one if
 //! none is idle. Workers that stay idle for a while exit.
 
+mod heartbeats;
 mod unresponsive;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
 use crate::model::{Mono, Name, Sample, Target};
 use crate::net::resolve::Resolver;
+use crate::probe::heartbeat::Inbox;
 use crate::probe::network_state::Network;
 use crate::probe::schedule::{Job, Schedule};
 use crate::probe::{self, ProbeRequest};
@@ -47,6 +49,7 @@ pub struct Prober {
     reach: AddressFilter,
     recorder: Arc<Recorder>,
     pool: Mutex<PoolState>,
+    pub(super) heartbeats: Inbox,
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
@@ -151,6 +154,7 @@ impl Prober {
         let prober = Arc::new(Prober {
             resolver,
             reach,
+            heartbeats: Inbox::new(&recorder.spool.data),
             recorder,
             pool: Mutex::default(),
             pending_file,
@@ -163,6 +167,7 @@ impl Prober {
     /// Replaces the list of targets, and records which were added and removed. `resumed` is set if
     /// the list was loaded from disk at startup.
     pub fn replace_targets(&self, targets: Vec<Target>, resumed: bool) {
+        self.heartbeats.replace_targets(&targets);
         let mut pool = lock(&self.pool);
         let PoolState { schedule, network, unconfirmed, .. } = &mut *pool;
         let earlier = std::mem::take(unconfirmed);
@@ -204,6 +209,7 @@ impl Prober {
             let request = ProbeRequest {
                 resolver: &self.resolver,
                 reach: &self.reach,
+                heartbeats: &self.heartbeats,
                 target: &job.target,
                 retries: job.retries,
                 due: job.due,
@@ -213,6 +219,7 @@ impl Prober {
                 Ok(sample) => self.handle_result(&job, sample),
                 Err(text) => self.skip(&job, &text),
             }
+            self.follow_up_heartbeat(&job);
         }
     }
 

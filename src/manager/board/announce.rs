@@ -167,7 +167,7 @@ impl Board {
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
         let rows = self.plan.rows_of(target);
         let parents = self.plan.parents(target).flat_map(|parent| self.plan.rows_of(parent));
-        let anchors = rows.clone().flat_map(|row| &self.plan.anchors[self.plan.agents[row]]);
+        let anchors = rows.clone().flat_map(|row| self.anchors_for(row));
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
@@ -201,10 +201,18 @@ impl Board {
     /// target.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
         let since = self.verdicts.row(row).latest().map(|(_, since)| since);
-        let anchors = &self.plan.anchors[self.plan.agents[row]];
+        let anchors = self.anchors_for(row);
         let mut parents = self.plan.parents(target);
         self.may_be_down(anchors.iter().copied(), since)
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
+    }
+
+    /// Returns the anchors whose failure would excuse a row's. None excuses a heartbeat's.
+    fn anchors_for(&self, row: RowNo) -> &[RowNo] {
+        if self.rows[row].target.kind.is_heartbeat() {
+            return &[];
+        }
+        &self.plan.anchors[self.plan.agents[row]]
     }
 
     /// Returns whether at least one of `rows` is being probed, but none has succeeded since

@@ -1,5 +1,6 @@
 //! The state of the connection to an agent, and the agent condition derived from it.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +60,8 @@ pub struct LinkState {
     pub stale: Vec<Name>,
     /// The agent's version, if it differs from the manager's.
     pub version: Option<String>,
+    /// Where jobs reach the agent's `--http`, if it has one.
+    pub http: Option<SocketAddr>,
 }
 
 impl LinkState {

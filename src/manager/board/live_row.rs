@@ -15,6 +15,7 @@ use crate::base::units::AddressScope;
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::timeline::Timeline;
+use crate::model::heartbeat;
 use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
 use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis};
@@ -174,7 +175,7 @@ impl LiveRow {
         }
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
-            self.last = Some(RowResult::new(sample.at, sample.us, failure));
+            self.set_last(RowResult::new(sample.at, sample.us, failure));
         }
     }
 
@@ -230,7 +231,24 @@ impl LiveRow {
         }
         timeline.keep_latest(CHANGES_MAX);
         self.mark_seen(seen, ok);
-        self.last = Some(finding);
+        self.set_last(finding);
+    }
+
+    fn set_last(&mut self, result: RowResult) {
+        let was_waiting = self.is_waiting();
+        self.last = Some(result);
+        // A waiting row is unknown, so its timeline need not change when the wait begins or ends.
+        if self.is_waiting() != was_waiting {
+            self.mark_changed();
+        }
+    }
+
+    /// Returns whether the latest result is that of a heartbeat that is waiting for its first call.
+    pub fn is_waiting(&self) -> bool {
+        let Some(RowResult { why: Some(why), text, .. }) = &self.last else {
+            return false;
+        };
+        heartbeat::is_waiting(*why, text)
     }
 
     /// Drops the provisional timeline once the agent's records have caught up, or adopts it if the

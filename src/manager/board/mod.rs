@@ -231,7 +231,7 @@ impl Board {
         self.record_delivery(name, &record.body, now);
         if let Body::Result(sample) = &record.body {
             let has_uplink = self.agent_mut(name).is_some_and(|agent| agent.uplink_down.is_none());
-            if sample.ok() || (has_uplink && !sample.is_unknown()) {
+            if sample.ok() || sample.is_waiting() || (has_uplink && !sample.is_unknown()) {
                 self.record_usable_result(row, now);
             }
         }

@@ -5,6 +5,7 @@
 //! which [`diagnose`] determines the cause and the grace period before it is reported.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::LinkState;
 use super::announce::SubjectIndex;
@@ -116,6 +117,12 @@ impl Board {
         let agent = &self.agents[self.plan.agents[index]];
         let state = self.verdicts.row(index).state();
         let interval = row.current().interval.max(row.target.interval);
+        // A heartbeat's state is known as soon as its agent has started.
+        let first_within = if row.target.kind.is_heartbeat() {
+            Duration::ZERO
+        } else {
+            interval.min(FIRST_PROBE_WITHIN) + row.target.timeout
+        };
         Evidence {
             state,
             latest: row.latest_probe(state),
@@ -129,14 +136,21 @@ impl Board {
             backlog_at: agent.awaited_record.and(agent.result_at),
             interval,
             timeout: row.target.timeout,
-            first_within: interval.min(FIRST_PROBE_WITHIN) + row.target.timeout,
+            first_within,
             down_after: self.plan.targets[self.plan.target_of(index)].rules.now.down_after,
         }
     }
 
-    /// Records when a target loses or regains its state.
+    /// Returns whether a target is a heartbeat that has had neither a call nor a deadline yet.
+    pub(super) fn is_waiting(&self, target: TargetNo) -> bool {
+        self.verdicts.target(target).state() == State::Unknown
+            && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
+    }
+
+    /// Records when a target loses or regains its state. Waiting counts as a state.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
-        let is_lost = matches!(self.verdicts.target(target).state(), State::Stale | State::Unknown);
+        let state = self.verdicts.target(target).state();
+        let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
         let known = &mut self.targets[target];
         if is_lost {
             known.lost_at.get_or_insert(now);

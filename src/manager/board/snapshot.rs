@@ -41,7 +41,8 @@ pub struct RowStatus {
     pub flapping: bool,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
-    /// The duration of the latest probe in microseconds, whether or not it succeeded.
+    /// The duration of the latest probe in microseconds, whether or not it succeeded. A heartbeat
+    /// has none.
     pub us: Option<u64>,
     /// The kind of failure, or `None` if the latest probe succeeded.
     pub why: Option<FailureKind>,
@@ -71,6 +72,8 @@ pub struct OverallStatus {
     pub is_partly_down: bool,
     /// The start of the partial outage, if one has been announced.
     pub partial_outage_since: Option<Wall>,
+    /// Whether the state is unknown only because the target is waiting for its first heartbeat.
+    pub(crate) is_waiting: bool,
 }
 
 /// The status of an agent.
@@ -147,6 +150,22 @@ impl OverallStatus {
     }
 }
 
+impl RowStatus {
+    /// Returns statistics over the row's recent results.
+    pub(crate) fn recent_stats(&self) -> RecentStats {
+        recent_stats(&[self])
+    }
+}
+
+/// Returns statistics over the recent results of a target's rows. A heartbeat has no latency.
+fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
+    let stats = RecentStats::from_results(rows.iter().flat_map(|row| &row.recent));
+    if rows.iter().any(|row| row.address.kind.is_heartbeat()) {
+        return RecentStats { p50_us: None, p95_us: None, ..stats };
+    }
+    stats
+}
+
 impl<'a> TargetStatus<'a> {
     /// Combines the rows of one target, or returns `None` if there are none.
     pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
@@ -163,7 +182,7 @@ impl<'a> TargetStatus<'a> {
             why: cause.and_then(|row| row.why),
             text: cause.map(|row| &*row.text).unwrap_or_default(),
             certificate: worst(rows.iter().filter_map(|row| row.certificate.as_ref())),
-            latest: RecentStats::from_results(rows.iter().flat_map(|row| &row.recent)),
+            latest: recent_stats(&rows),
             loss: rows.iter().map(|row| row.loss).sum(),
             rows,
         })
@@ -269,7 +288,7 @@ impl Board {
             since: row.since(state, timeline),
             flapping: timeline.flapping(now).is_some(),
             at: last.map(|last| last.at),
-            us: last.map(|last| last.us),
+            us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
             why: last.and_then(|last| last.why),
             text: row.status_text(),
             loss: row.current().loss().share(),
@@ -298,6 +317,7 @@ impl Board {
             since,
             flapping: timeline.flapping(now).is_some(),
             muted: self.targets[target].muted,
+            is_waiting: self.is_waiting(target),
             is_partly_down: state.is_responding() == Some(true) && has_down_row,
             cert_due: self.targets[target].certificate.is_some_and(|fact| !fact.is_fine()),
             partial_outage_since: self

@@ -28,6 +28,8 @@ pub const FREE_AGENT: &str = "free agent";
 /// Request to delete the data of the named targets, agents and receivers, which have been removed
 /// from the fleet.
 pub const FORGET: &str = "forget";
+/// Request for the URLs of the named heartbeats, one per line.
+pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request to create an invitation for an agent.
 pub const INVITE: &str = "invite";
 /// Request to delete an agent's keys and disconnect it.

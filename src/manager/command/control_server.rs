@@ -11,7 +11,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
 use crate::manager::collect::link::Link;
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, INVITE, LOAD, REVOKE, SUMMARY, send_request_or_fail,
+    FORGET, FRAME, FREE_AGENT, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, send_request_or_fail,
 };
 use crate::manager::command::{alert, invite, silence, status};
 use crate::manager::display::view;
@@ -50,6 +50,15 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         [SUMMARY] => Ok(status::summary(core)),
         [FRAME, parameters @ ..] => render_frame(core, parameters),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
+        [HEARTBEAT_URLS, names @ ..] => {
+            let mut lines = String::new();
+            for name in names {
+                if let Some(line) = core.describe_heartbeat_url(&name.parse()?) {
+                    lines += &format!("{line}\n");
+                }
+            }
+            Ok(lines)
+        }
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())
         }

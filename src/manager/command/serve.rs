@@ -95,6 +95,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     };
 
     if let Some(core) = &core {
+        core.set_http_address(access.as_ref().map(|access| access.listen));
         if files::exists(&path) {
             if let Err(error) = core.load_at_startup(&path) {
                 for line in error.to_string().lines() {
@@ -132,6 +133,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
 pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
     let core = Core::start(parse_options(args)?)?;
+    core.set_http_address(access.as_ref().map(|access| access.listen));
     let last_event = core.board().last_event();
     core.watch_data_dir(control_server::listen)?;
     let path = startup_fleet_path(args)?;
@@ -198,13 +200,16 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
     }
     let listens_on =
         core.options.listen.map(|addr| accept_agents::start(core, addr)).transpose()?;
-    // Accept commands only after binding, because `invite` needs the listening address.
+    let http_on = access.map(|access| web::start(core, access)).transpose()?;
+    core.set_http_address(http_on);
+    // Accept commands only after binding, because invitations and heartbeat URLs contain these
+    // addresses.
     control_server::listen(core);
     if let Some(addr) = listens_on {
         cli::print(&format!("listening on {addr}\n"));
     }
-    if let Some(access) = access {
-        cli::print(&format!("http on {}\n", web::start(core, access)?));
+    if let Some(addr) = http_on {
+        cli::print(&format!("http on {addr}\n"));
     }
     Ok(())
 }

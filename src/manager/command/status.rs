@@ -248,7 +248,10 @@ fn target_details(
     };
     effective_settings.retain(|[_, value, _]| value != "-");
 
+    let url = core.describe_heartbeat_url(target.name).map(|line| format!("\n{line}\n"));
+
     targets_table(snapshot, std::slice::from_ref(target), columns)
+        + &url.unwrap_or_default()
         + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
         + &following_table([&outage_title, "UNTIL", "LASTED"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)

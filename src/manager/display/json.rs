@@ -5,7 +5,6 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
-use crate::model::stats::RecentStats;
 
 /// Returns the document that `status --json` prints.
 pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]) -> String {
@@ -39,7 +38,7 @@ pub fn write_target(o: &mut Object<'_>, target: &TargetStatus<'_>) {
 }
 
 fn write_row(o: &mut Object<'_>, row: &RowStatus) {
-    let latest = RecentStats::from_results(&row.recent);
+    let latest = row.recent_stats();
     o.field("name", &row.agent)
         .field("state", &row.state)
         .or_null("at", row.at)

@@ -31,6 +31,7 @@ impl Core {
         drop(board);
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.edits);
+        self.assign_heartbeat_secrets(&fleet);
         self.set_fleet(fleet);
         self.board().is_loading_history = false;
 
@@ -38,7 +39,7 @@ impl Core {
         let silences = self.silences();
         // The threads started below read the fleet, so it has to be set first.
         for (name, link) in &links {
-            link.set_targets(fleet.targets_for(name));
+            link.set_targets(self.configuration_of(&fleet, name));
         }
         let alerts = self.receivers.set_rules(self, &fleet);
         let exports = self.exports.set_rules(self, &fleet.export);

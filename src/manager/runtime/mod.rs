@@ -3,6 +3,7 @@
 
 pub mod accept_agents;
 mod apply_fleet;
+mod heartbeats;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -51,6 +52,7 @@ pub struct Core {
     lock: Mutex<Option<DirLock>>,
     file: Mutex<FleetFile>,
     links: Mutex<BTreeMap<Name, Arc<Link>>>,
+    heartbeat_secrets: Mutex<heartbeats::CurrentSecrets>,
     pub receivers: Receivers,
     pub exports: Exports,
 }
@@ -81,6 +83,7 @@ impl Core {
             files::ensure_dir(&options.data.join(part))?;
         }
         Ok(Arc::new(Core {
+            heartbeat_secrets: Mutex::new(heartbeats::CurrentSecrets::load(&options.data)?),
             shared: Arc::new(Shared::load(options)?),
             lock: Mutex::new(lock),
             file: Mutex::default(),
@@ -167,6 +170,7 @@ impl Core {
     pub(super) fn run_housekeeping(self: &Arc<Core>, round: u64) {
         self.reload_if_changed();
         self.save_fleet_copy();
+        self.save_heartbeat_secrets();
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;

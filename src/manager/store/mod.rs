@@ -2,6 +2,7 @@
 
 pub mod agent_state;
 pub mod clock_correction;
+pub(crate) mod heartbeat_secrets;
 pub mod history;
 pub mod invitations;
 pub mod replay;

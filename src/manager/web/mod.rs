@@ -1,6 +1,6 @@
 //! The manager's HTTP interface: the status page, the API, metrics and badges.
 //!
-//! Apart from silences, the interface is read-only. It runs on its own threads, reads the history
+//! Apart from silences and heartbeats, the interface is read-only. It runs on its own threads, reads the history
 //! from disk, and computes only what a response needs. Target states are cached for half a second,
 //! however many clients there are.
 //!
@@ -26,6 +26,7 @@ use std::time::Duration;
 use self::page::Page;
 use self::public_names::{DisplayNames, Position};
 use self::query::Query;
+use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{self, Error};
 use crate::base::time_zone::Zone;
 use crate::manager::board::{AgentStatus, Event, OverallStatus, RowStatus, Snapshot};
@@ -321,6 +322,9 @@ impl View {
 
 /// Routes a request to its handler.
 fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
+    if HeartbeatRoute::matches(request) {
+        return Ok(web.core.answer_heartbeat(request).into());
+    }
     let path = &request.path[1..];
     if !request.is_read_only() {
         return api::handle_write(web, request).map(Answer::from);

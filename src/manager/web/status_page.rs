@@ -120,22 +120,28 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label for a class. `is_suppressed` is whether any of the targets is behind a failed
-/// dependency, rather than just lacking results.
-fn class_label(class: StateClass, is_suppressed: bool) -> &'static str {
-    match class {
-        StateClass::Unreachable if !is_suppressed => "without results",
-        _ => class.as_str(),
+/// Returns the label for a class, given the targets that are in it.
+fn class_label<'t>(
+    class: StateClass,
+    targets: impl Iterator<Item = &'t ListedTarget>,
+) -> &'static str {
+    if class != StateClass::Unreachable {
+        return class.as_str();
     }
+    let mut label = "waiting for a first heartbeat";
+    for target in targets {
+        if target.overall.state == State::Unreachable {
+            return class.as_str();
+        }
+        if !target.overall.is_waiting {
+            label = "without results";
+        }
+    }
+    label
 }
 
 fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTarget> {
     view.targets.iter().filter(move |target| target.class() == class)
-}
-
-/// Returns whether any target in `class` is behind a failed dependency.
-fn has_suppressed(view: &View, class: StateClass) -> bool {
-    targets_in(view, class).any(|target| target.overall.state == State::Unreachable)
 }
 
 /// Adds the verdict: the number of targets in each state, worst first, or the reason why results
@@ -161,7 +167,7 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
 
     let mut links = String::new();
     for (class, count) in counts {
-        let text = format!("{count} {}", class_label(class, has_suppressed(view, class)));
+        let text = format!("{count} {}", class_label(class, targets_in(view, class)));
         links += &filter_link(query, class, &format!("i {class}"), &text);
     }
     page.add_verdict(colour, &heading, ("nav aria-label=\"Show only\"", links), details);
@@ -179,9 +185,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String
         {
             (StateClass::Slow, "slow or flapping")
         }
-        StateClass::Unreachable => {
-            (StateClass::Slow, class_label(worst, has_suppressed(view, worst)))
-        }
+        StateClass::Unreachable => (StateClass::Slow, class_label(worst, targets_in(view, worst))),
         _ => (worst, worst.as_str()),
     };
 
@@ -515,8 +519,8 @@ fn open_group(
 
 /// Describes a group whose targets are all in the failing `class`: `All 5 down · 3 min`.
 fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> String {
-    let is_suppressed = members.iter().any(|target| target.overall.state == State::Unreachable);
-    let mut text = format!("All {} {}", members.len(), class_label(class, is_suppressed));
+    let label = class_label(class, members.iter().copied());
+    let mut text = format!("All {} {label}", members.len());
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
         text += &format!(" · {}", format_elapsed(view.now.since(since)));
     }

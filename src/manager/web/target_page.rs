@@ -14,12 +14,12 @@ use super::{Result, View, Web, latency_chart, not_found, outages};
 use crate::base::text::{escape_html, truncate};
 use crate::base::units::format_duration;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
-use crate::manager::display::locations::{StateClass, class, failure_label};
+use crate::manager::display::locations::{StateClass, class, failure_label_for};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
 use crate::model::config::FleetTarget;
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::stats::{RecentStats, percent};
+use crate::model::stats::percent;
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -43,11 +43,13 @@ pub fn render(web: &Web, view: &View, query: &Query, name: &str) -> Result<Page>
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
     page.add_live_element("n", "card n", "ul", &tiles);
 
-    let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
-    let caption =
-        format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
-    let chart = latency_chart::render(view, &status, range, since, &outages);
-    page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+    if !target.kind.is_heartbeat() {
+        let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
+        let caption =
+            format!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
+        let chart = latency_chart::render(view, &status, range, since, &outages);
+        page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+    }
 
     if !view.is_public() {
         add_agent_table(&mut page, view, &status, &uptime);
@@ -86,6 +88,7 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     let state = match status.state {
         State::Up if status.flapping => "flapping",
         State::Stale => "not being probed",
+        State::Unknown if status.is_waiting => "waiting",
         state => state.as_str(),
     };
     let heading = format!("{} is {state}", status.name);
@@ -125,6 +128,9 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
         uptime_tile(view, name, &title, days)
     });
 
+    if status.address.kind.is_heartbeat() {
+        return [day, week, month, String::new(), String::new()];
+    }
     let loss = match status.loss.short_percent() {
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
         _ => String::new(),
@@ -218,7 +224,7 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
         last_us: row.us,
         why: row.why,
         text: &row.text,
-        latest: RecentStats::from_results(&row.recent),
+        latest: row.recent_stats(),
         loss: row.loss,
         rows: Vec::new(),
         ..status.clone()
@@ -231,7 +237,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
         notes.push("still down".to_string());
     }
     if let Some(cause) = &outage.cause {
-        notes.push(failure_label(cause.why).to_string());
+        notes.push(failure_label_for(&status.address.kind, cause.why).to_string());
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 
@@ -257,10 +263,16 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &FleetTarget) -> Stri
         }
     }
 
-    let settings = view.names.fleet.resolved(target);
-    let interval = format_duration(settings.interval);
-    let timeout = format_duration(settings.timeout);
-    out += &format!("<dt>Probe</dt><dd>every {interval}, timeout {timeout}</dd>");
+    if let Some(heartbeat) = target.kind.heartbeat() {
+        let period = format_duration(heartbeat.period);
+        let grace = format_duration(heartbeat.effective_grace());
+        out += &format!("<dt>Heartbeat</dt><dd>every {period}, grace {grace}</dd>");
+    } else {
+        let settings = view.names.fleet.resolved(target);
+        let interval = format_duration(settings.interval);
+        let timeout = format_duration(settings.timeout);
+        out += &format!("<dt>Probe</dt><dd>every {interval}, timeout {timeout}</dd>");
+    }
 
     if let Some(public_name) = view.names.public_names.get(status.name) {
         if public_name != status.name {

@@ -1,13 +1,15 @@
-//! A target's address as users write and see it: `HOST:PORT`, `ping://HOST` or `dns://SERVER/NAME`.
+//! A target's address as users write and see it: `HOST:PORT`, `ping://HOST`, `dns://SERVER/NAME`
+//! or `heartbeat:PERIOD`.
 
 use std::fmt;
 
 use std::str::FromStr;
 
-use super::{CheckKind, DnsCheck};
+use super::heartbeat::PERIOD;
+use super::{CheckKind, DnsCheck, Heartbeat};
 use crate::base::json::text_fields;
 use crate::base::text::QUOTES;
-use crate::base::units::{Host, HostPort};
+use crate::base::units::{Host, HostPort, format_duration, parse_duration};
 
 /// The port in the endpoint of a ping target. ICMP has no ports, but older managers reject records
 /// whose address lacks one. Nothing connects to this port.
@@ -16,6 +18,9 @@ const DNS_PORT: u16 = 53;
 
 const PING_EXPECTED: &str = "expected ping://HOST without a port, such as \"ping://10.0.0.7\"";
 const DNS_EXPECTED: &str = "expected dns://SERVER/NAME such as \"dns://10.0.0.2/example.org\"";
+
+const HEARTBEAT_EXPECTED: &str =
+    "expected heartbeat:PERIOD with a period from 5s to 366d, such as \"heartbeat:1d\"";
 
 /// An endpoint together with the kind of check that its address selects.
 ///
@@ -33,8 +38,10 @@ impl TargetAddress {
     /// Returns the address of a target, leaving out the settings of `kind` that have their own keys.
     pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
         let mut kind = kind.clone();
-        if let CheckKind::Dns(check) = &mut kind {
-            check.answer = None;
+        match &mut kind {
+            CheckKind::Dns(check) => check.answer = None,
+            CheckKind::Heartbeat(heartbeat) => *heartbeat = Heartbeat::new(heartbeat.period),
+            _ => {}
         }
         TargetAddress { endpoint: endpoint.clone(), kind }
     }
@@ -43,6 +50,20 @@ impl TargetAddress {
     pub(crate) fn ping(host: &str) -> Result<TargetAddress, String> {
         let endpoint = with_port(host, PING_PLACEHOLDER_PORT).ok_or(PING_EXPECTED)?;
         Ok(TargetAddress { endpoint, kind: CheckKind::Ping })
+    }
+
+    /// Returns the period in `heartbeat:PERIOD`, without validating it. Returns `None` for any other
+    /// text, including a host called `heartbeat` with a port.
+    pub(crate) fn heartbeat_period(text: &str) -> Option<&str> {
+        let (scheme, period) = text.split_once(':')?;
+        let is_port = period.bytes().all(|byte| byte.is_ascii_digit());
+        (scheme.eq_ignore_ascii_case("heartbeat") && !is_port).then_some(period)
+    }
+
+    fn heartbeat(period: &str) -> Result<TargetAddress, String> {
+        let period = parse_duration(period).ok().filter(|period| PERIOD.contains(period));
+        let kind = CheckKind::Heartbeat(Heartbeat::new(period.ok_or(HEARTBEAT_EXPECTED)?));
+        Ok(TargetAddress { endpoint: Heartbeat::endpoint(), kind })
     }
 
     /// Parses the part of a DNS URI (RFC 4501) that follows `dns://`.
@@ -82,6 +103,9 @@ impl FromStr for TargetAddress {
 
     fn from_str(text: &str) -> Result<TargetAddress, String> {
         let text = text.trim_matches(QUOTES);
+        if let Some(period) = TargetAddress::heartbeat_period(text) {
+            return TargetAddress::heartbeat(period);
+        }
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         match scheme.to_ascii_lowercase().as_str() {
             "ping" | "icmp" => TargetAddress::ping(rest.strip_suffix('/').unwrap_or(rest)),
@@ -100,6 +124,9 @@ impl fmt::Display for TargetAddress {
                 f.pad(&format!("dns://{}/{check}", url_host(&endpoint.host)))
             }
             CheckKind::Dns(check) => f.pad(&format!("dns://{endpoint}/{check}")),
+            CheckKind::Heartbeat(heartbeat) => {
+                f.pad(&format!("heartbeat:{}", format_duration(heartbeat.period)))
+            }
             _ => endpoint.fmt(f),
         }
     }

@@ -11,7 +11,8 @@ use super::schema::{Entry, Keys, to_compact_json};
 use super::script::{check_port, port_keys, read_script, script_json};
 use super::{INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT};
 use crate::base::units::{AddressFilter, format_duration};
-use crate::model::{RESULTS_MAX, Recheck, SettingsInterner, Target};
+use crate::model::heartbeat::{GRACE, SecretHash};
+use crate::model::{CheckKind, RESULTS_MAX, Recheck, SettingsInterner, Target};
 
 impl Entry for Target {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
@@ -20,6 +21,10 @@ impl Entry for Target {
         keys.name(&mut self.name);
         address_key(keys, &mut self.address, &mut terms.kind);
         answer_key(keys, &mut terms.kind);
+        if let CheckKind::Heartbeat(heartbeat) = &mut terms.kind {
+            keys.millis("grace_ms", &mut heartbeat.grace, GRACE);
+            keys.text::<SecretHash>("secret_hash", &mut heartbeat.secret_hash, "a hash in quotes");
+        }
         keys.millis("interval_ms", &mut terms.interval, INTERVAL);
         keys.millis("timeout_ms", &mut terms.timeout, TIMEOUT);
         keys.number("retries", &mut terms.retries, RETRIES);

@@ -463,7 +463,7 @@ fn display_value(json: &str) -> String {
 ///
 /// Fails if the key is unknown or no interpretation of the value is valid.
 pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, String> {
-    let names = serialize(T::default()).names;
+    let names = serialize(item.clone()).names;
     if !names.contains(&key) {
         return Err(unknown_key_message(key, &names));
     }

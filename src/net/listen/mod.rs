@@ -59,6 +59,18 @@ pub fn outgoing_address(any: IpAddr) -> Result<IpAddr> {
     Ok(local.context(|| "find this host's address".to_string())?.ip())
 }
 
+/// Returns the address at which other hosts can probably reach a listener. A wildcard is replaced
+/// with this host's own address, or with loopback if the host has no route.
+pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
+    if !bound.ip().is_unspecified() {
+        return bound;
+    }
+    match outgoing_address(bound.ip()) {
+        Ok(ip) => SocketAddr::new(ip, bound.port()),
+        Err(_) => reachable(bound),
+    }
+}
+
 /// Returns a connected pair of sockets, without opening a listener.
 #[cfg(unix)]
 pub fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {

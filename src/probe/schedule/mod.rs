@@ -170,6 +170,13 @@ impl Schedule {
         self.slots.iter().flatten().count()
     }
 
+    /// Returns the index of the slot that holds the target with this name.
+    pub(crate) fn find(&self, name: &Name) -> Option<usize> {
+        self.slots
+            .iter()
+            .position(|slot| slot.as_ref().is_some_and(|slot| slot.target.name == *name))
+    }
+
     /// Returns whether the slot is empty, or holds a target that has not been probed yet.
     pub fn is_new(&self, index: usize) -> bool {
         self.slots[index].as_ref().is_none_or(|slot| slot.is_first)

@@ -33,7 +33,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a scheduled probe, and closes its connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
-    let ProbeRequest { resolver, reach, target, retries, due, is_first } = request;
+    let ProbeRequest { resolver, reach, target, retries, due, is_first, .. } = request;
     let (mut sample, connection) = probe_tcp(resolver, reach, target, retries, due)?;
     if let Some(mut connection) = connection {
         if is_first {
@@ -479,6 +479,7 @@ mod tests {
             stream.read_to_end(&mut Vec::new())
         });
         let request = ProbeRequest {
+            heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
             resolver: &Resolver::default(),
             reach: &AddressFilter::default(),
             target: &target,

@@ -373,6 +373,7 @@ impl Agent {
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),
             verifies: true,
+            http: self.http_address.get().copied().map(listen::advertised_address),
             version: Some(env!("CARGO_PKG_VERSION").to_string()),
         }
     }

@@ -3,6 +3,7 @@
 mod agents;
 mod certificates;
 mod ended;
+mod heartbeats;
 mod places;
 mod rows;
 mod sight;

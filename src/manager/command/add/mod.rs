@@ -15,6 +15,7 @@ use crate::base::text::{encoding, format_list, truncate};
 use crate::base::units::{Host, format_size, pluralize};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, SERVICE_FLEET_FILE};
+use crate::manager::command::live::AskManager;
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::config::{
     Exchange, FLEET_BYTES_MAX, Fleet, FleetTarget, KeyRule, NO_PORT, Service, SkipReason,
@@ -35,6 +36,8 @@ const TYPED_NAME_BYTES_MAX: usize = 200;
 const PROBLEMS_MAX: usize = 10;
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
+/// The number of heartbeat URLs that are requested at once, which keeps a request small.
+const URLS_PER_REQUEST: usize = 20;
 
 pub const ADD: Program = Program {
     name: "tcpmon-manager add",
@@ -100,7 +103,7 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
         outcome.require_none_skipped()
     })?;
 
-    let monitoring = reload_if_in_use(args, &path)?;
+    let monitoring = reload_if_in_use(args, &path, &outcome.heartbeats)?;
     let text = format!("{}: {outcome}\n{monitoring}\n", path.display());
     // Invalid lines affect the exit code, so that scripts notice them.
     if outcome.invalid == 0 { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
@@ -108,22 +111,42 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
 
 /// Asks the running manager to reload the fleet file if it uses the one at `path`.
 ///
-/// Returns a line that tells the user whether the file is being monitored.
-fn reload_if_in_use(args: &Args, path: &Path) -> Result<String> {
+/// Returns lines that tell the user whether the file is being monitored, and how to call the
+/// `heartbeats`.
+fn reload_if_in_use(args: &Args, path: &Path, heartbeats: &[Name]) -> Result<String> {
     if args::running_fleet_path(args).is_some_and(|used| used == absolute_path(path)) {
         let data = args::data_dir(args)?;
         control_client::send_request(&data, &[control_client::LOAD])?;
-        return Ok(format!("monitored by the manager on {}", files::display_path(&data)));
+        let urls = heartbeat_urls(heartbeats, &|words| {
+            control_client::send_request_or_fail(&data, words)
+        })?;
+        return Ok(format!("{urls}monitored by the manager on {}", files::display_path(&data)));
     }
     let service_hint = if args.flag("--config") || path == Path::new(SERVICE_FLEET_FILE) {
         String::new()
     } else {
         control_client::service_hint(&format!(" --config {SERVICE_FLEET_FILE}"))
     };
+    let url_hint = if heartbeats.is_empty() {
+        ""
+    } else {
+        "a heartbeat needs --http IP:PORT on the manager or its agent; tcpmon-manager status NAME then prints the URL\n"
+    };
     Ok(format!(
-        "not monitored yet: start a manager with {}{service_hint}",
+        "{url_hint}not monitored yet: start a manager with {}{service_hint}",
         control_client::start_command(path)
     ))
+}
+
+/// Asks the manager for the URLs of `heartbeats`, and returns a line for each.
+pub(super) fn heartbeat_urls(heartbeats: &[Name], ask: &AskManager) -> Result<String> {
+    let mut lines = String::new();
+    for names in heartbeats.chunks(URLS_PER_REQUEST) {
+        let mut request = vec![control_client::HEARTBEAT_URLS];
+        request.extend(names.iter().map(Name::as_str));
+        lines += &ask(&request)?;
+    }
+    Ok(lines)
 }
 
 /// Parses targets that were typed on the command line or in the menu.
@@ -249,6 +272,8 @@ pub struct AddOutcome {
     group_without_agent: Option<Name>,
     /// For each new target whose name could not be kept, the old and the new name.
     renamed: Vec<String>,
+    /// The names of the new heartbeats.
+    heartbeats: Vec<Name>,
     /// The names of the new ping targets.
     pinged: Vec<String>,
     /// Whether a row was skipped only because it has no port.
@@ -341,6 +366,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                     outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
                     target.comment = Some(truncate(typed, TYPED_NAME_BYTES_MAX).to_string());
                 }
+                if target.kind.is_heartbeat() {
+                    outcome.heartbeats.push(target.name.clone());
+                }
                 if target.kind == CheckKind::Ping {
                     outcome.pinged.push(target.name.to_string());
                 }
@@ -367,7 +395,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    if !outcome.added.is_empty() && !all_in_sites {
+    // A heartbeat outside a site goes to the manager, not to every site.
+    if outcome.added.len() > outcome.heartbeats.len() && !all_in_sites {
         outcome.sites = sites;
         outcome.group_without_agent = rows.iter().find_map(|row| row.group.clone());
     }
@@ -405,7 +434,7 @@ fn look_up<'a>(
 
 /// Builds the target for a row, or returns `None` if the fleet already has it.
 ///
-/// A typed target is identified by its name. A row of a list is identified by its address and, if it
+/// A typed target or a heartbeat is identified by its name. Any other row of a list is identified by its address and, if it
 /// is a URL, by the request that the URL implies.
 fn new_target(
     row: &Service,
@@ -423,10 +452,11 @@ fn new_target(
         return Err(SkipReason::Unparsable(expected.to_string()));
     }
     let mut names = names::candidates(row, &address);
+    let is_named = row.is_named || address.kind.is_heartbeat();
     if let Some(group) = &row.group {
         // Different sites often have devices with the same name, so prefix the group on a clash.
         let is_taken = look_up(fleet, index, &names[0])
-            .any(|other| other.group != row.group && (other.group.is_some() || !row.is_named));
+            .any(|other| other.group != row.group && (other.group.is_some() || !is_named));
         if is_taken {
             for name in &mut names {
                 *name = format!("{group}-{name}");
@@ -434,11 +464,10 @@ fn new_target(
         }
     }
 
-    let key =
-        if row.is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
+    let key = if is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
     let exists = look_up(fleet, index, &key).any(|target| {
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
-        exchange_matches && (!row.is_named || address == target.full_address())
+        exchange_matches && (!is_named || address == target.full_address())
     });
     // The fleet may have the target under the name that its own shorthand gives it.
     let exists_unnamed = row.names.is_empty()
@@ -448,7 +477,7 @@ fn new_target(
     if exists || exists_unnamed {
         return Ok(None);
     }
-    if row.is_named {
+    if is_named {
         if let Some(target) = look_up(fleet, index, &key).next() {
             let name = &target.name;
             let address = target.full_address();

@@ -84,6 +84,8 @@ struct Editor {
     pending: Option<FollowUp>,
     /// The fleet before the first change, which `rehearse` uses as its baseline.
     original: Option<Fleet>,
+    /// The heartbeats that the last change added, until their URLs have been printed.
+    new_heartbeats: Vec<FleetTarget>,
 }
 
 /// A question that must be answered before a command can run.
@@ -129,6 +131,10 @@ impl Menu<'_> {
                 EditOutcome::Unchanged(follow_up) => editor.pending = follow_up,
                 EditOutcome::Saved(follow_up) => {
                     self.apply_saved(console, &self.fleet_path())?;
+                    self.print_heartbeat_urls(
+                        console,
+                        &std::mem::take(&mut editor.new_heartbeats),
+                    )?;
                     editor.pending = follow_up;
                 }
                 EditOutcome::Output(text) => {
@@ -150,7 +156,12 @@ impl Menu<'_> {
         };
         if let Some(item) = &editor.selected {
             match item_settings(&mut fleet, item, None) {
-                Ok(settings) => return print_settings(console, settings),
+                Ok(settings) => {
+                    if item.kind == ItemKind::Target {
+                        self.print_heartbeat_urls(console, fleet.target(&item.name))?;
+                    }
+                    return print_settings(console, settings);
+                }
                 Err(_) => editor.selected = None,
             }
         }
@@ -193,6 +204,11 @@ impl Menu<'_> {
                 prompt: format!("Send a test message to {name}? [Y/n] "),
                 command: format!("test {name}"),
             });
+            let heartbeats = fleet.targets.iter().filter(|target| target.kind.is_heartbeat());
+            editor.new_heartbeats = heartbeats
+                .filter(|target| before.target(&target.name).is_none())
+                .cloned()
+                .collect();
             editor.original.get_or_insert(before);
             Ok(EditOutcome::Saved(offer_test))
         })
@@ -349,6 +365,7 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
+        _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
         _ => places[..2].concat(),
     };
     let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];

@@ -18,7 +18,8 @@ use crate::manager::command::live::{self, AskManager};
 use crate::manager::command::{add, control_client};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
-use crate::model::config::{Contact, Fleet, FleetAgent, KeyRule};
+use crate::model::Name;
+use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
@@ -112,6 +113,21 @@ impl Menu<'_> {
         loaded.or_else(|error| console.print_error(&error))
     }
 
+    /// Prints the URLs of the heartbeats among `targets`. Returns whether there are any.
+    fn print_heartbeat_urls<'t>(
+        &self,
+        console: &mut Console<'_>,
+        targets: impl IntoIterator<Item = &'t FleetTarget>,
+    ) -> io::Result<bool> {
+        let heartbeats = targets.into_iter().filter(|target| target.kind.is_heartbeat());
+        let names: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
+        match add::heartbeat_urls(&names, self.ask) {
+            Ok(urls) => console.print_lines(urls.lines())?,
+            Err(error) => console.print_error(&error)?,
+        }
+        Ok(!names.is_empty())
+    }
+
     /// Prompts for a fleet file and loads it, creating it first if it doesn't exist.
     fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(core) = self.core else {
@@ -157,7 +173,11 @@ impl Menu<'_> {
 
         self.adopt_local_agent(console, path)?;
         self.apply_saved(console, path)?;
-        live::run(self.ask, console.lines, None);
+        let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
+        // The live view would clear the screen before the user can copy a URL.
+        if !self.print_heartbeat_urls(console, &targets)? {
+            live::run(self.ask, console.lines, None);
+        }
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
-use crate::model::{FailureKind, Name, Trust, Wall};
+use crate::model::{CheckKind, FailureKind, Name, Trust, Wall};
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
@@ -192,8 +192,12 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
     }
 
-    let reason = row.why.map(failure_label);
+    let reason = row.why.map(|why| failure_label_for(&target.address.kind, why));
     Some(match row.state {
+        State::Unknown if target.is_waiting => Cell::with_text(StateClass::Unreachable, "waiting"),
+        State::Up if target.address.kind.is_heartbeat() => {
+            Cell::with_text(StateClass::Up, "on time")
+        }
         State::Up => Cell::with_latency(StateClass::Up, row),
         State::Slow => Cell::with_latency(StateClass::Slow, row),
         State::Down => Cell::with_text(StateClass::Down, reason.unwrap_or("recovering")),
@@ -206,6 +210,18 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
+}
+
+/// Returns a short label for a failure of a target of this kind.
+pub(crate) fn failure_label_for(kind: &CheckKind, why: FailureKind) -> &'static str {
+    if !kind.is_heartbeat() {
+        return failure_label(why);
+    }
+    match why {
+        FailureKind::Timeout => "overdue",
+        FailureKind::Mismatch => "job failed",
+        _ => "not listening",
+    }
 }
 
 /// Returns a short label for a failure kind.
@@ -327,7 +343,7 @@ fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
                 .unwrap_or_default()
         }
         (0, _) => String::new(),
-        (1, 0) if agents.len() == 1 => String::new(),
+        (1, 0) if agents.len() == 1 || target.address.kind.is_heartbeat() => String::new(),
         (1, 0) => format!("seen only from {}", failing[0]),
         (_, 0) => "the service itself".to_string(),
         _ if failing.len() > healthy.len() => {

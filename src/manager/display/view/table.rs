@@ -188,6 +188,7 @@ fn shortened(name: &str, max_len: usize) -> String {
 fn state_label(target: &TargetStatus<'_>) -> String {
     match target.state {
         state if target.muted.is_some() => format!("({state})"),
+        _ if target.is_waiting => "waiting".to_string(),
         _ if target.flapping => "flapping".to_string(),
         state => state.to_string(),
     }

@@ -124,12 +124,13 @@ impl FleetTimelines {
 
     /// Re-evaluates a target. If its timeline has changed, marks its dependents as dirty.
     fn update_target(&mut self, plan: &FleetLayout, target: TargetNo, now: Wall) {
-        let TargetLayout { rules, parents, children, .. } = &plan.targets[target];
+        let layout = &plan.targets[target];
+        let TargetLayout { rules, parents, children, .. } = layout;
         let parent_outages: Vec<Vec<Suppression>> =
             parents.iter().map(|&(parent, era)| self.parent_outages(plan, parent, era)).collect();
         for row in plan.rows_of(target) {
             if let Some(recheck_at) =
-                self.suppress(row, rules, plan.agents[row], &parent_outages, now)
+                self.suppress(row, layout, plan.agents[row], &parent_outages, now)
             {
                 self.rechecks.insert((recheck_at, target));
             }
@@ -170,7 +171,7 @@ impl FleetTimelines {
     fn suppress(
         &mut self,
         row: RowNo,
-        rules: &Versioned<Rules>,
+        target: &TargetLayout,
         agent: AgentNo,
         parents: &[Vec<Suppression>],
         now: Wall,
@@ -180,15 +181,15 @@ impl FleetTimelines {
             return None;
         }
 
-        let uplink = (&self.uplinks[agent], State::Unknown);
+        let uplink = (!target.is_heartbeat).then_some((&self.uplinks[agent], State::Unknown));
         let parents = parents.iter().map(|outages| (outages, State::Unreachable));
         let mut recheck_at = None;
-        for (causes, replacement) in std::iter::once(uplink).chain(parents) {
+        for (causes, replacement) in uplink.into_iter().chain(parents) {
             if causes.is_empty() {
                 continue;
             }
             let timeline = self.row(row);
-            let (changes, deadline) = suppressed(timeline, rules, causes, now, replacement);
+            let (changes, deadline) = suppressed(timeline, &target.rules, causes, now, replacement);
             recheck_at = recheck_at.into_iter().chain(deadline).min();
             let timeline = Timeline { changes: changes.into(), ..timeline.clone() };
             self.suppressed[row] = Some(timeline.into());

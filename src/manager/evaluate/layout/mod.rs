@@ -75,6 +75,8 @@ pub struct TargetLayout {
     rows: Range<usize>,
     /// The host identifier from [`host_id`].
     pub host: u64,
+    /// Whether the target is a heartbeat, whose failures a failed uplink does not explain.
+    pub(crate) is_heartbeat: bool,
     pub rules: Versioned<Rules>,
     /// The target's current and former dependencies, each with the period in which it applied.
     pub parents: Vec<(TargetNo, Span)>,
@@ -115,6 +117,7 @@ impl FleetLayout {
                 group: target.group.clone(),
                 rows: row..row,
                 host: host_id(target),
+                is_heartbeat: target.kind.is_heartbeat(),
                 rules: fleet.rules_over_time(target),
                 ..Default::default()
             });

@@ -61,6 +61,7 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> String {
         State::Unreachable => "Unreachable",
         State::Slow => "Slow",
         State::Stale => "No data",
+        State::Unknown if status.is_waiting => "Waiting",
         State::Unknown => "Unknown",
         State::Up => return "Up".to_string(),
     };

@@ -51,6 +51,12 @@ const CAPABILITIES: &[Capability] = &[
         downgrade: |_| None,
         caveat: None,
     },
+    Capability {
+        word: "heartbeat",
+        is_needed_by: |target| target.kind.is_heartbeat(),
+        downgrade: |_| None,
+        caveat: None,
+    },
 ];
 
 fn needs_trusted_cert(target: &Target) -> bool {

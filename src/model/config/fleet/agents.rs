@@ -35,6 +35,9 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
+    /// Whether this is a built-in agent that the file does not ask for, and that only runs to
+    /// receive the manager's heartbeats.
+    pub(crate) is_implied: bool,
 }
 
 /// Whether an agent on a non-loopback address must have a key.
@@ -52,11 +55,16 @@ pub fn missing_key_message(address: &HostPort) -> String {
 
 impl FleetAgent {
     pub fn new(name: Name, contact: Contact) -> FleetAgent {
-        FleetAgent { comment: None, name, contact, key_file: None, anchors: Vec::new() }
+        FleetAgent { name, contact, ..FleetAgent::default() }
     }
 
     pub fn built_in() -> FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
+    }
+
+    /// Returns the built-in agent of a manager that receives heartbeats, but does not probe.
+    pub(super) fn heartbeat_receiver() -> FleetAgent {
+        FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }
 
     /// Configures the agent to dial in, using only the key that it receives when it joins.

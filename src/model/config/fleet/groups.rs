@@ -7,8 +7,9 @@ use std::collections::HashSet;
 use std::slice;
 
 use super::edits::FORGOTTEN;
+use super::heartbeats::DEFAULT_RECEIVER;
 use super::zones::ZONE_EXPECTED;
-use super::{Fleet, FleetTarget};
+use super::{BUILT_IN, Fleet, FleetTarget};
 use crate::base::text::replace_words;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
@@ -85,13 +86,20 @@ impl Selection {
 }
 
 impl FleetTarget {
-    /// Returns the agents that probe this target, or `None` if all agents do.
+    /// Returns the agents that probe this target, or `None` if all probing agents do.
     pub fn probers(&self) -> Option<&[Name]> {
-        self.agents.as_deref().or(self.group_agents.as_deref())
+        let named = self.agents.as_deref().or(self.group_agents.as_deref());
+        if named.is_none() && self.kind.is_heartbeat() {
+            return Some(&*DEFAULT_RECEIVER);
+        }
+        named
     }
 
     pub fn probed_by(&self, agent: &Name) -> bool {
-        self.probers().is_none_or(|list| list.contains(agent))
+        match self.probers() {
+            Some(list) => list.contains(agent),
+            None => !self.skips_built_in || agent.as_str() != BUILT_IN,
+        }
     }
 
     /// Returns the target's name and group, which is what patterns are matched against.

@@ -486,7 +486,7 @@ fn find_address(text: &str) -> Option<&str> {
         if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
             return Some(ip);
         }
-        if word.parse::<HostPort>().is_ok() {
+        if word.parse::<HostPort>().is_ok() || TargetAddress::heartbeat_period(word).is_some() {
             return Some(word);
         }
         if url.contains("://") {
@@ -569,7 +569,7 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
 
 /// Combines a host and a port into something that can be probed.
 fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
-    // A ping or DNS address states its protocol, whatever other words the row contains.
+    // An address of another kind than TCP states its protocol, whatever other words the row contains.
     if let Ok((address, exchange)) = parse_address(host) {
         if port.number.is_empty() && !address.kind.uses_tcp() {
             return Ok((address, exchange));

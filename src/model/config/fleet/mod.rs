@@ -25,6 +25,7 @@ mod agents;
 mod diff;
 mod edits;
 mod groups;
+mod heartbeats;
 mod import;
 mod maintenance;
 mod receivers;
@@ -123,6 +124,7 @@ impl Entry for Fleet {
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
     fleet.inherit_group_agents();
+    fleet.add_heartbeat_receiver();
     let problems = validate::validate(&fleet, rule);
     if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(text, problems)) }
 }
@@ -134,6 +136,7 @@ impl Fleet {
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
         // Split the field into the two keys, for serialization.
+        self.agents.retain(|agent| *agent != FleetAgent::heartbeat_receiver());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
         let has_built_in = self.agents.len() < count;
@@ -201,6 +204,7 @@ impl Fleet {
             group.agents.retain(|agent| agent != name);
         }
 
+        self.agents.retain(|agent| !agent.is_implied);
         let count = self.agents.len();
         self.agents.retain(|agent| agent.name != *name);
         let existed = self.agents.len() < count;
@@ -234,7 +238,7 @@ impl Fleet {
 
     /// Returns the target's settings, falling back to the fleet's `defaults`.
     fn settings_of(&self, target: &FleetTarget) -> Settings {
-        target.settings.or(self.defaults.settings)
+        target.effective_settings(self.defaults.settings)
     }
 
     /// Converts a target to the form that is sent to agents. All defaults are filled in, and an

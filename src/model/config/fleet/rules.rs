@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::{Fleet, FleetTarget, Settings};
-use crate::model::{CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Want};
+use crate::model::{
+    CERT_DAYS_DEFAULT, CheckKind, Heartbeat, MonitoredTarget, Name, Recheck, Rules, Want,
+};
 
 /// Lower bound on the default time between rechecks.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -39,6 +41,11 @@ impl Fleet {
 
     /// Returns a copy of `target` with its effective settings filled in, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
+        if let Some(&heartbeat) = target.kind.heartbeat() {
+            let grace = Some(heartbeat.effective_grace());
+            let kind = CheckKind::Heartbeat(Heartbeat { grace, ..heartbeat });
+            return FleetTarget { kind, ..target.clone() };
+        }
         let resolved = self.resolved(target);
         let rules = self.rules_of(target);
         let recheck = resolved.recheck.after;

@@ -132,7 +132,7 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
     };
     match parse_address(host) {
         Ok((address, exchange)) if address.endpoint.port == port => Ok((address, exchange)),
-        Ok((address, _)) if address.kind == CheckKind::Ping => {
+        Ok((address, _)) if address.kind == CheckKind::Ping || address.kind.is_heartbeat() => {
             Err(format!("expected no port after {address}"))
         }
         Ok((address, _)) => {
@@ -205,6 +205,7 @@ pub(crate) fn default_name_for(address: &TargetAddress) -> String {
     let suffix = match address.kind {
         CheckKind::Ping => "ping",
         CheckKind::Dns(_) => "dns",
+        CheckKind::Heartbeat(_) => return address.to_string().replace(':', "-"),
         _ => return default_target_name(&address.endpoint),
     };
     format!("{}-{suffix}", address.endpoint.host).replace([':', '%'], "-")

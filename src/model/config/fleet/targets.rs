@@ -1,5 +1,6 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
+use super::heartbeats::visit_grace_key;
 use super::settings::Settings;
 use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
@@ -28,6 +29,8 @@ pub struct FleetTarget {
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
     pub group_agents: Option<Vec<Name>>,
+    /// Whether "all agents" excludes the built-in one, because it only receives heartbeats.
+    pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -65,19 +68,28 @@ impl FleetTarget {
 
 impl Entry for FleetTarget {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
-        keys.require(&["name", "address"]);
+        let has_period = self.kind.is_heartbeat() || keys.given("heartbeat").is_some();
+        keys.require(if has_period { &["name", "heartbeat"] } else { &["name", "address"] });
         let name = "a name in quotes";
         keys.describe("the target's name");
         keys.name(&mut self.name);
-        keys.describe(
-            "`HOST:PORT`, `ping://HOST` or `dns://SERVER/NAME`. If the host has several addresses, one of them must respond",
+        if has_period {
+            self.visit_period_key(keys);
+        } else {
+            keys.describe(
+            "`HOST:PORT`, `ping://HOST`, `dns://SERVER/NAME` or `heartbeat:PERIOD`. If the host has several addresses, one of them must respond",
         );
-        address_key(keys, &mut self.address, &mut self.kind);
-        self.settings.visit_probe_keys(keys);
-        port_keys(keys, &mut self.family, &mut self.want);
-        self.exchange.keys(keys);
-        answer_key(keys, &mut self.kind);
-        self.settings.visit_rule_keys(keys);
+            address_key(keys, &mut self.address, &mut self.kind);
+        }
+        if let CheckKind::Heartbeat(heartbeat) = &mut self.kind {
+            visit_grace_key(keys, heartbeat);
+        } else {
+            self.settings.visit_probe_keys(keys);
+            port_keys(keys, &mut self.family, &mut self.want);
+            self.exchange.keys(keys);
+            answer_key(keys, &mut self.kind);
+            self.settings.visit_rule_keys(keys);
+        }
         keys.describe(
             "the agents that probe it; by default its group's agents, or else all agents",
         );
@@ -104,6 +116,10 @@ impl Entry for FleetTarget {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
+        if self.kind.is_heartbeat() {
+            // The keys that are checked here have already been reported as unknown.
+            return;
+        }
         check_port(&self.address, self.family, self.want, object);
         check_kind(&self.kind, object);
         if self.kind.uses_tcp() {

@@ -12,6 +12,8 @@ mod parse;
 
 use std::net::IpAddr;
 
+use std::net::SocketAddr;
+
 use crate::base::crypto::sha256;
 use crate::base::json::{self, Object, object_fields};
 use crate::base::keyword::words;
@@ -176,11 +178,13 @@ pub struct Status {
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
+    /// Where jobs reach the agent's `--http`, if it has one.
+    pub http: Option<SocketAddr>,
 }
 
 object_fields!(Status: epochs <= EPOCHS_MAX, more or false, forks <= EPOCHS_MAX or Vec::new(), compare, revision,
     trouble <= TEXT_LEN_MAX, offline, path, unresolved <= SEQ_MAX or 0,
-    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX; up);
+    stale <= STALE_TARGETS_MAX or Vec::<Name>::new(), verifies or false, version <= TEXT_LEN_MAX, http; up);
 
 /// The uptime of an agent's host.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! Parses protocol messages from JSON. Every error names the message and the offending key.
 
+use std::net::SocketAddr;
+
 use super::{
     EPOCHS_MAX, EpochRange, Hello, HostUptime, Message, NOW_TARGETS_MAX, Offer, Open, PROBLEMS_MAX,
     ProvenHello, Status, TargetNow,
@@ -67,6 +69,16 @@ impl Field for [u8; 32] {
 
     fn write(&self, out: &mut String) {
         string(out, &base64(self));
+    }
+}
+
+impl Field for SocketAddr {
+    fn read(value: &Value<'_>) -> Result<SocketAddr, String> {
+        String::read(value)?.parse().map_err(|_| "expected IP:PORT".to_string())
+    }
+
+    fn write(&self, out: &mut String) {
+        string(out, &self.to_string());
     }
 }
 

@@ -49,6 +49,7 @@ fn every_message() -> Vec<Message> {
         up: Some(HostUptime { boot: "b".into(), up_ms: 4 }),
         verifies: true,
         version: None,
+        http: None,
     };
     let target = |failure: Option<(FailureKind, String)>| TargetNow {
         target: "web".parse().unwrap(),
@@ -148,6 +149,7 @@ fn the_largest_lists_fit_a_line() {
         up: Some(HostUptime { boot: "x".repeat(1000), up_ms: u64::MAX }),
         verifies: true,
         version: None,
+        http: None,
     };
     let beat = Message::Beat { at: Wall(u64::MAX), status: Some(status) };
     assert!(beat.line().len() <= LINE_BYTES_MAX);

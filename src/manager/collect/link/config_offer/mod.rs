@@ -56,6 +56,14 @@ impl Link {
         self.publish();
     }
 
+    /// Blocks until the agent has applied or rejected its configuration, or until `deadline`.
+    pub(crate) fn wait_until_configured(&self, deadline: Mono) {
+        self.wait_for(deadline, |inner| {
+            let has_answered = !inner.is_config_pending() || inner.shown.rejected.is_some();
+            has_answered.then_some(())
+        });
+    }
+
     /// Ends the link to an agent that was removed from the fleet.
     ///
     /// A connected agent is first sent an empty configuration, so that it stops probing. Everything

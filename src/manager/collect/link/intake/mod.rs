@@ -331,6 +331,7 @@ impl Inner {
         self.shown.last_seen = Some(now);
         self.shown.spool_error = status.trouble.clone().unwrap_or_default();
         self.shown.offline = status.offline;
+        self.shown.http = status.http;
         self.shown.path = status.path;
         self.shown.unresolved = status.unresolved;
         self.shown.stale.clone_from(&status.stale);

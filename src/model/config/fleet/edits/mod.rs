@@ -288,7 +288,8 @@ impl Edits {
     }
 
     fn alike(&self, target: &FleetTarget) -> Alike {
-        let own = self.targets.contains_key(&target.name).then(|| target.name.clone());
+        let own = (target.kind.is_heartbeat() || self.targets.contains_key(&target.name))
+            .then(|| target.name.clone());
         (judging(target.settings), target.want, own)
     }
 
@@ -305,7 +306,7 @@ impl Edits {
         for end in ends.collect::<BTreeSet<Wall>>().into_iter().rev() {
             let target = before(end, own).unwrap_or(target);
             let usual = before(end, &self.defaults).unwrap_or(&fleet.defaults.settings);
-            let was = rules(target.settings.or(*usual), target.want);
+            let was = rules(target.effective_settings(*usual), target.want);
             if was != earlier.last().map_or(now, |(_, later)| **later) {
                 earlier.push((end, Arc::clone(seen.entry(was).or_insert_with(|| was.into()))));
             }

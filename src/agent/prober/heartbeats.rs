@@ -1,0 +1,52 @@
+//! Polls heartbeats ahead of their schedule, so that a call or a deadline is recorded at once.
+
+use std::time::Duration;
+
+use super::{Prober, lock};
+use crate::model::INTERVAL_MIN;
+use crate::model::heartbeat::{RECORD_INTERVAL, SecretHash};
+use crate::probe::heartbeat::Call;
+use crate::probe::schedule::Job;
+use crate::sys::clock;
+
+impl Prober {
+    /// Passes a job's call to its heartbeat and saves it. Returns whether the secret is known.
+    pub(crate) fn receive_heartbeat(&self, secret: &str, call: Call) -> bool {
+        let hash = SecretHash::of(secret);
+        let Some(receipt) = self.heartbeats.receive(hash, call) else {
+            return false;
+        };
+        if receipt.has_news {
+            let slot = lock(&self.pool).schedule.find(&receipt.target);
+            if let Some(slot) = slot {
+                self.poll_within(slot, Duration::ZERO);
+            }
+        }
+        self.heartbeats.save(hash);
+        true
+    }
+
+    /// Plans the next poll of a heartbeat and saves its state. Does nothing for other targets.
+    ///
+    /// This must run after the job has finished. A running job can't be brought forward, so a call
+    /// that arrived during the job is only noticed here.
+    pub(super) fn follow_up_heartbeat(&self, job: &Job) {
+        let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
+        else {
+            return;
+        };
+        if let Some(delay) = self.heartbeats.next_change_in(hash) {
+            if delay < RECORD_INTERVAL {
+                self.poll_within(job.slot, delay);
+            }
+        }
+        self.heartbeats.save(hash);
+    }
+
+    fn poll_within(&self, slot: usize, delay: Duration) {
+        // The minimum delay limits the number of records that a flood of calls can cause.
+        let at = clock::mono().after(delay.max(INTERVAL_MIN));
+        lock(&self.pool).schedule.bring_forward(slot, at);
+        self.wake.notify_one();
+    }
+}

@@ -1,0 +1,65 @@
+//! Tests the ways in which the board treats a heartbeat differently from a probed target.
+
+use super::*;
+use crate::model::heartbeat::WAITING;
+
+/// One agent with a heartbeat, and a gateway that it probes.
+fn play() -> Play {
+    let mut play = Play::new(&["a"], &["backup", "gateway"], MAJORITY);
+    play.fleet.targets[0] = "backup heartbeat:1d".parse().unwrap();
+    play.only("backup", "a")
+}
+
+impl Play {
+    fn heartbeat_is_unknown(&mut self, second: u64, text: &str) {
+        self.seq += 1;
+        let mut record = record(self.seq, second, "backup", 0, None);
+        if let Body::Result(sample) = &mut record.body {
+            sample.failure = Some(Failure { why: FailureKind::Local, text: text.to_string() });
+        }
+        self.board.record(&name("a"), E, &record, |at| at, at(second));
+        self.settle(second);
+    }
+
+    fn blind_spot_of_heartbeat(&self) -> Option<(String, Wall)> {
+        let spots = self.board.blind_spots();
+        let spot = spots.iter().find(|spot| spot.target.as_str() == "backup")?;
+        Some((spot.reason.to_string(), spot.since))
+    }
+}
+
+#[test]
+fn waiting_is_no_blind_spot_but_any_other_lack_of_state_is() {
+    let mut play = play();
+    for second in (1..1000).step_by(10) {
+        play.heartbeat_is_unknown(second, WAITING);
+        assert_eq!(play.blind_spot_of_heartbeat(), None);
+    }
+    assert_eq!(play.verdict(991, "backup"), State::Unknown);
+    play.heartbeat_is_unknown(1000, "not running");
+    assert_eq!(play.blind_spot_of_heartbeat(), Some(("not running".to_string(), at(1000))));
+
+    play.heartbeat_is_unknown(1010, WAITING);
+    play.settle(1100);
+    let expected = ("no results arrive from it".to_string(), at(1100));
+    assert_eq!(play.blind_spot_of_heartbeat(), Some(expected));
+}
+
+#[test]
+fn a_failed_uplink_does_not_excuse_a_heartbeat() {
+    let mut play = play().anchored("a", &["gateway"]);
+    play.rows(10, "a", "++ +x +x +x");
+    assert_eq!(play.announced(), ["agent a lost its uplink: gateway down"]);
+    play.failing(50, "a", "backup", Some("the job reported a failure"));
+    assert_eq!(play.announced(), ["backup down from a: the job reported a failure"]);
+    play.rows(60, "a", "+x");
+    assert_eq!(play.announced(), ["backup up from a after 10s"]);
+}
+
+#[test]
+fn a_failed_dependency_excuses_a_heartbeat() {
+    let mut play = play().depends("backup", &["gateway"]);
+    play.rows(10, "a", "++ +x +x +x xx");
+    assert_eq!(play.announced(), ["gateway down from a: connect: timed out"]);
+    assert_eq!(play.verdict(51, "backup"), State::Unreachable);
+}

@@ -1,0 +1,133 @@
+//! The manager's part in heartbeats: it issues their URLs, and passes the calls that arrive on its
+//! own `--http` to its built-in agent.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use super::{Core, lock};
+use crate::agent::heartbeat_route::HeartbeatRoute;
+use crate::base::error::Result;
+use crate::manager::store::heartbeat_secrets::HeartbeatSecrets;
+use crate::model::config::{Fleet, FleetAgent};
+use crate::model::heartbeat::{PATH_PREFIX, format_secret};
+use crate::model::{Name, Target};
+use crate::net::http::reply::Reply;
+use crate::net::http::request::Request;
+use crate::net::listen;
+use crate::sys::clock;
+
+/// How long a call waits for the built-in agent to start or to apply a new configuration.
+const CONFIGURED_WITHIN: Duration = Duration::from_secs(5);
+
+/// The secrets of the current fleet's heartbeats.
+pub(super) struct CurrentSecrets {
+    secrets: HeartbeatSecrets,
+    is_saved: bool,
+}
+
+impl CurrentSecrets {
+    pub fn load(data: &Path) -> Result<CurrentSecrets> {
+        Ok(CurrentSecrets { secrets: HeartbeatSecrets::load(data)?, is_saved: true })
+    }
+}
+
+impl Core {
+    /// Gives each heartbeat of `fleet` a secret, and revokes the secrets of all others.
+    pub(super) fn assign_heartbeat_secrets(&self, fleet: &Fleet) {
+        let mut current = lock(&self.heartbeat_secrets);
+        let secrets = current.secrets.for_fleet(fleet, || self.generate_heartbeat_secret());
+        if secrets != current.secrets {
+            *current = CurrentSecrets { secrets, is_saved: false };
+        }
+        drop(current);
+        self.save_heartbeat_secrets();
+    }
+
+    fn generate_heartbeat_secret(&self) -> String {
+        // The identity makes the result unpredictable, so the input only has to be unique.
+        let unique = format!("heartbeat {} {}", self.now().0, clock::random());
+        format_secret(&self.identity.derive(&unique))
+    }
+
+    /// Saves the secrets if they have changed. A failure is retried in the next housekeeping round.
+    pub(super) fn save_heartbeat_secrets(&self) {
+        let mut current = lock(&self.heartbeat_secrets);
+        if current.is_saved {
+            return;
+        }
+        match current.secrets.save(self.data()) {
+            Ok(()) => current.is_saved = true,
+            Err(error) => self.report_failure(error.to_string()),
+        }
+    }
+
+    /// Returns the targets in an agent's configuration, including what identifies its heartbeats.
+    pub(super) fn configuration_of(&self, fleet: &Fleet, agent: &Name) -> Vec<Target> {
+        let mut targets = fleet.targets_for(agent);
+        lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
+        targets
+    }
+
+    /// Answers a request on the heartbeat route.
+    pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
+        // A job may call right after a start or an `add`, before the agent knows its secret.
+        if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
+            link.wait_until_configured(clock::mono().after(CONFIGURED_WITHIN));
+        }
+        match self.heartbeat_route() {
+            Some(route) => route.answer(request),
+            None => HeartbeatRoute::not_found(),
+        }
+    }
+
+    /// Returns a line that gives a heartbeat's URL, or says why it has none. Returns `None` if the
+    /// fleet has no such heartbeat.
+    pub(crate) fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {
+        let secret = lock(&self.heartbeat_secrets).secrets.get(name)?.to_string();
+        let fleet = self.fleet();
+        let target = fleet.target(name)?;
+        let mut agents = fleet.agents.iter().chain(&fleet.invited);
+        let receiver = match agents.find(|agent| target.probed_by(&agent.name)) {
+            Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name),
+            _ => Receiver::Manager(self.http_address().map(listen::advertised_address)),
+        };
+        Some(describe_url(name, &secret, &receiver))
+    }
+
+    fn agent_receiver(&self, agent: &Name) -> Receiver {
+        let state = self.link_named(agent).map(|link| link.shown()).unwrap_or_default();
+        let name = agent.clone();
+        match state.http {
+            Some(address) => Receiver::Agent(name, Some(address)),
+            None if state.connected => Receiver::Agent(name, None),
+            None => Receiver::DisconnectedAgent(name),
+        }
+    }
+}
+
+/// The process that receives a heartbeat, with the address of its `--http` if it has one.
+enum Receiver {
+    Manager(Option<SocketAddr>),
+    Agent(Name, Option<SocketAddr>),
+    /// An agent that has not told this manager process whether it serves HTTP.
+    DisconnectedAgent(Name),
+}
+
+fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
+    match receiver {
+        Receiver::Manager(Some(address)) | Receiver::Agent(_, Some(address)) => {
+            format!("{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?")
+        }
+        Receiver::Manager(None) => {
+            format!("{name} has no URL yet: restart the manager with --http IP:PORT")
+        }
+        Receiver::Agent(agent, None) => format!(
+            "{name} has no URL yet: agent {agent} must run this release, with --http IP:PORT"
+        ),
+        Receiver::DisconnectedAgent(agent) => format!(
+            "{name}: end the job with curl -fsS http://ADDRESS{PATH_PREFIX}{secret}/$? \
+             (ADDRESS is the --http of agent {agent}, which is not connected)"
+        ),
+    }
+}

@@ -1,0 +1,73 @@
+//! The secrets in the URLs of heartbeats, which the manager generates and keeps in one file.
+//!
+//! A secret belongs to a target for as long as the target is a heartbeat in the fleet, whatever it
+//! is called. Removing the target revokes the secret.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::base::error::Result;
+use crate::base::json::object_fields;
+use crate::model::config::Fleet;
+use crate::model::heartbeat::SecretHash;
+use crate::model::{CheckKind, Name, Target, Wall};
+use crate::sys::files;
+
+const FILE: &str = "heartbeats.json";
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct HeartbeatSecrets {
+    /// The time of the fleet edit as of which the names in `secrets` are valid.
+    named_at: Wall,
+    secrets: BTreeMap<Name, String>,
+}
+
+object_fields!(HeartbeatSecrets: named_at, secrets);
+
+impl HeartbeatSecrets {
+    pub fn load(data: &Path) -> Result<HeartbeatSecrets> {
+        let saved = files::load_state(&data.join(FILE), "the secrets of heartbeats")?;
+        Ok(saved.unwrap_or_default())
+    }
+
+    pub fn save(&self, data: &Path) -> Result<()> {
+        files::save_json(&data.join(FILE), self)
+    }
+
+    pub fn get(&self, target: &Name) -> Option<&str> {
+        self.secrets.get(target).map(String::as_str)
+    }
+
+    /// Returns the secrets for the heartbeats of `fleet`. `generate` makes one for a new heartbeat.
+    pub fn for_fleet(&self, fleet: &Fleet, generate: impl Fn() -> String) -> HeartbeatSecrets {
+        let mut inherited = BTreeMap::new();
+        for (name, secret) in &self.secrets {
+            let current = fleet.edits.names.now(name, self.named_at);
+            // A target can be renamed to the name of one that is removed in the same edit.
+            if current != name || !inherited.contains_key(current) {
+                inherited.insert(current, secret);
+            }
+        }
+
+        let mut secrets = BTreeMap::new();
+        for target in fleet.targets.iter().filter(|target| target.kind.is_heartbeat()) {
+            let secret = inherited.get(&target.name).map_or_else(&generate, |old| old.to_string());
+            secrets.insert(target.name.clone(), secret);
+        }
+        if secrets.is_empty() {
+            return HeartbeatSecrets::default();
+        }
+        HeartbeatSecrets { named_at: fleet.edits.latest, secrets }
+    }
+
+    /// Adds the hash of its secret to each heartbeat among an agent's targets.
+    pub fn add_hashes(&self, targets: &mut [Target]) {
+        for target in targets {
+            let Some(secret) = self.secrets.get(&target.name) else { continue };
+            if let CheckKind::Heartbeat(heartbeat) = &mut Arc::make_mut(&mut target.terms).kind {
+                heartbeat.secret_hash = Some(SecretHash::of(secret));
+            }
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! What is special about heartbeats in a fleet file: their keys, their fixed rules, and the one
+//! process that receives each of them.
+
+use std::sync::LazyLock;
+
+use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget, Settings};
+use crate::model::config::parse_context::Problems;
+use crate::model::config::schema::Keys;
+use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
+use crate::model::{CheckKind, Name};
+
+/// The agent of a heartbeat that names none.
+pub(super) static DEFAULT_RECEIVER: LazyLock<[Name; 1]> =
+    LazyLock::new(|| [FleetAgent::built_in().name]);
+
+impl FleetTarget {
+    /// Returns the target's settings, with the unset ones taken from `defaults`. A heartbeat has
+    /// fixed settings instead, with which a single result changes its state.
+    pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
+        if !self.kind.is_heartbeat() {
+            return self.settings.or(defaults);
+        }
+        Settings {
+            interval: Some(RECORD_INTERVAL),
+            retries: Some(0),
+            down_after: Some(1),
+            up_after: Some(1),
+            retry_interval: Some(RECORD_INTERVAL),
+            ..Settings::default()
+        }
+    }
+
+    /// Visits the `heartbeat` key, which takes the place of `address`.
+    pub(super) fn visit_period_key(&mut self, keys: &mut Keys<'_, '_>) {
+        let placeholder = Heartbeat::new(*PERIOD.start());
+        let mut heartbeat = self.kind.heartbeat().copied().unwrap_or(placeholder);
+        keys.describe("the expected time between two calls");
+        keys.duration("heartbeat", &mut heartbeat.period, PERIOD);
+        self.address = Heartbeat::endpoint();
+        self.kind = CheckKind::Heartbeat(heartbeat);
+    }
+}
+
+/// Visits the `grace` key.
+pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat) {
+    keys.describe("how late a call may be; by default a tenth of the period, and at least 10 s");
+    keys.duration("grace", &mut heartbeat.grace, GRACE);
+}
+
+impl Fleet {
+    /// Adds the built-in agent if the manager has heartbeats to receive, but does not probe. That
+    /// agent gets no other targets by default, and is not written to the file.
+    pub(super) fn add_heartbeat_receiver(&mut self) {
+        let [built_in] = &*DEFAULT_RECEIVER;
+        let mut heartbeats = self.targets.iter().filter(|target| target.kind.is_heartbeat());
+        let is_needed = heartbeats.any(|target| target.probed_by(built_in));
+        if !is_needed || self.agents.iter().any(|agent| agent.name == *built_in) {
+            return;
+        }
+        self.agents.push(FleetAgent::heartbeat_receiver());
+        for target in &mut self.targets {
+            target.skips_built_in = true;
+        }
+    }
+}
+
+/// Reports heartbeats that don't have exactly one receiver, or that serve as anchors.
+pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
+    for (index, target) in fleet.targets.iter().enumerate() {
+        if !target.kind.is_heartbeat() {
+            continue;
+        }
+        let name = &target.name;
+        if target.probers().is_some_and(|agents| agents.len() != 1) {
+            let key = if target.agents.is_some() { "agents" } else { "group" };
+            problems.report(format_args!("targets[{index}].{key}"), || {
+                format!(
+                    "exactly one agent must receive the heartbeat {name}: name it in \"agents\" (\"{BUILT_IN}\" is the manager)"
+                )
+            });
+        }
+        for (agent_index, agent) in fleet.agents.iter().enumerate() {
+            if let Some(position) = agent.anchors.iter().position(|anchor| anchor == name) {
+                problems.report(format_args!("agents[{agent_index}].anchors[{position}]"), || {
+                    "a heartbeat says nothing about the uplink; choose a probed target".to_string()
+                });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Rules;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    const AGENTS: &str = r#""agents":[{"name":"shop","dials_in":true},{"name":"hq","dials_in":true}],
+        "groups":[{"name":"one","agents":["shop"]},{"name":"two","agents":["shop","hq"]}]"#;
+
+    fn parse(other_keys: &str, targets: &str) -> Result<Fleet, String> {
+        let text = format!(r#"{{{other_keys},"targets":[{targets}]}}"#);
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived);
+        let fleet =
+            fleet.map_err(|problems| format!("{}: {}", problems[0].path, problems[0].text))?;
+        assert_eq!(parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap(), fleet);
+        Ok(fleet)
+    }
+
+    fn assignments(fleet: &Fleet) -> String {
+        let mut pairs = Vec::new();
+        for agent in &fleet.agents {
+            let targets = fleet.probed_by(&agent.name);
+            pairs.extend(targets.map(|target| format!("{}:{}", agent.name, target.name)));
+        }
+        pairs.join(" ")
+    }
+
+    #[test]
+    fn every_spelling_is_saved_with_the_heartbeat_key() {
+        for (target, saved) in [
+            (r#""a heartbeat:1d""#, r#"{ "name": "a", "heartbeat": "1d" }"#),
+            (r#""heartbeat:5s""#, r#"{ "name": "heartbeat-5s", "heartbeat": "5s" }"#),
+            (r#""a heartbeat:5066""#, r#"{ "name": "a", "address": "heartbeat:5066" }"#),
+            (
+                r#"{"name":"a","grace":"60m","address":"heartbeat:366d"}"#,
+                r#"{ "name": "a", "heartbeat": "366d", "grace": "1h" }"#,
+            ),
+        ] {
+            let json = parse(AGENTS, target).unwrap().to_json();
+            assert!(json.contains(saved), "{target}: {json}");
+        }
+    }
+
+    #[test]
+    fn settings_that_cannot_apply_are_refused() {
+        for (keys, expected) in [
+            (r#""heartbeat":"4s""#, "targets[0].heartbeat: expected 5s to 366d"),
+            (r#""heartbeat":"86400""#, "targets[0].heartbeat: expected a duration"),
+            (r#""address":"heartbeat:1w""#, "targets[0].address: expected heartbeat:PERIOD"),
+            (r#""address":"heartbeat:367d""#, "targets[0].address: expected heartbeat:PERIOD"),
+            (r#""heartbeat":"1d","address":"h:1""#, "targets[0]: unknown key \"address\""),
+            (r#""heartbeat":"1d","down_after":2"#, "targets[0]: unknown key \"down_after\""),
+            (r#""address":"h:1","grace":"1h""#, "targets[0]: unknown key \"grace\""),
+            (r#""heartbeat":"1d","agents":[]"#, "targets[0].agents: exactly one agent"),
+            (r#""heartbeat":"1d","agents":["hq","shop"]"#, "targets[0].agents: exactly one agent"),
+            (r#""heartbeat":"1d","group":"two""#, "targets[0].group: exactly one agent"),
+        ] {
+            let error = parse(AGENTS, &format!(r#"{{"name":"a",{keys}}}"#)).unwrap_err();
+            assert!(error.starts_with(expected), "{keys}: {error}");
+        }
+        let anchored = r#""agents":[{"name":"local","anchors":["a"]}]"#;
+        let error = parse(anchored, r#""a heartbeat:1d""#).unwrap_err();
+        assert!(error.starts_with("agents[0].anchors[0]: a heartbeat"), "{error}");
+    }
+
+    #[test]
+    fn one_process_receives_a_heartbeat() {
+        for (keys, expected) in [
+            ("", "shop:web hq:web local:a"),
+            (r#","agents":["local"]"#, "shop:web hq:web local:a"),
+            (r#","agents":["hq"],"group":"two""#, "shop:web hq:web hq:a"),
+            (r#","group":"one""#, "shop:web shop:a hq:web"),
+        ] {
+            let targets = format!(r#""web h:1",{{"name":"a","heartbeat":"1d"{keys}}}"#);
+            let fleet = parse(AGENTS, &targets).unwrap();
+            assert_eq!(assignments(&fleet), expected, "{keys}");
+            assert!(!fleet.to_json().contains("\"local\":"), "{keys}");
+        }
+        let fleet = parse(&format!(r#"{AGENTS},"local":true"#), r#""web h:1","a heartbeat:1d""#);
+        assert_eq!(assignments(&fleet.unwrap()), "shop:web hq:web local:web local:a");
+    }
+
+    #[test]
+    fn the_manager_probes_again_when_the_last_agent_is_removed() {
+        let agents = r#""agents":[{"name":"shop","dials_in":true}]"#;
+        let mut fleet = parse(agents, r#""web h:1","a heartbeat:1d""#).unwrap();
+        fleet.remove_agent(&"shop".parse().unwrap()).unwrap();
+        let fleet = parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).unwrap();
+        assert_eq!(assignments(&fleet), "local:web local:a");
+    }
+
+    #[test]
+    fn the_defaults_do_not_apply() {
+        let defaults = r#""defaults":{"interval":"1d","down_after":5,"up_after":5,"slow":"1ms"}"#;
+        let fleet = parse(defaults, r#""a heartbeat:1d""#).unwrap();
+        let expected =
+            Rules { down_after: 1, up_after: 1, interval: RECORD_INTERVAL, ..Rules::default() };
+        assert_eq!(fleet.rules_over_time(&fleet.targets[0]).now, expected);
+    }
+}

@@ -1,0 +1,136 @@
+//! The settings of a heartbeat, which is a target that calls us instead of being probed.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::FailureKind;
+use crate::base::crypto::sha256;
+use crate::base::units::{Host, HostPort};
+
+const YEAR: Duration = Duration::from_secs(366 * 86_400);
+pub(crate) const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEAR;
+pub(crate) const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
+const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
+
+/// How often the receiving agent records a heartbeat's state, whatever its period. Managers
+/// therefore get results at the same rate as for a probed target, and need no special case to tell
+/// a quiet job from a missing agent.
+pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The start of the path of every heartbeat URL. The secret follows.
+pub(crate) const PATH_PREFIX: &str = "/beat/";
+
+/// The text of the result that an agent records until the first call or the first deadline.
+/// Managers recognise the result by this text, so it must never change.
+pub(crate) const WAITING: &str = "waiting for the first heartbeat";
+
+/// When a job is expected to call, and how its calls are recognised.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Heartbeat {
+    /// The expected time between two calls.
+    pub(crate) period: Duration,
+    /// How late a call may be, or `None` for the default.
+    pub(crate) grace: Option<Duration>,
+    /// Only set in the configuration that a manager sends to an agent.
+    pub(crate) secret_hash: Option<SecretHash>,
+}
+
+impl Heartbeat {
+    pub(crate) fn new(period: Duration) -> Heartbeat {
+        Heartbeat { period, grace: None, secret_hash: None }
+    }
+
+    /// Returns the configured grace, or else a tenth of the period in whole seconds, but at least
+    /// ten seconds.
+    pub(crate) fn effective_grace(&self) -> Duration {
+        let tenth = Duration::from_secs(self.period.as_secs() / 10);
+        self.grace.unwrap_or(tenth.max(DEFAULT_GRACE_MIN))
+    }
+
+    /// Returns the time after a call at which the next one counts as missed.
+    pub(crate) fn time_limit(&self) -> Duration {
+        self.period + self.effective_grace()
+    }
+
+    /// Returns the placeholder that stands for a heartbeat's host and port in records.
+    ///
+    /// Nothing ever connects to it. It is a loopback name because, like a target on the agent's own
+    /// host, a heartbeat is no evidence about the agent's network.
+    pub(crate) fn endpoint() -> HostPort {
+        HostPort { host: Host::Name("heartbeat.localhost".into()), port: 1 }
+    }
+}
+
+/// Returns whether a failed result only means that a heartbeat is waiting for its first call.
+pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
+    why == FailureKind::Local && text == WAITING
+}
+
+/// The first 128 bits of the SHA-256 hash of a heartbeat's secret, written as 32 hex digits.
+///
+/// Agents get only this hash, so their files don't reveal the URL, and the time that it takes to
+/// look up a wrong secret says nothing about the right one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct SecretHash([u8; 16]);
+
+impl SecretHash {
+    pub(crate) fn of(secret: &str) -> SecretHash {
+        SecretHash(first_128_bits(&sha256(secret.as_bytes())))
+    }
+}
+
+impl fmt::Display for SecretHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+    }
+}
+
+impl FromStr for SecretHash {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<SecretHash, String> {
+        let is_canonical =
+            text.len() == 32 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+        match u128::from_str_radix(text, 16) {
+            Ok(number) if is_canonical => Ok(SecretHash(number.to_be_bytes())),
+            _ => Err("expected 32 hex digits".to_string()),
+        }
+    }
+}
+
+/// Formats key material as the secret in a URL.
+pub(crate) fn format_secret(key: &[u8; 32]) -> String {
+    format!("{:032x}", u128::from_be_bytes(first_128_bits(key)))
+}
+
+fn first_128_bits(bytes: &[u8; 32]) -> [u8; 16] {
+    std::array::from_fn(|index| bytes[index])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::units::{format_duration, parse_duration};
+
+    #[test]
+    fn the_default_grace_is_a_tenth_of_the_period_and_at_least_ten_seconds() {
+        for (period, grace) in
+            [("5s", "10s"), ("100s", "10s"), ("115s", "11s"), ("1d", "2h24m"), ("365d", "36d12h")]
+        {
+            let heartbeat = Heartbeat::new(parse_duration(period).unwrap());
+            assert_eq!(format_duration(heartbeat.effective_grace()), grace, "{period}");
+        }
+    }
+
+    #[test]
+    fn a_hash_has_exactly_one_spelling() {
+        let text = "ba7816bf8f01cfea414140de5dae2223";
+        assert_eq!(SecretHash::of("abc").to_string(), text);
+        assert_eq!(text.parse(), Ok(SecretHash::of("abc")));
+        for wrong in ["", &text[1..], &text.to_uppercase(), &text.replacen('b', "+", 1)] {
+            assert!(wrong.parse::<SecretHash>().is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! The heartbeat check, for jobs that call us instead of being probed.
+//!
+//! Calls arrive in the [`Inbox`], which has a [`tracker`] and a small state file for each
+//! heartbeat. A "probe" only polls the tracker, so heartbeats produce ordinary results on an
+//! ordinary schedule. The prober brings a poll forward whenever the result is about to change.
+
+mod tracker;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use super::{ProbeRequest, start_sample};
+use crate::base::error::Result;
+use crate::model::heartbeat::{Heartbeat, SecretHash};
+use crate::model::{Failure, FailureKind, Mono, Name, Sample, Target};
+use crate::sys::clock;
+use crate::sys::files;
+use crate::sys::log::{self, LogLimit};
+use crate::sys::threads::lock;
+
+pub(crate) use tracker::Call;
+use tracker::{Moment, SavedState, Tracker};
+
+/// The heartbeats that this process receives.
+pub(crate) struct Inbox {
+    /// The directory of the state files, which are named after the hashes of the secrets.
+    dir: PathBuf,
+    has_listener: AtomicBool,
+    table: Mutex<Table>,
+}
+
+#[derive(Default)]
+struct Table {
+    /// The key is the hash of the secret, which unlike the name survives a rename.
+    entries: BTreeMap<SecretHash, Entry>,
+    /// How far the host's uptime is ahead of the monotonic clock. It grows during a suspension.
+    uptime_lead: Duration,
+    error_log: LogLimit,
+}
+
+struct Entry {
+    target: Name,
+    tracker: Tracker,
+    /// The content of the state file, if there is one.
+    on_disk: Option<SavedState>,
+    /// Whether a thread is writing the state file.
+    is_saving: bool,
+}
+
+/// The effect of a call with a known secret.
+pub(crate) struct Receipt {
+    pub target: Name,
+    /// Whether the target's result has changed, and should be recorded right away.
+    pub has_news: bool,
+}
+
+impl Table {
+    fn now(&mut self) -> Moment {
+        let mono = clock::mono();
+        if let Some(uptime_ms) = files::uptime_ms() {
+            let lead = Mono(uptime_ms.saturating_mul(1000)).since(mono);
+            self.uptime_lead = self.uptime_lead.max(lead);
+        }
+        Moment { wall: clock::wall(), steady: mono.after(self.uptime_lead) }
+    }
+}
+
+impl Inbox {
+    /// Creates an empty inbox for the agent whose data directory is `data`.
+    pub fn new(data: &Path) -> Inbox {
+        Inbox {
+            dir: data.join("heartbeats"),
+            has_listener: AtomicBool::new(false),
+            table: Mutex::default(),
+        }
+    }
+
+    /// Sets whether this process accepts HTTP requests. If not, a missing call is no outage.
+    pub fn set_has_listener(&self, has_listener: bool) {
+        self.has_listener.store(has_listener, Ordering::Relaxed);
+    }
+
+    /// Replaces the heartbeats with those among `targets`.
+    ///
+    /// A heartbeat whose secret is unchanged keeps its state, and a new one continues from its
+    /// state file if it has one. The state files of removed heartbeats are deleted.
+    pub fn replace_targets(&self, targets: &[Target]) {
+        let mut table = lock(&self.table);
+        let mut previous = std::mem::take(&mut table.entries);
+        for target in targets {
+            let Some(&heartbeat) = target.kind.heartbeat() else { continue };
+            let Some(hash) = heartbeat.secret_hash else { continue };
+            let now = table.now();
+            let entry = match previous.remove(&hash) {
+                Some(mut entry) => {
+                    entry.tracker.reconfigure(heartbeat, now);
+                    Entry { target: target.name.clone(), ..entry }
+                }
+                None => {
+                    let on_disk = self.load(hash);
+                    let tracker = Tracker::new(heartbeat, on_disk, now);
+                    Entry { target: target.name.clone(), tracker, on_disk, is_saving: false }
+                }
+            };
+            table.entries.insert(hash, entry);
+        }
+        drop(table);
+
+        for hash in previous.into_keys() {
+            if let Err(error) = files::remove(&self.path(hash)) {
+                log::line(error);
+            }
+        }
+    }
+
+    /// Passes a call to its heartbeat. Returns `None` if no heartbeat has this secret.
+    pub fn receive(&self, hash: SecretHash, call: Call) -> Option<Receipt> {
+        let mut table = lock(&self.table);
+        let now = table.now();
+        let entry = table.entries.get_mut(&hash)?;
+        entry.tracker.receive(call, now);
+        Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
+    }
+
+    /// Returns the time until a heartbeat should next be polled, or `None` if only a call can
+    /// change its state.
+    pub fn next_change_in(&self, hash: SecretHash) -> Option<Duration> {
+        let mut table = lock(&self.table);
+        let now = table.now();
+        table.entries.get(&hash)?.tracker.next_change_in(now)
+    }
+
+    /// Writes a heartbeat's state file if it is out of date.
+    ///
+    /// If another thread is already writing the file, this returns at once and that thread picks up
+    /// the change. A failure is logged, and the next call of this method tries again.
+    pub fn save(&self, hash: SecretHash) {
+        let mut table = lock(&self.table);
+        while let Some(entry) = table.entries.get_mut(&hash) {
+            let state = entry.tracker.saved_state();
+            if entry.is_saving || entry.on_disk == Some(state) {
+                return;
+            }
+            entry.is_saving = true;
+
+            // Release the lock before writing, because the disk may hang.
+            drop(table);
+            let outcome = self.write(hash, &state);
+            table = lock(&self.table);
+
+            let Some(entry) = table.entries.get_mut(&hash) else {
+                // The heartbeat was removed during the write, which may have recreated its file.
+                drop(table);
+                let _ = files::remove(&self.path(hash));
+                return;
+            };
+            entry.is_saving = false;
+            if let Err(error) = outcome {
+                let line = format!("{error}; a restart would lose the last heartbeat");
+                if let Some(line) = table.error_log.allow(line, 1, clock::mono()) {
+                    log::line(line);
+                }
+                return;
+            }
+            entry.on_disk = Some(state);
+        }
+    }
+
+    fn write(&self, hash: SecretHash, state: &SavedState) -> Result<()> {
+        files::ensure_dir(&self.dir)?;
+        files::save_json(&self.path(hash), state)
+    }
+
+    /// Reads a state file. If it is unusable, the error is logged and the heartbeat starts afresh.
+    fn load(&self, hash: SecretHash) -> Option<SavedState> {
+        match files::load_state(&self.path(hash), "the state of a heartbeat") {
+            Ok(state) => state,
+            Err(error) => {
+                log::line(error);
+                None
+            }
+        }
+    }
+
+    fn path(&self, hash: SecretHash) -> PathBuf {
+        self.dir.join(format!("{hash}.json"))
+    }
+
+    fn poll(&self, heartbeat: &Heartbeat) -> Option<Failure> {
+        let mut table = lock(&self.table);
+        let now = table.now();
+        match heartbeat.secret_hash.and_then(|hash| table.entries.get_mut(&hash)) {
+            Some(entry) => entry.tracker.poll(self.has_listener.load(Ordering::Relaxed), now),
+            None => {
+                let text = "this heartbeat has no URL".to_string();
+                Some(Failure { why: FailureKind::Local, text })
+            }
+        }
+    }
+}
+
+/// Returns the current state of a heartbeat as a result. Its duration is always zero.
+pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
+    let failure = request.heartbeats.poll(heartbeat);
+    // A timeout with attempts would count as a sign that the agent has lost its network.
+    let tries = u32::from(failure.is_none());
+    Sample { failure, tries, ..start_sample(request.target, request.due) }
+}
+
+#[cfg(test)]
+mod tests;

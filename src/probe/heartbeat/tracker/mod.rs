@@ -1,0 +1,266 @@
+//! Decides the state of one heartbeat from its calls and the passing of time. This module is pure.
+//!
+//! A call is due one period after the previous one, and is missed once the grace has passed too:
+//!
+//! ```text
+//! call              due              deadline
+//!  |---- period ---->|---- grace ---->|
+//!        Early              Late           Missed
+//! ```
+//!
+//! A missing call is only the job's fault if this process could have received it. The tracker is
+//! polled regularly, so it knows that it was listening at any moment that lies between two close
+//! polls. If it was not listening at the due time or at the deadline, the state becomes unknown at
+//! the deadline, and the job gets another period and grace in which to call.
+
+use std::time::Duration;
+
+use crate::base::json::object_fields;
+use crate::base::keyword::words;
+use crate::base::units::format_duration;
+use crate::model::heartbeat::{Heartbeat, RECORD_INTERVAL, WAITING};
+use crate::model::{Failure, FailureKind, Mono, Wall};
+
+/// A longer time between two polls means that the process was stopped or its host was suspended.
+/// The limit allows for one skipped poll on a busy host.
+const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
+/// The saved start of the period is corrected if the wall clock has been set by more than this.
+const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
+
+/// A reading of both clocks.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Moment {
+    pub wall: Wall,
+    /// A monotonic time that keeps running while the host is suspended.
+    pub steady: Mono,
+}
+
+/// What a job reports when it calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Call {
+    /// The job has started, which changes nothing.
+    Start,
+    Success,
+    /// The job has failed, with this exit code if it gave one.
+    Failure(Option<i64>),
+}
+
+words! {
+    /// The event that started the current period.
+    pub enum Origin {
+        Created = "created",
+        Success = "success",
+        Failure = "failure",
+        /// A deadline passed that the job may have met while this process was not listening.
+        Unobserved = "unobserved",
+    }
+}
+
+words! {
+    /// How far the current period has progressed.
+    pub enum Phase {
+        Early = "early",
+        /// The call became due while this process was listening.
+        Late = "late",
+        /// The call became due while this process was not listening.
+        Excused = "excused",
+        Missed = "missed",
+    }
+}
+
+/// The part of a tracker that survives a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct SavedState {
+    origin: Origin,
+    phase: Phase,
+    /// When the current period started.
+    since: Wall,
+    /// The exit code that came with the latest failure.
+    exit_code: Option<i64>,
+}
+
+object_fields!(SavedState: origin, phase, since, exit_code);
+
+/// The state of one heartbeat.
+#[derive(Debug)]
+pub(super) struct Tracker {
+    heartbeat: Heartbeat,
+    state: SavedState,
+    /// When the current period started or, if it started in an earlier run, when it was loaded.
+    steady_since: Mono,
+    /// Whether the current period started in an earlier run, so that only the wall clock can tell
+    /// its age.
+    is_restored: bool,
+    /// The age of the period at the previous poll, or `None` before the first poll of this run.
+    polled_age: Option<Duration>,
+    /// Whether a failure has arrived since the previous poll.
+    has_unreported_failure: bool,
+    /// Whether a call has changed the result since the previous poll.
+    has_news: bool,
+}
+
+impl Tracker {
+    /// Creates a tracker that continues from `saved`, or else waits for a first call from now on.
+    pub fn new(heartbeat: Heartbeat, saved: Option<SavedState>, now: Moment) -> Tracker {
+        let initial = SavedState {
+            origin: Origin::Created,
+            phase: Phase::Early,
+            since: now.wall,
+            exit_code: None,
+        };
+        Tracker {
+            heartbeat,
+            state: saved.unwrap_or(initial),
+            steady_since: now.steady,
+            is_restored: saved.is_some(),
+            polled_age: None,
+            has_unreported_failure: false,
+            has_news: false,
+        }
+    }
+
+    pub fn saved_state(&self) -> SavedState {
+        self.state
+    }
+
+    /// Applies a new period or grace. The next poll judges the last call by the new settings.
+    pub fn reconfigure(&mut self, heartbeat: Heartbeat, now: Moment) {
+        self.heartbeat = heartbeat;
+        let age = self.age(now);
+        if age < heartbeat.period {
+            self.state.phase = Phase::Early;
+        } else if age < heartbeat.time_limit() && self.state.phase == Phase::Missed {
+            self.state.phase = Phase::Late;
+        }
+    }
+
+    pub fn receive(&mut self, call: Call, now: Moment) {
+        let was_up = self.state.origin == Origin::Success && self.state.phase != Phase::Missed;
+        match call {
+            Call::Start => return,
+            Call::Success => self.start_period(Origin::Success, now),
+            Call::Failure(exit_code) => {
+                self.start_period(Origin::Failure, now);
+                self.state.exit_code = exit_code;
+                self.has_unreported_failure = true;
+            }
+        }
+        self.has_news |= !was_up || call != Call::Success;
+    }
+
+    /// Advances to `now` and returns the result to record, which is `None` if the target is up.
+    /// `has_listener` is whether this process accepts HTTP requests at all.
+    pub fn poll(&mut self, has_listener: bool, now: Moment) -> Option<Failure> {
+        self.advance(has_listener, now);
+        self.has_news = false;
+        if std::mem::take(&mut self.has_unreported_failure) {
+            // A success may have followed at once. It must not hide the failure, so the next poll
+            // reports it.
+            self.has_news = self.state.origin != Origin::Failure;
+            return Some(self.reported_failure());
+        }
+
+        let unknown_because = match self.state.origin {
+            Origin::Failure => return Some(self.reported_failure()),
+            _ if self.state.phase == Phase::Missed => return Some(self.missed_failure()),
+            Origin::Success => return None,
+            Origin::Created => WAITING,
+            Origin::Unobserved if has_listener => "tcpmon was not running when a heartbeat was due",
+            Origin::Unobserved => "heartbeats cannot arrive without --http",
+        };
+        Some(Failure { why: FailureKind::Local, text: unknown_because.to_string() })
+    }
+
+    /// Returns whether a call has changed the result since the previous poll.
+    pub fn has_news(&self) -> bool {
+        self.has_news
+    }
+
+    /// Returns the time until the next poll that would change anything, or `None` if only a call
+    /// can.
+    pub fn next_change_in(&self, now: Moment) -> Option<Duration> {
+        if self.has_news {
+            return Some(Duration::ZERO);
+        }
+        let change_at = match self.state.phase {
+            _ if self.is_down() => return None,
+            Phase::Early => self.heartbeat.period,
+            _ => self.heartbeat.time_limit(),
+        };
+        Some(change_at.saturating_sub(self.age(now)))
+    }
+
+    fn is_down(&self) -> bool {
+        self.state.origin == Origin::Failure || self.state.phase == Phase::Missed
+    }
+
+    /// Returns the time since the current period started.
+    fn age(&self, now: Moment) -> Duration {
+        let steady_age = now.steady.since(self.steady_since);
+        if self.is_restored {
+            // The steady clock guarantees a deadline even if the wall clock is now in the past.
+            steady_age.max(now.wall.since(self.state.since))
+        } else {
+            steady_age
+        }
+    }
+
+    fn start_period(&mut self, origin: Origin, now: Moment) {
+        self.state.origin = origin;
+        self.state.phase = Phase::Early;
+        self.state.since = now.wall;
+        self.steady_since = now.steady;
+        self.is_restored = false;
+        self.polled_age = Some(Duration::ZERO);
+    }
+
+    fn advance(&mut self, has_listener: bool, now: Moment) {
+        let age = self.age(now);
+        let previous_age = self.polled_age.replace(age);
+        let is_continuous =
+            previous_age.is_some_and(|previous| age.saturating_sub(previous) <= POLL_GAP_MAX);
+        let was_listening = has_listener && is_continuous;
+        if self.is_down() {
+            return;
+        }
+
+        if self.state.phase == Phase::Early && age >= self.heartbeat.period {
+            self.state.phase = if was_listening { Phase::Late } else { Phase::Excused };
+        }
+        if age < self.heartbeat.time_limit() {
+            self.follow_wall_clock(age, now);
+        } else if self.state.phase == Phase::Late && was_listening {
+            self.state.phase = Phase::Missed;
+        } else {
+            self.start_period(Origin::Unobserved, now);
+        }
+    }
+
+    /// Corrects the saved start of the period after the wall clock was set, so that the next run
+    /// computes the same deadline.
+    fn follow_wall_clock(&mut self, age: Duration, now: Moment) {
+        let since = now.wall.before(age);
+        let error = Duration::from_millis(since.0.abs_diff(self.state.since.0));
+        if !self.is_restored && error > CLOCK_ERROR_MAX {
+            self.state.since = since;
+        }
+    }
+
+    fn reported_failure(&self) -> Failure {
+        let text = match self.state.exit_code {
+            Some(code) => format!("the job reported exit code {code}"),
+            None => "the job reported a failure".to_string(),
+        };
+        Failure { why: FailureKind::Mismatch, text }
+    }
+
+    fn missed_failure(&self) -> Failure {
+        let period = format_duration(self.heartbeat.period);
+        let grace = format_duration(self.heartbeat.effective_grace());
+        let text = format!("no heartbeat within the period of {period} and the grace of {grace}");
+        Failure { why: FailureKind::Timeout, text }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,212 @@
+//! Tests heartbeats with the real programs, calling them as a job would.
+
+use std::fs;
+use std::net::SocketAddr;
+
+use tcpmon::base::json;
+
+use super::support::{
+    Running, Sink, Site, ask, files_in, get, get_with, own_loopback, run, run_with, until,
+};
+
+/// The URL of a heartbeat.
+#[derive(Debug, PartialEq)]
+struct Url {
+    server: SocketAddr,
+    path: String,
+}
+
+impl Url {
+    /// Extracts the URL from the `curl` command in a program's output.
+    fn find(text: &str) -> Option<Url> {
+        let (_, rest) = text.split_once("curl -fsS http://")?;
+        let (url, _) = rest.split_once("/$?")?;
+        let (server, path) = url.split_at(url.find('/')?);
+        Some(Url { server: server.parse().ok()?, path: path.to_string() })
+    }
+
+    fn of(site: &Site, target: &str) -> Url {
+        until("the URL", || Url::find(&site.reading(&["status", target])))
+    }
+
+    #[track_caller]
+    fn call(&self, suffix: &str) {
+        get(self.server, &format!("{}{suffix}", self.path)).status(200);
+    }
+}
+
+fn write_fleet(site: &Site, text: &str) {
+    fs::write(site.path("fleet.new"), text).unwrap();
+    fs::rename(site.path("fleet.new"), site.path("fleet.json")).unwrap();
+}
+
+fn serve(site: &Site, args: &[&str]) -> Running {
+    let mut manager = site.serve(args);
+    manager.stderr.line("monitoring ");
+    manager
+}
+
+fn serve_http(site: &Site) -> Running {
+    serve(site, &["--http", "127.0.0.1:0"])
+}
+
+fn wait_for_state(site: &Site, name: &str, state: &str) {
+    until(&format!("{name} {state}"), || {
+        let text = site.reading(&["status", "--json"]);
+        let status = json::parse(text.as_bytes()).ok()?;
+        let targets = status.get("targets")?.array()?;
+        let target =
+            targets.iter().find(|target| target.field::<String>("name").unwrap() == name)?;
+        (target.field::<String>("state").unwrap() == state).then_some(())
+    });
+}
+
+fn wait_for_status(site: &Site, words: &[&str], text: &str) -> String {
+    until(text, || Some(site.reading(words)).filter(|status| status.contains(text)))
+}
+
+fn wait_for_alert(sink: &Sink, text: &str) {
+    until(text, || sink.deliveries.try_iter().find(|alert| alert.contains(text)));
+}
+
+#[test]
+fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
+    let site = Site::new(1);
+    write_fleet(&site, "{}");
+    let mut manager = serve_http(&site);
+    let url = Url::find(&site.reading(&["add", "backup=heartbeat:1d"])).unwrap();
+    url.call("/start");
+    assert_eq!(Url::of(&site, "backup"), url);
+    let status = wait_for_status(&site, &["status"], "waiting for the first heartbeat");
+    assert!(status.contains("heartbeat:1d  waiting"), "{status}");
+    wait_for_state(&site, "backup", "unknown");
+    get(url.server, "/target/backup").has("backup is waiting").has("every 1d, grace 2h24m");
+
+    url.call("/3");
+    manager.stderr.line("backup down from local: the job reported exit code 3");
+    ask(url.server, &format!("POST {}/0", url.path), &[], "the job's output").status(200);
+    manager.stderr.line("backup up from local");
+    let status = site.reading(&["status"]);
+    assert!(status.contains("on time") && !status.contains("µs"), "{status}");
+
+    get(url.server, &format!("{}/failed", url.path)).status(400);
+    ask(url.server, &format!("DELETE {}", url.path), &[], "").status(405);
+    for wrong in ["/beat/", "/beat/backup", "/beat/backup/failed", &format!("{}0", url.path)] {
+        get(url.server, wrong).status(404);
+    }
+    // Without a token, the page would refuse this host name.
+    get_with(url.server, &url.path, &[("Host", "monitor.example.org")]).status(200);
+    assert!(!manager.stderr.seen().contains("cannot check"));
+}
+
+#[test]
+fn a_missed_call_is_an_outage_until_the_next_one() {
+    let site = Site::new(1);
+    write_fleet(&site, r#"{"targets":[{"name":"sync","heartbeat":"5s","grace":"1s"}]}"#);
+    let mut manager = serve_http(&site);
+    let url = Url::of(&site, "sync");
+    url.call("");
+    manager.stderr.line("sync down from local: no heartbeat within the period of 5s ");
+    url.call("");
+    manager.stderr.line("sync up from local after ");
+}
+
+#[test]
+fn the_url_and_the_state_survive_swapped_names_and_a_restart_but_not_a_removal() {
+    let site = Site::new(1);
+    write_fleet(&site, r#"{"targets":["a heartbeat:1d","b heartbeat:1d"]}"#);
+    let mut manager = serve_http(&site);
+    let [good, bad] = ["a", "b"].map(|name| Url::of(&site, name));
+    good.call("");
+    bad.call("/fail");
+    manager.kill();
+
+    write_fleet(
+        &site,
+        r#"{"targets":[{"name":"b","was":"a","heartbeat":"2d"},{"name":"a","was":"b","heartbeat":"1d"}]}"#,
+    );
+    for _ in 0..2 {
+        manager.kill();
+        manager = serve_http(&site);
+        assert_eq!(Url::of(&site, "b").path, good.path);
+        assert_eq!(Url::of(&site, "a").path, bad.path);
+        wait_for_state(&site, "b", "up");
+        wait_for_state(&site, "a", "down");
+    }
+
+    run(&mut site.reading_command(&["remove", "a"])).code(0);
+    manager.stderr.line("a was removed");
+    let renewed = Url::find(&site.reading(&["add", "a=heartbeat:1d"])).unwrap();
+    renewed.call("");
+    get(renewed.server, &bad.path).status(404);
+}
+
+#[test]
+fn a_call_that_was_due_while_the_manager_was_stopped_is_no_outage() {
+    let site = Site::new(1);
+    let sink = Sink::start((own_loopback(), 0).into(), Some("200 OK"), usize::MAX);
+    let alert = format!(r#"{{"name":"ops","webhook":"http://{}/","group_wait":"0s"}}"#, sink.addr);
+    write_fleet(&site, &format!(r#"{{"alerts":[{alert}],"targets":["backup heartbeat:1d"]}}"#));
+    let mut manager = serve_http(&site);
+    Url::of(&site, "backup").call("");
+    wait_for_state(&site, "backup", "up");
+    manager.kill();
+
+    // Move the last call into the distant past.
+    for file in files_in(&site.path("manager/local/heartbeats")) {
+        fs::write(file, r#"{"origin":"success","phase":"early","since":1}"#).unwrap();
+    }
+    let mut manager = serve_http(&site);
+    wait_for_alert(&sink, "cannot check backup: tcpmon was not running when a heartbeat was due");
+    wait_for_state(&site, "backup", "unknown");
+    Url::of(&site, "backup").call("");
+    wait_for_alert(&sink, "monitoring of backup resumed");
+    assert!(!manager.stderr.seen().contains("backup down"));
+}
+
+#[test]
+fn an_agent_receives_calls_while_the_manager_is_stopped() {
+    let site = Site::new(1);
+    let args = ["--listen", "127.0.0.1:0", "--name", "shop", "--http", "127.0.0.1:0"];
+    let mut agent = site.agent_with("shop", &args);
+    let address = agent.listening();
+    write_fleet(
+        &site,
+        &format!(
+            r#"{{"agents":[{{"name":"shop","address":"{address}"}}],"groups":[{{"name":"site","agents":["shop"]}}],
+                "targets":[{{"name":"till","heartbeat":"1h","group":"site"}},"books heartbeat:1d"]}}"#
+        ),
+    );
+    let mut manager = serve_http(&site);
+    wait_for_status(&site, &["status", "till"], "waiting for the first heartbeat");
+    let [till, books] = ["till", "books"].map(|name| Url::of(&site, name));
+    agent.stdout.line(&format!("http on {}", till.server));
+    get(books.server, &till.path).status(404);
+    get(till.server, &books.path).status(404);
+    books.call("");
+    wait_for_state(&site, "books", "up");
+
+    manager.kill();
+    till.call("/1");
+    let mut manager = serve_http(&site);
+    manager.stderr.line("till down from shop: the job reported exit code 1");
+    let secret = till.path.strip_prefix("/beat/").unwrap();
+    let configuration = fs::read_to_string(site.path("shop/config.jsonl")).unwrap();
+    assert!(!configuration.contains(secret), "{configuration}");
+}
+
+#[test]
+fn add_says_when_http_is_needed() {
+    let site = Site::new(1);
+    let list = "backup heartbeat:1d\nsync heartbeat:1d\n";
+    let added = run_with(&mut site.reading_command(&["add", "-"]), list);
+    added.code(0).stdout_has("2 added").stdout_has("a heartbeat needs --http");
+    run(&mut site.reading_command(&["add", "weekly=heartbeat:1w"]))
+        .code(1)
+        .stderr_has("expected heartbeat:PERIOD with a period from 5s to 366d");
+
+    let _manager = serve(&site, &[]);
+    let hint = "has no URL yet: restart the manager with --http";
+    run(&mut site.reading_command(&["add", "mirror=heartbeat:1h"])).code(0).stdout_has(hint);
+    run(&mut site.reading_command(&["status", "backup"])).code(0).stdout_has(hint);
+}
