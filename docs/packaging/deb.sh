@@ -40,7 +40,7 @@ Section: net
 Priority: optional
 Installed-Size: $(du -ks "$dir" | cut -f1)
 Depends: libc6 (>= 2.36), libgcc-s1
-Recommends: iputils-ping
+Recommends: iputils-ping, tzdata
 Description: distributed TCP monitor that never loses a result
  Agents check TCP, ping and DNS from several places, and write every result to
  their own disk. A manager configures the agents, collects their results,

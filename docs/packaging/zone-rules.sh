@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the built-in time zone rules, from this machine's database. To update them:
-#   sh docs/packaging/zone-rules.sh >src/sys/files/zone_rules.txt
+#   sh docs/packaging/zone-rules.sh >src/sys/files/zoneinfo/rules.txt
 set -eu
 
 cd /usr/share/zoneinfo

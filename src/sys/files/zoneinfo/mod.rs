@@ -12,7 +12,7 @@ use crate::base::time_zone::Zone;
 const ZONEINFO_DIR: &str = "/usr/share/zoneinfo";
 /// The current rule of each zone, for systems that have no database, such as Windows and small
 /// containers. `docs/packaging/zone-rules.sh` generates the file.
-const BUILT_IN_RULES: &str = include_str!("zone_rules.txt");
+const BUILT_IN_RULES: &str = include_str!("rules.txt");
 /// This machine's zone file, which is usually a link into the database.
 const LOCALTIME_FILE: &str = "/etc/localtime";
 /// Files in which some systems store the name or rule of their zone: Debian, FreeBSD and OpenWrt.
@@ -131,36 +131,4 @@ fn zone_from_footer(path: &Path) -> Option<Zone> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_built_in_zone_has_a_valid_rule() {
-        for line in BUILT_IN_RULES.lines().filter(|line| !line.starts_with('#')) {
-            let name = line.rsplit(' ').next().unwrap();
-            assert_eq!(built_in_zone(name).as_ref().map(Zone::name), Some(name), "{line}");
-        }
-        let july = crate::model::Wall(1_782_907_200_000);
-        let berlin = built_in_zone("Europe/Berlin").unwrap();
-        assert_eq!(berlin.local(july).to_string(), "2026-07-01 14:00:00 CEST");
-        assert_eq!(built_in_zone("Europe"), None);
-    }
-
-    #[test]
-    fn the_tz_variable_is_a_name_a_path_or_a_rule() {
-        let dir = tempfile::tempdir().unwrap();
-        let copy = dir.path().join("localtime");
-        fs::write(&copy, b"TZif2\xff\n\0\nJST-9\n").unwrap();
-        for (setting, expected) in [
-            ("", Some("UTC")),
-            (":UTC", Some("UTC")),
-            ("EST5EDT,M3.2.0,M11.1.0", Some("EST5EDT,M3.2.0,M11.1.0")),
-            ("JST-9", Some("<+09>-9")),
-            (copy.to_str().unwrap(), Some("<+09>-9")),
-            ("Nowhere/Land", None),
-            ("../../etc/passwd", None),
-        ] {
-            assert_eq!(zone_from_setting(setting).as_ref().map(Zone::name), expected, "{setting}");
-        }
-    }
-}
+mod tests;
