@@ -425,8 +425,7 @@ impl Link {
     }
 
     /// Returns the state of the link as the board shows it.
-    #[cfg(test)]
-    pub fn shown(&self) -> board::LinkState {
+    pub(crate) fn shown(&self) -> board::LinkState {
         lock(&self.inner).link_state()
     }
 
