@@ -137,7 +137,7 @@ fn agent_events_say_which_problem_began_or_ended() {
     play.link("a", 160, true);
     play.rows(160, "a", "++ ++");
     let event = text(&play, &agent(), Condition::Away.since(at(100)), 170);
-    assert_eq!(event, "agent a connected after 1m");
+    assert_eq!(event, "agent a is back after 1m10s: the cause is unknown");
 }
 
 #[test]
