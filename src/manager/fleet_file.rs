@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf, absolute};
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
+use crate::manager::pins;
 use crate::model::Wall;
 use crate::model::config::{
     Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
@@ -141,7 +142,7 @@ pub fn change<T>(
 /// Reads a fleet file together with the edit history in `data`, as the manager that uses this data
 /// directory sees it.
 pub fn read_with_edits(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
-    let bytes = read_bytes(path)?;
+    let bytes = pins::apply_saved(data, read_bytes(path)?).bytes;
     let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
     load_edits(&mut fleet, &bytes, data, now);
     Ok(fleet)

@@ -14,6 +14,7 @@ pub mod store;
 pub mod alerts;
 pub mod collect;
 pub mod exporter;
+mod pins;
 pub mod runtime;
 pub mod shared;
 

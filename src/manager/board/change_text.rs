@@ -14,6 +14,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_duration, format_latency, micros};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
+use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::model::alert::{Change, Condition};
 use crate::model::stats::Ratio;
 use crate::model::{Rules, Wall};
@@ -87,7 +88,7 @@ impl Board {
                 format!("{name} flapping {from}: its outages are not reported one by one")
             }
             Condition::Slow => {
-                let loss = rows.iter().map(|row| row.current().loss().share()).sum();
+                let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
                 let latency = latest_result(&rows).map(|last| format_latency(last.us));
                 let limits = describe_slow_criteria(
                     &self.plan.targets[target].rules.now,

@@ -13,6 +13,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_count, format_latency};
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::silences::Cause;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
@@ -86,6 +87,8 @@ pub struct AgentStatus {
     pub has_reported: bool,
     /// Whether the agent's uplink is down or it has been disconnected for at least [`MIN_DISCONNECTED_TIME`].
     pub is_lost: bool,
+    /// The share of the agent's recent connections that needed a retransmission.
+    pub(crate) loss: Ratio,
     /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
 }
@@ -130,6 +133,7 @@ pub struct TargetStatus<'a> {
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
     pub latest: RecentStats,
+    /// The packet loss at the site that has the most. An average would hide a single bad line.
     pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }
@@ -183,7 +187,7 @@ impl<'a> TargetStatus<'a> {
             text: cause.map(|row| &*row.text).unwrap_or_default(),
             certificate: worst(rows.iter().filter_map(|row| row.certificate.as_ref())),
             latest: recent_stats(&rows),
-            loss: rows.iter().map(|row| row.loss).sum(),
+            loss: highest_loss(rows.iter().map(|row| row.loss)),
             rows,
         })
     }
@@ -234,7 +238,11 @@ impl Board {
     pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
         let mut blindness = self.blindness_notes(now);
         let mut agents = Vec::with_capacity(self.agents.len());
-        for agent in &self.agents {
+        let mut losses = vec![Ratio::default(); self.agents.len()];
+        for (agent, row) in self.plan.agents.iter().zip(&self.rows) {
+            losses[*agent] = [losses[*agent], row.current().loss().share()].into_iter().sum();
+        }
+        for (agent, loss) in self.agents.iter().zip(losses) {
             let link = agent.link.as_ref();
             let is_away = link.is_some_and(|link| {
                 !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME
@@ -245,6 +253,7 @@ impl Board {
                 uplink_down: agent.uplink_down,
                 has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
                 is_lost: agent.uplink_down.is_some() || is_away,
+                loss,
                 blindness: blindness.remove(&agent.name).unwrap_or_default(),
             });
         }
@@ -331,6 +340,14 @@ impl Board {
 impl AgentStatus {
     pub fn is_connected(&self) -> bool {
         self.link.as_ref().is_some_and(|link| link.connected)
+    }
+
+    /// Describes the packet loss at the agent's site, if it is at least one percent.
+    pub(crate) fn describe_loss(&self) -> Option<String> {
+        if self.loss.hundredths()? < 100 {
+            return None;
+        }
+        Some(format!("{} packet loss", self.loss.short_percent()?))
     }
 
     /// Returns whether the agent needs attention. Being disconnected or having a backlog doesn't

@@ -154,8 +154,10 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     }
 
     let mut out = load_failure_notice(core).unwrap_or_default();
-    if let Some(problem) = core.fleet().unprobed_warning() {
-        out += &format!("{problem}\n\n");
+    let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
+    warnings.extend(core.private_address_warnings());
+    if !warnings.is_empty() {
+        out += &(warnings.join("\n") + "\n\n");
     }
     if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
         out += &format!("{hint}\n\n");

@@ -69,7 +69,8 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
         .or_null("clock_offset_ms", link.clock_offset_ms)
         .or_null("rejected", link.rejected)
         .or_null("trouble", trouble)
-        .or_null("uplink_down", agent.uplink_down);
+        .or_null("uplink_down", agent.uplink_down)
+        .f64("loss", agent.loss.fraction());
 }
 
 fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {

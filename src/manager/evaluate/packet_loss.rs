@@ -57,6 +57,11 @@ impl Loss {
     }
 }
 
+/// Returns the highest of several shares, or an empty one if there are none.
+pub(crate) fn highest_loss(shares: impl Iterator<Item = Ratio>) -> Ratio {
+    shares.max_by_key(|share| share.hundredths()).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

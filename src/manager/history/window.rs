@@ -19,7 +19,7 @@ use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{FleetLayout, RowNo};
+use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::site::{SiteContext, SiteRecords, SiteTimeline};
 use crate::manager::evaluate::timeline::{StateChange, Timeline};
 use crate::manager::store::agent_state::AgentState;
@@ -367,15 +367,20 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     fn site_context(&self, agent: &Name, now: Wall) -> SiteContext {
         let mut context = self.connections.get(agent).cloned().unwrap_or_default();
-        if let Some(row) = self.rows.iter().position(|row| row.agent == *agent) {
-            self.verdicts.add_anchors(&self.plan, self.plan.agents[row], &mut context);
+        let listed = self.fleet.agents.iter().position(|known| known.name == *agent).map(AgentNo);
+        let agent_no = listed.or_else(|| {
+            let row = self.rows.iter().position(|row| row.agent == *agent)?;
+            Some(self.plan.agents[row])
+        });
+        if let Some(agent_no) = agent_no {
+            self.verdicts.add_anchors(&self.plan, agent_no, &mut context);
         }
         if context.connected_at.is_some() {
             return context;
         }
 
         let built_in = self.fleet.agents.iter().find(|known| known.is_built_in());
-        if !self.fleet.agents.iter().any(|known| known.name == *agent) {
+        if listed.is_none() {
             // Nobody expects a former agent to reconnect.
             context.excuse_disconnection(Wall(0));
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {

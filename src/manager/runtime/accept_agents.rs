@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::manager::board::Origin;
 use crate::manager::collect::link::Link;
 use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
@@ -43,10 +44,11 @@ fn handle_connection(
     let Some(pass) = limiter.admit(&stream, peer) else {
         return;
     };
+    let local = stream.local_addr().unwrap_or(peer);
     // The handshake fills in the agent's name and link. An invited agent has no link yet.
     let agent_name = OnceCell::new();
     let link = OnceCell::new();
-    let answered = channel::accept_handshake(
+    let answered = channel::accept_proven(
         stream,
         &core.me(),
         |open| {
@@ -61,10 +63,13 @@ fn handle_connection(
             link.get_or_init(|| found);
             Ok(key)
         },
-        |hello, key, fresh| match link.get() {
-            Some(link) => link.check_instance(hello),
-            None => redeem_invitation(core, &hello.name, key, *fresh)
-                .map_err(|error| Refusal::with_reply(error.to_string())),
+        |theirs, key, fresh| {
+            if let Some(link) = link.get() {
+                return link.check_instance(&theirs.hello);
+            }
+            let origin = Origin::new(peer.ip(), local.ip(), theirs.addr);
+            redeem_invitation(core, &theirs.hello.name, origin, key, *fresh)
+                .map_err(|error| Refusal::with_reply(error.to_string()))
         },
     );
     match (answered, agent_name.get()) {
@@ -88,9 +93,14 @@ fn handle_connection(
 fn redeem_invitation(
     core: &Arc<Core>,
     name: &Name,
+    origin: Origin,
     key: Option<&Key>,
     secret: [u8; 32],
 ) -> Result<()> {
+    // A machine that replaces an active agent keeps that agent's targets.
+    if core.link_named(name).is_none() {
+        core.pin_private_targets(name, origin)?;
+    }
     let data = core.data();
     core.change_keys(|| {
         // Another connection may have used the invitation since this handshake began.

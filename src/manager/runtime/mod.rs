@@ -4,6 +4,7 @@
 pub mod accept_agents;
 mod apply_fleet;
 mod heartbeats;
+mod private_targets;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -19,9 +20,9 @@ use crate::manager::board::{BoardView, Snapshot};
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
-use crate::manager::fleet_file;
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
+use crate::manager::{fleet_file, pins};
 use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::steady::ClockChange;
@@ -122,7 +123,7 @@ impl Core {
     /// The error lists every problem, one per line. The current fleet is then unchanged.
     pub fn load(self: &Arc<Core>, path: &Path) -> Result<()> {
         let stamp = files::stamp(path);
-        let bytes = fleet_file::read_bytes(path)?;
+        let bytes = pins::apply_saved(self.data(), fleet_file::read_bytes(path)?).bytes;
         let mut fleet = fleet_file::parse_and_check(&bytes, path, self.options.key_rule)?;
 
         let mut file = lock(&self.file);

@@ -15,6 +15,7 @@ mod outages;
 mod page;
 mod public_names;
 mod query;
+mod sites;
 mod status_page;
 mod target_page;
 

@@ -11,7 +11,7 @@ use super::components::{
 };
 use super::page::{Page, element};
 use super::query::Query;
-use super::{ListedTarget, View, Web};
+use super::{ListedTarget, View, Web, sites};
 use crate::base::text::{escape_html, format_list, truncate};
 use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
@@ -21,6 +21,7 @@ use crate::manager::board::{
 use crate::manager::display::locations::{
     self, Cell, LocationMatrix, MatrixRow, StateClass, class,
 };
+use crate::manager::history::sites::SiteReport;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::model::config::FleetTarget;
 use crate::model::stats::charts::Series;
@@ -72,16 +73,24 @@ pub fn render(web: &Web, view: &View, query: &Query) -> Page {
         add_targets(&mut page, web, &table, query);
     }
 
+    let sites = sites::recent(view);
     if !view.is_public() {
         if table.age < HOUR && view.agents.len() < 2 {
             let notify = if view.names.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
             page.html += &format!(include_str!("next.html"), notify = notify);
         }
-        let content = agent_list(view) + &failing_receivers(&web.core.receivers.all());
+        let content = agent_list(view, &sites) + &failing_receivers(&web.core.receivers.all());
         page.add_live_element("a", "q", "section", &[("div", content)]);
+        sites::add_outages(&mut page, view, &sites);
     }
 
-    let events = list_or_message("inc", recent_events(view), "No outage has ended yet.");
+    let has_site_outages = sites.iter().any(|site| !site.outages.is_empty());
+    let if_empty = if has_site_outages {
+        "No other outage has ended yet."
+    } else {
+        "No outage has ended yet."
+    };
+    let events = list_or_message("inc", recent_events(view, &sites), if_empty);
     let children = [("h2", "Recent events".to_string()), ("section", events)];
     page.add_live_element("e", "q", "section", &children);
     page
@@ -559,14 +568,14 @@ fn pagination(query: &Query, page_count: usize) -> String {
     format!("<section class=\"q\"><p>Page {page} of {page_count} {links}</p></section>")
 }
 
-/// Lists the agents, disconnected ones first.
-fn agent_list(view: &View) -> String {
+/// Lists the agents with the statistics of their sites, disconnected ones first.
+fn agent_list(view: &View, sites: &[SiteReport]) -> String {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
     agents.sort_by_key(|agent| agent.is_connected());
 
     let mut out = "<h2>Seen from</h2>".to_string();
     for agent in agents.iter().take(AGENTS_MAX) {
-        out += &agent_item(agent, view.now);
+        out += &agent_item(agent, sites, view.now);
     }
     if agents.len() > AGENTS_MAX {
         out += &format!("<span>and {} more</span>", agents.len() - AGENTS_MAX);
@@ -574,13 +583,18 @@ fn agent_list(view: &View) -> String {
     out
 }
 
-fn agent_item(agent: &AgentStatus, now: Wall) -> String {
-    if agent.is_connected() && !agent.needs_attention() {
-        return format!("<span class=\"i up\">{}</span>", agent.name);
+fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> String {
+    let mut notes = Vec::new();
+    let mut class = StateClass::Up;
+    if !agent.is_connected() || agent.needs_attention() {
+        class = if agent.is_connected() { StateClass::Slow } else { StateClass::Unreachable };
+        notes.push(escape_html(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX)));
     }
-    let class = if agent.is_connected() { StateClass::Slow } else { StateClass::Unreachable };
-    let notes = escape_html(truncate(&agent.notes(now).join(", "), TEXT_LEN_MAX));
-    format!("<span class=\"i {class}\">{} <small>{notes}</small></span>", agent.name)
+    notes.extend(sites::statistics(agent, sites));
+    if notes.is_empty() {
+        return format!("<span class=\"i {class}\">{}</span>", agent.name);
+    }
+    format!("<span class=\"i {class}\">{} <small>{}</small></span>", agent.name, notes.join(", "))
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.
@@ -606,11 +620,14 @@ struct Recovery<'v> {
 }
 
 /// Returns the problems that have ended, newest first. Repeats within an hour are merged.
-fn recoveries(view: &View) -> Vec<Recovery<'_>> {
+fn recoveries<'v>(view: &'v View, sites: &[SiteReport]) -> Vec<Recovery<'v>> {
     let mut recoveries: Vec<Recovery<'_>> = Vec::new();
     for event in view.events.iter().rev() {
         let Some(change) = &event.change else { continue };
         let Some(description) = describe_recovery(change) else { continue };
+        if sites::is_listed(change, sites) {
+            continue;
+        }
         let subject = &change.subject;
         let later = recoveries
             .iter_mut()
@@ -624,8 +641,8 @@ fn recoveries(view: &View) -> Vec<Recovery<'_>> {
 }
 
 /// Formats the latest recoveries as list items.
-fn recent_events(view: &View) -> String {
-    recoveries(view)
+fn recent_events(view: &View, sites: &[SiteReport]) -> String {
+    recoveries(view, sites)
         .into_iter()
         .filter_map(|recovery| recovery_item(view, recovery))
         .take(EVENTS_MAX)

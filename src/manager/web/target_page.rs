@@ -131,10 +131,15 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
     if status.address.kind.is_heartbeat() {
         return [day, week, month, String::new(), String::new()];
     }
-    let loss = match status.loss.short_percent() {
+    let mut loss = match status.loss.short_percent() {
         Some(share) if status.loss.0 > 0 => format!("{share} packet loss"),
         _ => String::new(),
     };
+    if !loss.is_empty() && !view.is_public() && status.rows.len() > 1 {
+        if let Some(row) = status.rows.iter().find(|row| row.loss == status.loss) {
+            loss += &format!(" from {}", row.agent);
+        }
+    }
     let p50 = latency_tile("Recent p50", status.latest.p50_us, "");
     let p95 = latency_tile("Recent p95", status.latest.p95_us, &loss);
     [day, week, month, p50, p95]

@@ -1,0 +1,90 @@
+//! Finds the targets whose address means a different device in another agent's network.
+
+use super::origin::Network;
+use super::{Board, LiveAgent, Origin};
+use crate::base::units::AddressScope;
+use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::model::Name;
+use crate::model::config::BUILT_IN;
+
+/// A target and some of its agents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ProbedFrom {
+    pub target: Name,
+    pub agents: Vec<Name>,
+}
+
+impl LiveAgent {
+    pub(super) fn origin(&self) -> Option<Origin> {
+        self.link.as_ref()?.origin
+    }
+
+    /// Returns the agent's network, or `None` if it has not connected since the manager started.
+    fn network(&self) -> Option<Network> {
+        if self.name.as_str() == BUILT_IN && self.origin().is_none() {
+            return Some(Network::Home);
+        }
+        self.origin().map(Origin::network)
+    }
+}
+
+impl Board {
+    /// Returns the targets that are up at an address that a new agent with this `origin` can't
+    /// share, each with the agents that reach it.
+    pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
+        let mut found = Vec::new();
+        if !origin.is_outside() {
+            return found;
+        }
+        for target in TargetNo::all(&self.targets) {
+            if self.verdicts.target(target).state().is_responding() != Some(true) {
+                continue;
+            }
+            let reaching: Vec<RowNo> =
+                self.plan.rows_of(target).filter(|row| self.last_reached(*row)).collect();
+            let is_foreign = reaching.iter().any(|row| match self.rows[*row].scope() {
+                Some(AddressScope::Own) => true,
+                Some(AddressScope::Private) => self.network_of(*row) != Some(origin.network()),
+                Some(AddressScope::Public) | None => false,
+            });
+            if is_foreign {
+                found.push(self.probed_from(target, &reaching));
+            }
+        }
+        found
+    }
+
+    /// Returns the targets whose private address is probed from several networks, each with the
+    /// agents that probe it there.
+    pub(crate) fn ambiguous_targets(&self) -> Vec<ProbedFrom> {
+        let mut found = Vec::new();
+        for target in TargetNo::all(&self.targets) {
+            let mut rows: Vec<RowNo> = self.plan.rows_of(target).collect();
+            rows.retain(|row| {
+                self.rows[*row].scope() == Some(AddressScope::Private)
+                    && self.network_of(*row).is_some()
+            });
+            if rows.windows(2).any(|pair| self.network_of(pair[0]) != self.network_of(pair[1])) {
+                found.push(self.probed_from(target, &rows));
+            }
+        }
+        found
+    }
+
+    /// Returns whether the target responded when the row's agent last knew its state.
+    fn last_reached(&self, row: RowNo) -> bool {
+        let latest = self.verdicts.row(row).latest();
+        latest.is_some_and(|(state, _)| state.is_responding() == Some(true))
+    }
+
+    fn network_of(&self, row: RowNo) -> Option<Network> {
+        self.agents[self.plan.agents[row]].network()
+    }
+
+    fn probed_from(&self, target: TargetNo, rows: &[RowNo]) -> ProbedFrom {
+        ProbedFrom {
+            target: self.target_config(target).name.clone(),
+            agents: rows.iter().map(|row| self.rows[*row].agent.clone()).collect(),
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Pins targets to the agents that reach them, so that an agent in another network doesn't probe a
+//! different device at the same private address.
+//!
+//! Pins belong in the fleet file. A manager that runs as a service often can't write that file, so
+//! it keeps them in `pinned.json` instead, and applies them whenever the fleet file is read. Such a
+//! pin has no effect once the fleet file assigns the target itself.
+
+use std::path::Path;
+
+use crate::base::error::Result;
+use crate::base::json::object_fields;
+use crate::model::config::{Fleet, FleetTarget, KeyRule, TARGETS_MAX, parse_fleet};
+use crate::model::{DownWhen, Name};
+use crate::sys::files;
+
+const FILE: &str = "pinned.json";
+
+/// Restricts the targets at an address to some agents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Pin {
+    /// The address as written in the fleet file. Unlike a name, it survives a rename.
+    address: String,
+    agents: Vec<Name>,
+}
+
+object_fields!(Pin: address, agents);
+
+impl Pin {
+    pub fn new(target: &FleetTarget, agents: Vec<Name>) -> Pin {
+        Pin { address: target.full_address().to_string(), agents }
+    }
+}
+
+/// Applies `pins` to the targets that have neither their own agents nor a site. Returns the names
+/// of those targets.
+pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
+    let mut pinned = Vec::new();
+    for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
+        let address = target.full_address().to_string();
+        let Some(pin) = pins.iter().find(|pin| pin.address == address) else { continue };
+        // An agent must keep probing its anchors.
+        let agents = fleet.agents.iter().filter(|agent| {
+            pin.agents.contains(&agent.name) || agent.anchors.contains(&target.name)
+        });
+        let agents: Vec<Name> = agents.map(|agent| agent.name.clone()).collect();
+        if !agents.is_empty() {
+            if let Some(DownWhen::AtLeast(quorum)) = &mut target.settings.down_when {
+                *quorum = (*quorum).min(agents.len() as u32);
+            }
+            target.agents = Some(agents);
+            pinned.push(target.name.clone());
+        }
+    }
+    pinned
+}
+
+/// Adds `pins` to those in the data directory.
+pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
+    let mut all = pins.to_vec();
+    let earlier = load(data).into_iter();
+    all.extend(earlier.filter(|old| pins.iter().all(|new| new.address != old.address)));
+    all.truncate(TARGETS_MAX);
+    files::save_json(&data.join(FILE), &all)
+}
+
+/// Returns whether the data directory holds any pins.
+pub(crate) fn are_saved(data: &Path) -> bool {
+    files::exists(&data.join(FILE))
+}
+
+fn load(data: &Path) -> Vec<Pin> {
+    files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
+}
+
+/// The content of a fleet file with the pins from the data directory.
+pub(crate) struct Pinned {
+    pub bytes: Vec<u8>,
+    /// The targets that those pins affect.
+    pub targets: Vec<Name>,
+}
+
+/// Applies the pins in the data directory to the content of a fleet file. Invalid content is
+/// returned as it is, so that its errors keep their positions.
+pub(crate) fn apply_saved(data: &Path, bytes: Vec<u8>) -> Pinned {
+    let pins = load(data);
+    if !pins.is_empty() {
+        if let Ok(mut fleet) = parse_fleet(&bytes, KeyRule::Waived) {
+            let targets = apply(&pins, &mut fleet);
+            if !targets.is_empty() {
+                return Pinned { bytes: fleet.to_json().into_bytes(), targets };
+            }
+        }
+    }
+    Pinned { bytes, targets: Vec::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FLEET: &str = r#"{"local":true,
+        "agents":[{"name":"attic","dials_in":true,"anchors":["gate"]},{"name":"shop","dials_in":true}],
+        "groups":[{"name":"shop","agents":["shop"]}],
+        "targets":[{"name":"nas","address":"10.0.0.9:80","down_when":3},
+            "gate 10.0.0.1:80", "www 203.0.113.1:80",
+            {"name":"till","address":"10.0.0.9:80","group":"shop"},
+            {"name":"own","address":"10.0.0.9:80","agents":["attic"]}]}"#;
+
+    fn pin(address: &str, agent: &str) -> Pin {
+        Pin { address: address.to_string(), agents: vec![agent.parse().unwrap()] }
+    }
+
+    fn probers(bytes: &[u8]) -> Vec<String> {
+        let fleet = parse_fleet(bytes, KeyRule::Waived).unwrap();
+        let targets = fleet.targets.iter();
+        targets.map(|target| target.probers().map_or("all".into(), |list| list.join(" "))).collect()
+    }
+
+    #[test]
+    fn saved_pins_apply_only_to_targets_that_the_file_does_not_assign() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        assert_eq!(apply_saved(data, FLEET.into()).bytes, FLEET.as_bytes());
+
+        save(data, &[pin("10.0.0.9:80", "shop"), pin("10.0.0.1:80", "local")]).unwrap();
+        save(data, &[pin("10.0.0.9:80", "local"), pin("203.0.113.1:80", "removed")]).unwrap();
+        let pinned = apply_saved(data, FLEET.into());
+        assert_eq!(pinned.targets.join(" "), "nas gate");
+        assert_eq!(probers(&pinned.bytes), ["local", "attic local", "all", "shop", "attic"]);
+        assert_eq!(apply_saved(data, b"{".into()).bytes, b"{");
+    }
+}

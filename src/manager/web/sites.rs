@@ -1,0 +1,84 @@
+//! The parts of the status page that describe sites: their availability, packet loss and outages.
+//!
+//! They name agents, so public views and the views of groups never contain them.
+
+use super::View;
+use super::components::{format_elapsed, format_uptime, list_item, time_element};
+use super::outages::RECENT;
+use super::page::{Page, element};
+use crate::manager::board::AgentStatus;
+use crate::manager::display::locations::StateClass;
+use crate::manager::evaluate::site::{SiteCause, SiteOutage};
+use crate::manager::history::sites::{SiteReport, newest_outages};
+use crate::model::alert::{Change, Subject};
+use crate::model::maintenance::Span;
+
+/// Maximum number of site outages on the page.
+const OUTAGES_MAX: usize = 10;
+
+/// Returns the recent availability of the sites that the viewer may see.
+pub fn recent(view: &View) -> Vec<SiteReport> {
+    if view.is_public() {
+        return Vec::new();
+    }
+    let window = Span { from: view.now.before(RECENT), until: view.now };
+    view.trends.lock_data().past.sites(window, view.now)
+}
+
+/// Returns the HTML notes on the availability and the packet loss of an agent's site.
+pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<String> {
+    let mut notes = Vec::new();
+    let site = sites.iter().find(|site| site.name == agent.name);
+    if let Some(site) = site.filter(|site| site.uptime.known_ms > 0) {
+        notes.push(format!("uptime {}", format_uptime(&site.uptime)));
+    }
+    notes.extend(agent.describe_loss());
+    notes
+}
+
+/// Adds the list of site outages, ongoing ones first. The section is empty if there are none.
+pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
+    let mut outages = newest_outages(sites);
+    outages.sort_by_key(|(site, outage)| site.end_of(outage).is_some());
+    if outages.is_empty() {
+        page.add_live_element("o", "", "section", &[("section", String::new())]);
+        return;
+    }
+
+    let listed = outages.iter().take(OUTAGES_MAX);
+    let items: String = listed.map(|(site, outage)| outage_item(view, site, outage)).collect();
+    let mut content = element("h2", "Site outages") + &element("ul class=\"inc\"", &items);
+    if outages.len() > OUTAGES_MAX {
+        let omitted = outages.len() - OUTAGES_MAX;
+        let link = element("a href=\"api/v1/outages?sites=true\"", &format!("{omitted} more"));
+        content += &format!("<p>and {link}</p>");
+    }
+    page.add_live_element("o", "q", "section", &[("section", content)]);
+}
+
+fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
+    let cause = match outage.cause {
+        SiteCause::Host => "host off",
+        SiteCause::Agent => "agent stopped",
+        SiteCause::Lan => "LAN down",
+        SiteCause::Line => "line down",
+        SiteCause::Unknown => "no contact",
+    };
+    let mut text = format!("{cause} for {}", format_elapsed(outage.until.since(outage.from)));
+    let mut class = StateClass::Up;
+    if site.end_of(outage).is_none() {
+        text += ", ongoing";
+        class = StateClass::Down;
+    }
+    let name = element("a class=\"i\"", site.name.as_str());
+    list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
+}
+
+/// Returns whether `change` ends a problem of an agent that is already listed as a site outage.
+pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
+    let Subject::Agent(agent) = &change.subject else { return false };
+    let span = Span { from: change.was.since, until: change.is.since };
+    let mut outages =
+        sites.iter().filter(|site| site.name == *agent).flat_map(|site| &site.outages);
+    outages.any(|outage| outage.within(span).is_some())
+}
