@@ -67,7 +67,7 @@ for variant in iputils busybox; do
     # A process is a zombie for a moment after it has exited, so only those that stay count.
     zombies >"$dir/zombies"
     sleep 3
-    left=$(zombies | grep -cxF -f "$dir/zombies" || :)
+    left=$(zombies | sort - "$dir/zombies" | uniq -d | wc -l)
     check "$variant: zombies" "$left" 0 [ "$left" = 0 ]
     stop
 
