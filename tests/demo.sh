@@ -34,21 +34,27 @@ server() {
 server web; web=$address
 server mail; mail=$address
 server restarting --flap 20s,10s; restarting=$address
-# Nothing listens on port 1, so the printer is down.
+# Nothing listens on port 1, so the printer and the name server are down.
 cat >"$dir/fleet.json" <<END
 { "defaults": { "interval": "2s" },
-  "targets": [ "web $web", "mail $mail", "restarting $restarting", "printer 127.0.0.1:1" ] }
+  "targets": [ "web $web", "mail $mail", "restarting $restarting", "printer 127.0.0.1:1",
+               "router ping://127.0.0.1", "pihole dns://127.0.0.1:1/example.org", "backup heartbeat:1d" ] }
 END
-"$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/data" >"$dir/log" 2>&1 &
+"$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/data" --http 127.0.0.1:0 >"$dir/log" 2>&1 &
 pids="$pids $!"
 until "$release/tcpmon-manager" status --check --data "$dir/data" >/dev/null 2>&1; do
     kill -0 $! 2>/dev/null || { cat "$dir/log" >&2 && exit 1; }
     sleep 0.1 2>/dev/null || sleep 1
 done
+# Report a successful backup, as a job would. Without curl, the heartbeat keeps waiting for its first call.
+if command -v curl >/dev/null; then
+    url=$("$release/tcpmon-manager" status backup --data "$dir/data" | sed -n 's#.* \(http://[^ ]*\)/[$]?.*#\1#p')
+    curl -fs --noproxy '*' --retry 5 "$url" >/dev/null || :
+fi
 if [ -t 0 ] && [ -t 1 ]; then
     "$release/tcpmon-manager" watch --data "$dir/data"
 else
-    "$release/tcpmon-manager" watch --data "$dir/data" | head -n 12
+    "$release/tcpmon-manager" watch --data "$dir/data" | head -n 24
 fi
 command -v tcpmon-manager >/dev/null || echo "To install tcpmon: sudo make install" >&2
 echo "To watch your own: tcpmon-manager watch NAME=HOST:PORT" >&2

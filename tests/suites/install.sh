@@ -46,7 +46,8 @@ says() {
 }
 stranger() { HOME=/home/stranger setpriv --reuid 61002 --clear-groups "$@"; }
 is_pinged() { tcpmon-manager status | grep "^pinged.* up .* $1"; }
-is_up() { [ "$(tcpmon-manager status | grep -c " up .* $1")" = "$2" ]; }
+# The state of a silenced target is in parentheses.
+is_up() { [ "$(tcpmon-manager status | grep -c "[ (]up[ )].* $1")" = "$2" ]; }
 # Whether all data of the manager belongs to one user, who is not root.
 is_services() {
     dir=$(readlink -f /var/lib/tcpmon-manager) owner=$(stat -c %u "$dir")

@@ -44,16 +44,18 @@ pub const ADD: Program = Program {
     about: "Adds targets to the fleet file.",
     usage: &[
         "tcpmon-manager add NAME=HOST:PORT... [--group NAME] [--config FILE] [--data DIR]",
+        "tcpmon-manager add NAME=HOST NAME=dns://SERVER/NAME...",
         "tcpmon-manager add - <LIST",
     ],
     opts: &["--group NAME  add the targets to this group", CONFIG_IN_USE, DATA],
     more: "\
 Without NAME=, a target is named HOST-PORT. A URL such as
-https://www.example.org/health also selects the protocol to check. The fleet
+https://www.example.org/health also selects the protocol to check. A HOST
+without a port is pinged, and dns://SERVER/NAME sends a DNS query. The fleet
 file is created if it is missing, and existing targets are left unchanged.
 A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
-without a TCP port are skipped and reported. The exit code is 1 if a line can't
-be parsed.",
+without a TCP port are pinged if they are marked as ping or ICMP, and are
+otherwise skipped and reported. The exit code is 1 if a line can't be parsed.",
     free_max: TARGETS_MAX,
 };
 

@@ -6,7 +6,7 @@ use super::*;
 fn added(fleet: &mut Fleet, list: &str) -> String {
     let count = fleet.targets.len();
     let outcome = add_rows(fleet, &parse_service_list(list));
-    let new = fleet.targets[count..].iter().map(|t| format!("{} {}", t.name, t.address));
+    let new = fleet.targets[count..].iter().map(|t| format!("{} {}", t.name, t.full_address()));
     let new: Vec<String> = new.chain(outcome.skipped).collect();
     new.join(", ")
 }
@@ -113,7 +113,6 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
         ("Name;IP;Port\npcs;10.0.0.10/.11;22", "pcs has no host"),
         ("Name;IP;Port;Service\ntime01;10.0.0.2;123;NTP", "time01 is UDP"),
         ("Name;IP;Port\ndns;10.0.0.2;53 (UDP)", "dns is UDP"),
-        ("Name;IP;Port;Type\nrouter;10.0.0.1;;ping", "router is only pinged"),
         ("Name;IP;Port\nprinter;10.0.0.5;-", "printer has no port"),
         ("Name;IP;Port\nmedia;10.0.0.5;8000-8010", "media has a range of ports"),
         ("name;host;port\nnas;;445", "nas has no host"),
@@ -258,4 +257,45 @@ fn rows_with_the_same_name_get_the_lowest_unused_numbers() {
     let list = "cam-3 h:9\ncam a:1\ncam b:1\ncam c:1\ncam d:1";
     let names = "cam-3 h:9, cam a:1, cam-1 b:1, cam-2 c:1, cam-4 d:1";
     assert_eq!(added(&mut Fleet::default(), list), names);
+}
+
+#[test]
+fn a_listed_host_is_pinged_only_if_it_is_marked_and_has_no_tcp_port() {
+    for (list, expected) in [
+        ("Name;IP;Port;Type\nrouter;10.0.0.1;;ping", "router ping://10.0.0.1"),
+        ("Name;Host;Port\nrouter;gw.lan;ICMP", "router ping://gw.lan"),
+        ("Name,IP,Protocol,Port\nrouter,2001:db8::1,icmp,0", "router ping://[2001:db8::1]"),
+        ("router 10.0.0.1 ping", "router ping://10.0.0.1"),
+        ("- name: router\n  url: \"icmp://10.0.0.1\"", "router ping://10.0.0.1"),
+        ("Name;IP;Port\nrouter;10.0.0.1;22, ping", "router 10.0.0.1:22"),
+        ("router=10.0.0.1", "router has no port"),
+        ("pihole dns://10.0.0.2/example.org", "pihole dns://10.0.0.2/example.org"),
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
+    let outcome = add_rows(&mut Fleet::default(), &parse_service_list("router 10.0.0.1"));
+    assert!(outcome.to_string().ends_with("write it as ping://HOST"), "{outcome}");
+}
+
+#[test]
+fn a_typed_host_without_a_port_is_pinged_and_the_user_is_told() {
+    const PINGED: &str = "checked with ping";
+    for (typed, addresses, hint) in [
+        ("a=10.0.0.1", "ping://10.0.0.1", PINGED),
+        ("a 10.0.0.1", "ping://10.0.0.1", PINGED),
+        ("10.0.0.1", "ping://10.0.0.1", PINGED),
+        ("a=gw.lan b=fd00::1 c=h:7 d=h", "ping://gw.lan ping://[fd00::1] h:7 ping://h", PINGED),
+        ("a=10.0.0.1 445", "10.0.0.1:445", ""),
+        ("a=dns://h/x b=dns://h/x?type=MX", "dns://h/x dns://h/x?type=MX", ""),
+        ("a=dns://h:53", "h:53", "dns://h:53/example.org"),
+    ] {
+        let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
+        let mut fleet = Fleet::default();
+        let hints = add_rows(&mut fleet, &parse_typed_targets(&words)).hints().concat();
+        let found: Vec<String> =
+            fleet.targets.iter().map(|target| target.full_address().to_string()).collect();
+        assert_eq!(found.join(" "), addresses, "{typed}");
+        assert!(hints.contains(hint) && hints.is_empty() == hint.is_empty(), "{typed}: {hints}");
+        assert!(add_rows(&mut fleet, &parse_typed_targets(&words)).added.is_empty(), "{typed}");
+    }
 }

@@ -25,7 +25,7 @@ const CELL_COLUMNS: usize = 23;
 const HELP: &[&str] = &[
     "  NUMBER or NAME         show and change its settings",
     "  NAME SETTING VALUE     change one setting, such as: web interval 30s",
-    "  NAME=HOST:PORT         add a target",
+    "  NAME=HOST:PORT         add a target; without :PORT, the host is pinged",
     "  remove NAME            remove a target, an agent, an alert or a window",
     "  invite NAME            let an agent join",
     "  agent NAME HOST:PORT   add an agent that the manager connects to",
@@ -86,6 +86,8 @@ struct Editor {
     original: Option<Fleet>,
     /// The heartbeats that the last change added, until their URLs have been printed.
     new_heartbeats: Vec<FleetTarget>,
+    /// Hints about the targets that the last command added.
+    hints: Vec<String>,
 }
 
 /// A question that must be answered before a command can run.
@@ -130,6 +132,7 @@ impl Menu<'_> {
                 EditOutcome::Back => return Ok(()),
                 EditOutcome::Unchanged(follow_up) => editor.pending = follow_up,
                 EditOutcome::Saved(follow_up) => {
+                    console.print_lines(editor.hints.iter().map(String::as_str))?;
                     self.apply_saved(console, &self.fleet_path())?;
                     self.print_heartbeat_urls(
                         console,
@@ -170,6 +173,7 @@ impl Menu<'_> {
 
     /// Handles one line of input, and saves the fleet file if the line changes it.
     fn handle_input(&self, input: &str, editor: &mut Editor) -> Result<EditOutcome> {
+        editor.hints.clear();
         let mut is_confirmed = false;
         let command = match (&editor.pending, &*input.to_lowercase()) {
             (Some(FollowUp::Confirm { command, .. }), "" | "y" | "yes") => {
@@ -242,8 +246,10 @@ impl Menu<'_> {
         // An item's name takes precedence over the commands `add`, `rehearse`, `n` and `p`.
         let find = |word: &str| editor.find_item(fleet, word, None);
         match words[..] {
-            ["add", _, ..] if find("add").is_err() => add_line(fleet, command)?,
-            ["agent", _, _] => add_line(fleet, command)?,
+            ["add", _, ..] if find("add").is_err() => editor.hints = add_line(fleet, command)?,
+            ["agent", _, _] => {
+                add_line(fleet, command)?;
+            }
             ["alert", name, url, ref form @ ..] if url.contains("://") => {
                 add_alert(fleet, name, url, form)?;
             }
@@ -285,8 +291,10 @@ impl Menu<'_> {
             {
                 return edit_setting(fleet, &find(name)?, &words[1..], command);
             }
-            _ => add_line(fleet, command)
-                .map_err(|error| usage_of(first).map_or(error, Error::new))?,
+            _ => {
+                let added = add_line(fleet, command);
+                editor.hints = added.map_err(|error| usage_of(first).map_or(error, Error::new))?;
+            }
         }
         Ok(None)
     }

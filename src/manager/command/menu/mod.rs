@@ -144,8 +144,11 @@ impl Menu<'_> {
         }
 
         let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
-        match added.and_then(|()| core.load(&path)) {
-            Ok(()) => console.print_line(&format!("Loaded {}.", path.display())),
+        match added.and_then(|hints| core.load(&path).map(|()| hints)) {
+            Ok(hints) => {
+                console.print_lines(hints.iter().map(String::as_str))?;
+                console.print_line(&format!("Loaded {}.", path.display()))
+            }
             Err(error) => console.print_error(&error),
         }
     }
@@ -157,10 +160,11 @@ impl Menu<'_> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
         // Each target is saved immediately, so nothing is lost if the input ends.
-        let _ = self.add_to_new_file(path, first_target);
+        let mut hints = self.add_to_new_file(path, first_target).unwrap_or_default();
         loop {
+            console.print_lines(hints.iter().map(String::as_str))?;
             let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
-                self.add_to_new_file(path, text)?;
+                hints = self.add_to_new_file(path, text)?;
                 Ok(!text.is_empty())
             })?;
             if wants_more != Some(true) {
@@ -182,14 +186,14 @@ impl Menu<'_> {
     }
 
     /// Adds what `text` describes to the fleet file. If that creates the file, it also gets this
-    /// machine's time zone.
-    fn add_to_new_file(&self, path: &Path, text: &str) -> Result<()> {
+    /// machine's time zone. Returns hints for the user.
+    fn add_to_new_file(&self, path: &Path, text: &str) -> Result<Vec<String>> {
         fleet_file::change(path, self.key_rule, |fleet| {
-            add_line(fleet, text)?;
+            let hints = add_line(fleet, text)?;
             if *fleet != Fleet::default() && !files::exists(path) {
                 fleet.zone.clone_from(&self.zone);
             }
-            Ok(())
+            Ok(hints)
         })
     }
 
@@ -228,17 +232,17 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
 }
 
 /// Adds what a line of input describes: targets in the syntax of the `add` command, or an agent as
-/// `agent NAME HOST:PORT`.
-fn add_line(fleet: &mut Fleet, text: &str) -> Result<()> {
+/// `agent NAME HOST:PORT`. Returns hints for the user, such as that a new target is pinged.
+fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
         let contact = Contact::Dial(address.parse()?);
         fleet.agents.push(FleetAgent::new(name.parse()?, contact));
-        return Ok(());
+        return Ok(Vec::new());
     }
     // Users often type the command name too, so `add 10.0.0.7:80` must not create a target "add".
     let text = text.strip_prefix("add ").unwrap_or(text);
-    add::add_rows(fleet, &add::parse_typed_targets(&[text.to_string()])).require_none_skipped()?;
-    Ok(())
+    let rows = add::parse_typed_targets(&[text.to_string()]);
+    Ok(add::add_rows(fleet, &rows).require_none_skipped()?.hints())
 }
 
 /// The menu's line-based input and output.
