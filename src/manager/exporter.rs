@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
+use crate::base::secret::{Credentials, Secret};
 use crate::base::text::truncate;
 use crate::base::units::format_age;
 use crate::manager::shared::Shared;
@@ -25,8 +26,10 @@ use crate::model::maintenance::Pattern;
 use crate::model::record::Record;
 use crate::model::{Mono, Name, NameInterner, Wall};
 use crate::net::backoff::backoff_delay;
-use crate::net::http::{self, DeliveryError, PermanentStatuses, Retry};
+use crate::net::delivery::Route;
+use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
 use crate::sys::clock;
+use crate::sys::environment;
 use crate::sys::files;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
@@ -92,12 +95,20 @@ impl Exports {
             *lock(&export.stopped) = !is_unchanged;
             is_unchanged
         });
-        let notices = manager
-            .forget_removed("export", |name| rules.iter().any(|rule| rule.name.as_str() == name))?;
+        let mut notices = manager.forget_removed("export", |name| rules.iter().any(|rule| rule.name.as_str() == name))?;
         for rule in rules {
-            if !exports.contains_key(&rule.name) {
-                exports.insert(rule.name.clone(), Export::start(manager, rule)?);
+            if exports.contains_key(&rule.name) {
+                continue;
             }
+            let export = Export::load(manager, rule)?;
+            match rule.check_environment(&environment::variable) {
+                Ok(()) => export.start(manager)?,
+                Err(problem) => {
+                    notices.push(format!("export {} is disabled: {problem}", rule.name));
+                    lock(&export.progress).failing = Some((manager.now(), problem));
+                }
+            }
+            exports.insert(rule.name.clone(), export);
         }
         Ok(notices)
     }
@@ -129,22 +140,24 @@ struct Outbox {
 }
 
 impl Export {
-    fn start(manager: &Arc<Shared>, rule: &ExportRule) -> Result<Arc<Export>> {
+    fn load(manager: &Shared, rule: &ExportRule) -> Result<Arc<Export>> {
         files::ensure_dir(&manager.data().join("exports"))?;
         let path = progress_path(manager.data(), &rule.name);
         let progress = files::load_state(&path, "an export's progress")?.unwrap_or_default();
-        let export = Arc::new(Export {
+        Ok(Arc::new(Export {
             rule: rule.clone(),
             progress: Mutex::new(progress),
             stopped: Mutex::default(),
-        });
+        }))
+    }
 
-        let running = Arc::clone(&export);
+    fn start(self: &Arc<Export>, manager: &Arc<Shared>) -> Result<()> {
+        let running = Arc::clone(self);
         let manager = Arc::clone(manager);
-        threads::start(&format!("export-{}", rule.name), STACK_BYTES, move || {
+        threads::start(&format!("export-{}", self.rule.name), STACK_BYTES, move || {
             running.run(&manager)
         })?;
-        Ok(export)
+        Ok(())
     }
 
     /// Runs the export's thread until the export is changed or removed from the fleet file.
@@ -260,22 +273,26 @@ impl Export {
     ///
     /// Fails if a request has to be retried. The unsent lines stay in the outbox.
     fn deliver(&self, manager: &Shared, outbox: &mut Outbox) -> Result<(), DeliveryError> {
-        let ExportRule { url, token_file, timeout, .. } = &self.rule;
-        let token = match token_file {
+        let ExportRule { url, proxy, token_file, timeout, .. } = &self.rule;
+        let environment = &environment::variable;
+        let endpoint = url.resolve(environment).map_err(Error::new)?;
+        let route = Route::new(&manager.resolver, proxy.as_ref(), environment).map_err(Error::new)?;
+        let authorization = match token_file {
             Some(file) => {
                 let token = files::read_token(&manager.fleet().base.join(file))?;
-                Some(format!("Token {token}"))
+                Some(Secret::new(format!("Token {token}")))
             }
-            None => None,
+            None => endpoint.credentials.as_ref().map(Credentials::basic_authorization),
         };
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
-        headers.extend(token.as_deref().map(|token| ("Authorization", token)));
+        headers.extend(authorization.as_ref().map(|value| ("Authorization", value.expose())));
         while !outbox.text.is_empty() {
             let part = whole_lines(&outbox.text, outbox.part_bytes);
             let len = part.len();
             let lines = part.lines().count();
-            match http::post(&manager.resolver, url, &headers, part.as_bytes(), *timeout, REFUSALS)
-            {
+            let post = Post { url: &endpoint.url, headers: &headers, body: part.as_bytes(), timeout: *timeout, refusals: REFUSALS };
+            let outcome = route.post(post).map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
+            match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if lines > 1 => {
                     outbox.part_bytes = len / 2;
                     continue;

@@ -12,11 +12,11 @@ use super::Agent;
 use crate::base::error::Result;
 use crate::base::units::{HostPort, format_age};
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, Subject,
+    AlertEvent, Change, Condition, Notification, Subject,
 };
 use crate::model::{Mono, Name, Wall};
-use crate::net::delivery::deliver;
-use crate::net::http::Retry;
+use crate::net::delivery::{Webhook, run_program};
+use crate::net::http::{DeliveryError, HOURLY, Retry};
 use crate::net::link::protocol::TargetNow;
 use crate::net::{dial::dial_once, listen, resolve::Resolver};
 use crate::sys::clock;
@@ -33,6 +33,29 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(60);
 /// Timeout for the connectivity check.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time limit of a delivery.
+pub(super) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The receiver of an agent's alerts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AlertReceiver {
+    /// The absolute path of a program.
+    Program(String),
+    Webhook(Webhook),
+}
+
+impl AlertReceiver {
+    fn deliver(&self, resolver: &Resolver, message: &Notification) -> Result<(), DeliveryError> {
+        match self {
+            AlertReceiver::Program(path) => {
+                let argv = std::slice::from_ref(path);
+                Ok(run_program(argv, message, DELIVERY_TIMEOUT, Path::new(""))?)
+            }
+            AlertReceiver::Webhook(webhook) => webhook.post(message, &|post| post.send(resolver)),
+        }
+    }
+}
 
 /// The state of the alert.
 #[derive(Debug, Default)]
@@ -81,8 +104,8 @@ impl Watchdog {
     }
 }
 
-/// Starts the watchdog thread, which notifies the receiver in `rule` and saves its state in `dir`.
-pub fn start(agent: &Arc<Agent>, resolver: Resolver, rule: AlertRule, dir: &Path) -> Result<()> {
+/// Starts the watchdog thread, which notifies `receiver` and saves its state in `dir`.
+pub fn start(agent: &Arc<Agent>, resolver: Resolver, receiver: AlertReceiver, dir: &Path) -> Result<()> {
     let agent = Arc::clone(agent);
     let path = dir.join("away.json");
     let notified = files::load_state(&path, "a time")?;
@@ -90,7 +113,7 @@ pub fn start(agent: &Arc<Agent>, resolver: Resolver, rule: AlertRule, dir: &Path
     threads::start("alert", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
-            poll(&agent, &resolver, &rule, &mut watchdog, &path);
+            poll(&agent, &resolver, &receiver, &mut watchdog, &path);
         }
     })?;
     Ok(())
@@ -100,7 +123,7 @@ pub fn start(agent: &Arc<Agent>, resolver: Resolver, rule: AlertRule, dir: &Path
 fn poll(
     agent: &Agent,
     resolver: &Resolver,
-    rule: &AlertRule,
+    receiver: &AlertReceiver,
     watchdog: &mut Watchdog,
     path: &Path,
 ) {
@@ -113,7 +136,7 @@ fn poll(
     let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
         // Ignore the first half of the absence: those results may predate a network failure.
-        is_online(resolver, &rule.way, &targets, wall.before(absence / 2))
+        is_online(resolver, receiver, &targets, wall.before(absence / 2))
     });
     let Some(condition) = due else {
         return;
@@ -122,13 +145,13 @@ fn poll(
     let since = watchdog.notified.unwrap_or(wall.before(absence));
     let id = watchdog.failed.map_or_else(clock::random, |(id, _)| id);
     let message = message(id, &manager, (condition, since), &agent.name, wall);
-    if let Err(failed) = deliver(resolver, rule, &message, Path::new("")) {
+    if let Err(failed) = receiver.deliver(resolver, &message) {
         if watchdog.failed.is_none() {
             log::line(format!("alert: {}", failed.error));
         }
         let retry_at = match failed.retry {
             Retry::After(pause) => clock::mono().after(pause.max(RETRY_DELAY_MIN)),
-            Retry::Shorter | Retry::SkipMessage | Retry::Never => Mono(u64::MAX),
+            Retry::Shorter | Retry::SkipMessage | Retry::Hourly => clock::mono().after(HOURLY),
         };
         watchdog.failed = Some((id, retry_at));
         return;
@@ -150,12 +173,13 @@ fn poll(
 /// any remote target has responded at or after `since`.
 fn is_online(
     resolver: &Resolver,
-    way: &DeliveryMethod,
+    receiver: &AlertReceiver,
     targets: &[TargetNow],
     since: Wall,
 ) -> bool {
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
-    if let DeliveryMethod::Webhook { url, .. } = way {
+    if let AlertReceiver::Webhook(webhook) = receiver {
+ let url = &webhook.endpoint.url;
         if is_remote(resolver, &url.address, deadline) {
             return dial_once(resolver, &url.address, deadline).outcome.is_ok();
         }
@@ -207,6 +231,7 @@ fn message(
         alert: agent.clone(),
         manager: manager.clone(),
         test: false,
+ listed_max: None,
         events: vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }],
     }
 }

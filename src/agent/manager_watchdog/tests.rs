@@ -65,10 +65,7 @@ fn after_a_restart_only_a_manager_that_was_heard_is_back() {
 fn an_agent_is_online_while_a_target_elsewhere_answers() {
     // Nothing connects to these: only their addresses are compared with this host's.
     let (own, other, third) = ("127.0.0.1:80", "192.0.2.7:80", "192.0.2.8:80");
-    let here = DeliveryMethod::Webhook {
-        url: "http://127.0.0.1:9/".parse().unwrap(),
-        body: PayloadFormat::Json,
-    };
+    let here = AlertReceiver::Webhook(Webhook { endpoint: "http://127.0.0.1:9/".parse().unwrap(), format: PayloadFormat::Json, headers: Vec::new(), timeout: DELIVERY_TIMEOUT });
     let target = |(address, at, why): &(&str, u64, Option<FailureKind>)| TargetNow {
         target: "t".parse().unwrap(),
         address: address.parse().unwrap(),
@@ -89,7 +86,7 @@ fn an_agent_is_online_while_a_target_elsewhere_answers() {
         (&[(other, 9, refused)], true),
     ] {
         let targets: Vec<TargetNow> = targets.iter().map(target).collect();
-        for way in [&DeliveryMethod::Run(Vec::new()), &here] {
+        for way in [&AlertReceiver::Program(String::new()), &here] {
             let is_online = is_online(&Resolver::default(), way, &targets, Wall(5));
             assert_eq!(is_online, expected, "{targets:?}");
         }

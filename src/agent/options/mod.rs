@@ -9,12 +9,14 @@ use super::known_managers::MANAGERS_MAX;
 use super::{http, spool};
 use crate::base::error::{Error, Result};
 use crate::base::units::{
-    AddressFilter, HostPort, format_duration, parse_duration, parse_size_at_least,
+    AddressFilter, HostPort, HttpUrl, format_duration, parse_duration, parse_size_at_least,
 };
+use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
 use crate::model::Name;
-use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
+use crate::model::alert::{Endpoint, PayloadFormat};
 use crate::model::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};
 use crate::model::key::Key;
+use crate::net::delivery::Webhook;
 use crate::net::http::access::{self, Access};
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
@@ -90,7 +92,7 @@ pub struct AgentOptions {
     /// Whether this process serves HTTP, so that jobs can call their heartbeats.
     pub(crate) receives_heartbeats: bool,
     /// The receiver to notify when no manager has been connected for a while.
-    pub alert: Option<AlertRule>,
+    pub alert: Option<AlertReceiver>,
 }
 
 impl AgentOptions {
@@ -130,7 +132,7 @@ impl AgentOptions {
             listen,
             managers,
             keys,
-            alert: args.parsed("--alert", |text| parse_alert(&name, text))?,
+            alert: read_alert(args)?,
             name,
             spool: spool::SpoolOptions {
                 limit: args
@@ -145,25 +147,32 @@ impl AgentOptions {
     }
 }
 
-/// Parses `--alert`: an executable, a webhook URL, or a file that contains such a URL. The payload
-/// format of a webhook is inferred from its URL.
-fn parse_alert(agent: &Name, text: &str) -> Result<AlertRule, String> {
+/// Reads `--alert`. Unlike other options, its value is not repeated in an error, because it may be
+/// a secret URL.
+fn read_alert(args: &Args) -> Result<Option<AlertReceiver>, String> {
+    let Some(text) = args.get("--alert") else { return Ok(None) };
+    parse_alert(text).map(Some).map_err(|error| format!("--alert: {error}"))
+}
+
+/// Parses an executable, a webhook URL, or a file that contains such a URL. The payload format of a
+/// webhook is inferred from its URL.
+fn parse_alert(text: &str) -> Result<AlertReceiver, String> {
     let path = absolute(text).ok().filter(|path| files::is_executable(path));
-    let way = if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
-        DeliveryMethod::Run(vec![path])
+    if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {
+        return Ok(AlertReceiver::Program(path));
+    }
+    let expected = "expected a program that can be run, or a URL";
+    let endpoint: Endpoint<HttpUrl> = if text.contains("://") {
+        text.parse()?
+    } else if files::exists(text.as_ref()) {
+        files::read_url(text.as_ref()).map_err(|error| format!("{expected} ({error})"))?
     } else {
-        let url = if text.contains("://") {
-            text.parse()?
-        } else {
-            files::read_url(text.as_ref()).map_err(|error| {
-                format!("expected a program that can be run, or a URL ({error})")
-            })?
-        };
-        let body = PayloadFormat::detect(&url);
-        body.check(&url)?;
-        DeliveryMethod::Webhook { url, body }
+        return Err(format!("{expected} that starts with https:// or http:// (no such file)"));
     };
-    Ok(AlertRule { name: agent.clone(), way, ..AlertRule::default() })
+    let format = PayloadFormat::detect(&endpoint.url);
+    format.check(&endpoint.url)?;
+    let headers = Vec::new();
+    Ok(AlertReceiver::Webhook(Webhook { endpoint, format, headers, timeout: DELIVERY_TIMEOUT }))
 }
 
 /// Reads the options of the HTTP server. Returns `None` without `--http`.

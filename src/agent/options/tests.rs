@@ -14,14 +14,23 @@ fn an_alert_is_a_program_a_url_or_a_private_file_with_one() {
         fs::write(&path, url).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
     }
-    let way = |text: &str| parse_alert(&"attic".parse().unwrap(), text).map(|rule| rule.way);
+    let way = parse_alert;
     let file = |name: &str| dir.path().join(name).display().to_string();
     let posts = way(url);
-    assert!(matches!(posts, Ok(DeliveryMethod::Webhook { .. })));
+    assert!(matches!(posts, Ok(AlertReceiver::Webhook(_))));
     assert_eq!(way(&file("url")), posts);
-    assert_eq!(way(&file("run.sh")), Ok(DeliveryMethod::Run(vec![file("run.sh")])));
+    assert_eq!(way(&file("run.sh")), Ok(AlertReceiver::Program(file("run.sh"))));
     for (name, why) in [("open", "others may read it"), ("none", "no such file")] {
         let wrong = way(&file(name)).unwrap_err();
         assert!(wrong.contains(why) && !wrong.contains("secret"), "{wrong}");
+    }
+}
+
+#[test]
+fn an_invalid_alert_is_not_repeated() {
+    for value in ["h/t0ken", "htps://h/t0ken", "https://h/t0ken x", "https://telegram.example/t0ken"] {
+        let args = cli::parse(&PROGRAM, vec!["--alert".into(), value.into()]).unwrap();
+        let error = read_alert(&args).unwrap_err();
+        assert!(error.starts_with("--alert: ") && !error.contains("t0ken"), "{error}");
     }
 }

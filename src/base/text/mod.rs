@@ -121,7 +121,7 @@ pub fn truncate(text: &str, max: usize) -> &str {
 /// Replaces each word for which `replacement` returns `Some`.
 ///
 /// Words may contain `.`, `_` and `-`, so that a host or target name counts as one word.
-pub fn replace_words(text: &str, replacement: impl Fn(&str) -> Option<&'static str>) -> String {
+pub fn replace_words<'r>(text: &str, replacement: impl Fn(&str) -> Option<&'r str>) -> String {
     let mut out = String::new();
     for piece in text.split_inclusive(is_word_separator) {
         let (word, separator) =

@@ -16,8 +16,9 @@ use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, PayloadFormat, Subject,
 };
 use crate::model::config::{Fleet, unknown_name_message};
-use crate::model::{Name, micros};
-use crate::net::delivery::deliver;
+use crate::model::{Mono, Name, micros};
+use crate::net::delivery::{Attempt, Receipt, deliver};
+use crate::net::http::DeliveryError;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
@@ -51,8 +52,11 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     }
     owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
-        let name = &args.positionals()[1];
-        Ok(send_test(&fleet, name, files::host_name("manager"), &Resolver::default())?)
+        let rule = find_rule(&fleet, &args.positionals()[1])?;
+        let attempt = test_notification(rule, files::host_name("manager")).into();
+        let start = clock::mono();
+        let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
+        Ok(describe_result(rule, result, start)?)
     })
 }
 
@@ -60,32 +64,46 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
     core.reload_now()?;
     let fleet = core.fleet();
-    let runs_program = fleet
-        .alerts
-        .iter()
-        .any(|rule| rule.name.as_str() == name && matches!(rule.way, DeliveryMethod::Run(_)));
-    match send_test(&fleet, name, core.options.name.clone(), &core.resolver) {
-        Err(error) if runs_program => {
+    let rule = find_rule(&fleet, name)?;
+    let attempt = Attempt::from(test_notification(rule, core.options.name.clone()));
+    let start = clock::mono();
+    let result = deliver(&core.resolver, rule, &attempt, &fleet.base);
+    core.receivers.record_test(core, &attempt, &result);
+    match describe_result(rule, result, start) {
+        Err(error) if matches!(rule.way, DeliveryMethod::Run(_)) => {
             Err(Error::new(format!("{error}; see the manager's log for the program's output")))
         }
         outcome => outcome,
     }
 }
 
-fn send_test(fleet: &Fleet, name: &str, manager: Name, resolver: &Resolver) -> Result<String> {
-    let Some(rule) = fleet.alerts.iter().find(|rule| rule.name.as_str() == name) else {
+fn find_rule<'f>(fleet: &'f Fleet, name: &str) -> Result<&'f AlertRule> {
+    fleet.alerts.iter().find(|rule| rule.name.as_str() == name).ok_or_else(|| {
         let names = fleet.alerts.iter().map(|rule| rule.name.as_str());
-        return Err(Error::new(unknown_name_message("alert", name, names)));
-    };
+        Error::new(unknown_name_message("alert", name, names))
+    })
+}
 
-    let start = clock::mono();
-    deliver(resolver, rule, &test_notification(rule, manager), &fleet.base)
-        .map_err(|failed| failed.error)?;
+/// Returns the text to print for a test that began at `start`.
+fn describe_result(
+    rule: &AlertRule,
+    result: Result<Receipt, DeliveryError>,
+    start: Mono,
+) -> Result<String> {
+    let receipt = result.map_err(|failed| failed.error)?;
     let elapsed = format_latency(micros(clock::mono().since(start)));
 
     let is_pagerduty = rule.form() == Some(&PayloadFormat::PagerDuty);
     let hint = if is_pagerduty { ". Resolve the incident that it has opened" } else { "" };
-    Ok(format!("alert {name}: delivered in {elapsed}{hint}\n"))
+    let mut out = format!("alert {}: delivered in {elapsed}{hint}\n", rule.name);
+    for refused in &receipt.refused {
+        let hint = if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
+        out += &format!("warning: {refused}; {hint}\n");
+    }
+    if let Some(warning) = receipt.warning {
+        out += &format!("warning: {warning}\n");
+    }
+    Ok(out)
 }
 
 fn test_notification(rule: &AlertRule, manager: Name) -> Notification {
@@ -95,5 +113,5 @@ fn test_notification(rule: &AlertRule, manager: Name) -> Notification {
     let text = format!("alerts from {manager} reach {}; nothing is wrong", rule.name);
     let events = vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }];
     let id = format!("{:016x}", clock::random());
-    Notification { id, at, alert: rule.name.clone(), manager, test: true, events }
+    Notification { id, at, alert: rule.name.clone(), manager, test: true, events, listed_max: None }
 }

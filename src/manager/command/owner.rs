@@ -4,7 +4,7 @@
 //! belong to root, so commands that modify it keep running as root, and delegate only the
 //! operations in [`DEEDS`] to the owner.
 
-use crate::manager::command::{args, invite, keygen, rehearse};
+use crate::manager::command::{args, invite, keygen, menu, rehearse};
 use crate::manager::fleet_file;
 use crate::net::control_socket;
 use crate::sys::cli::{Args, EarlyExit};
@@ -16,6 +16,7 @@ pub const DEEDS: &[FileOperation] = &[
     control_socket::SLOW_CONTROL_REQUEST,
     invite::DELETE_KEYS,
     keygen::WRITE_KEYS,
+    menu::WRITE_PASSWORD,
     rehearse::REHEARSE,
     fleet_file::READ,
     fleet_file::REPLACE,

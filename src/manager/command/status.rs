@@ -294,7 +294,7 @@ fn receiver_row(
     } else if let Some(deadline) = receiver.waits_until() {
         format!("waits {} for others", format_age(deadline.since(now).max(SECOND)))
     } else {
-        receiver.state.failing.clone().map(|(_, error)| error).unwrap_or_default()
+        receiver.failure().cloned().map(|(_, error)| error).unwrap_or_default()
     };
     [receiver.rule.name.to_string(), last_notified, held_back]
 }

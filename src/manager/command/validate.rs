@@ -11,6 +11,7 @@ use crate::manager::fleet_file::check;
 use crate::manager::fleet_file::read_bytes;
 use crate::model::config::{Fleet, misspelled_scheme};
 use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::environment;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager validate",
@@ -39,10 +40,30 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     for warning in name_warnings(&fleet).chain(scheme_warnings(&read_bytes(&path)?)) {
         out += &format!("warning: {warning}\n");
     }
-    if !fleet.alerts.is_empty() {
+    for warning in environment_warnings(&fleet) {
+ out += &format!("warning: {warning}\n");
+ }
+ if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }
     Ok(out)
+}
+
+/// Warns about receivers and exports that a manager with this command's environment would disable.
+fn environment_warnings(fleet: &Fleet) -> Vec<String> {
+    let effect = "is disabled if the manager has the same environment as this command";
+    let mut warnings = Vec::new();
+    for rule in &fleet.alerts {
+        if let Err(problem) = rule.check_environment(&environment::variable) {
+            warnings.push(format!("alert {} {effect}: {problem}", rule.name));
+        }
+    }
+    for rule in &fleet.export {
+        if let Err(problem) = rule.check_environment(&environment::variable) {
+            warnings.push(format!("export {} {effect}: {problem}", rule.name));
+        }
+    }
+    warnings
 }
 
 /// Warns about targets that are valid but unlikely to work as their author expects.

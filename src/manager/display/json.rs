@@ -75,7 +75,10 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
 
 fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {
     o.field("name", &receiver.rule.name).field("delivered", &receiver.state.delivered);
-    write_deliveries(o, receiver.state.delivered_at, receiver.state.failing.as_ref());
+    write_deliveries(o, receiver.state.delivered_at, receiver.failure());
+    if !receiver.refused_recipients().is_empty() {
+        o.field("refused_recipients", &receiver.refused_recipients().to_vec());
+    }
 }
 
 fn write_export(o: &mut Object<'_>, (rule, progress): &ExportRow) {

@@ -9,15 +9,20 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::{expected_one_of, words};
+use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::TargetAddress;
 use crate::model::maintenance::Pattern;
 use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
+mod endpoint;
+mod mail;
 mod message;
 
 pub use condition::{Condition, TimedCondition};
+pub(crate) use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
+pub(crate) use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
 
 /// The placeholder names that a webhook template may use. Those that describe an event refer to the
 /// first event in the message.
@@ -53,14 +58,15 @@ pub enum DeliveryMethod {
     /// A program and its arguments, run without a shell.
     Run(Vec<String>),
     Webhook {
-        url: HttpUrl,
+ url: UrlTemplate<HttpUrl>,
         body: PayloadFormat,
     },
     /// A webhook whose URL is kept in a separate file. `file` is the path as configured.
     WebhookFile {
         file: String,
-        body: PayloadFormat,
-    },
+ body: PayloadFormat,
+ },
+ Mail(Box<MailSettings>),
 }
 
 /// The format of a webhook's payload.
@@ -179,6 +185,9 @@ pub struct AlertRule {
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
     pub way: DeliveryMethod,
+    /// Additional headers for a webhook's requests.
+    pub(crate) headers: Vec<HeaderTemplate>,
+    pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
     pub timeout: Duration,
     /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
@@ -187,10 +196,31 @@ pub struct AlertRule {
 }
 
 impl AlertRule {
-    /// Returns the webhook's payload format, or `None` if the receiver is a program.
+    /// Checks that every variable to which the rule refers is set and has a suitable value.
+    pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
+        match &self.way {
+            DeliveryMethod::Webhook { url, body } => {
+                let endpoint = url.resolve(environment)?;
+                body.check(&endpoint.url).map_err(|reason| url.describe_invalid(reason))?;
+            }
+            DeliveryMethod::Mail(mail) => {
+                mail.resolve(environment)?;
+            }
+            DeliveryMethod::Run(_) | DeliveryMethod::WebhookFile { .. } => {}
+        }
+        for header in &self.headers {
+            header.expand(environment)?;
+        }
+        if let Some(proxy) = &self.proxy {
+            proxy.resolve(environment)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the webhook's payload format, or `None` if the receiver is not a webhook.
     pub fn form(&self) -> Option<&PayloadFormat> {
         match &self.way {
-            DeliveryMethod::Run(_) => None,
+            DeliveryMethod::Run(_) | DeliveryMethod::Mail(_) => None,
             DeliveryMethod::Webhook { body, .. } | DeliveryMethod::WebhookFile { body, .. } => {
                 Some(body)
             }
@@ -313,6 +343,8 @@ pub struct Notification {
     pub test: bool,
     /// The events, most important first and past outages last. Never empty.
     pub events: Vec<AlertEvent>,
+    /// If set, the text and the JSON list only this many events, and count the others.
+    pub(crate) listed_max: Option<usize>,
 }
 
 impl Deref for AlertEvent {

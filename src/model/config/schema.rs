@@ -14,9 +14,11 @@ use std::time::Duration;
 use super::parse_context::{KeyPath, ParseContext, parse, quoted};
 use super::{Problem, duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
+use crate::base::secret::Template;
 use crate::base::text::closest_match;
-use crate::base::units::{HostPort, HttpUrl, format_duration, parse_duration};
+use crate::base::units::{HostPort, format_duration, parse_duration};
 use crate::model::Name;
+use crate::model::alert::{ServerUrl, UrlTemplate};
 
 /// A configuration struct that maps to a JSON object.
 ///
@@ -174,9 +176,32 @@ impl<'v> Keys<'_, 'v> {
         self.key(name, slot, |cx| cx.string(expected, parsed::<T>), quoted_text);
     }
 
-    /// Visits a URL. Errors do not quote the value, because it may contain a secret.
-    pub fn url(&mut self, name: &'static str, slot: &mut impl KeyField<HttpUrl>) {
-        self.key(name, slot, read_url, quoted_text);
+    /// Visits a URL that may contain credentials and variables.
+    pub(crate) fn url<T: ServerUrl>(
+        &mut self,
+        name: &'static str,
+        slot: &mut impl KeyField<UrlTemplate<T>>,
+    ) {
+        let hides_secrets = self.hides_secrets;
+        self.key(
+            name,
+            slot,
+            |cx| read_secret(cx, "expected a URL in quotes"),
+            |url: &UrlTemplate<T>| {
+                if hides_secrets { quote(&url.without_password()) } else { quote(url.source()) }
+            },
+        );
+    }
+
+    /// Visits a password that may contain variables.
+    pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
+        let hides_secrets = self.hides_secrets;
+        self.key(
+            name,
+            slot,
+            |cx| read_secret(cx, "expected text in quotes"),
+            |text: &Template| if hides_secrets { quote(&text.redacted()) } else { quote(text.source()) },
+        );
     }
 
     /// Visits the `comment` key, which is preserved but has no effect.
@@ -283,12 +308,15 @@ impl<'v> Keys<'_, 'v> {
     }
 }
 
-fn read_url(cx: &mut ParseContext<'_, '_>) -> Option<HttpUrl> {
-    let Some(text) = cx.value.str() else {
-        cx.unexpected("expected a URL in quotes");
-        return None;
-    };
-    text.parse().map_err(|expected: String| cx.problem(expected)).ok()
+/// Reads a string that may contain a secret, so that errors must not quote it.
+fn read_secret<T: FromStr<Err = String>>(cx: &mut ParseContext<'_, '_>, expected: &str) -> Option<T> {
+    match cx.value.kind() {
+        Kind::String(text) => return text.parse().map_err(|error: String| cx.problem(error)).ok(),
+        // A number may be a password without its quotes.
+        Kind::Number(_) => cx.problem(format!("{expected}, found a number")),
+        _ => cx.unexpected(expected),
+    }
+    None
 }
 
 fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {

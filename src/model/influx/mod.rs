@@ -6,7 +6,9 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use crate::base::secret::Environment;
 use crate::base::units::HttpUrl;
+use crate::model::alert::{ProxyUrl, UrlTemplate};
 use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::record::{Body, Record, phase_keys};
 use crate::model::{Name, Sample, Wall};
@@ -16,7 +18,8 @@ use crate::model::{Name, Sample, Wall};
 pub struct ExportRule {
     pub comment: Option<String>,
     pub name: Name,
-    pub url: HttpUrl,
+    pub url: UrlTemplate<HttpUrl>,
+ pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
     /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
     pub token_file: Option<String>,
     pub targets: Vec<Pattern>,
@@ -26,6 +29,15 @@ pub struct ExportRule {
 }
 
 impl ExportRule {
+    /// Checks that every variable to which the rule refers is set and has a suitable value.
+    pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
+        self.url.resolve(environment)?;
+        if let Some(proxy) = &self.proxy {
+            proxy.resolve(environment)?;
+        }
+        Ok(())
+    }
+
     /// Appends a line for each matching result in `record`, and returns the number of lines.
     ///
     /// `manager_time` converts the agent's timestamps to the manager's clock. `current_name` maps a

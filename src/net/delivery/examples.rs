@@ -1,7 +1,7 @@
 //! Sample notifications for the delivery tests.
 
 use crate::base::json::{self, Field};
-use crate::model::alert::Notification;
+use crate::model::alert::{MailSettings, Notification};
 
 /// A target that is down according to two agents.
 pub const DOWN: &str = r#"{"kind":"down","target":"db","address":"10.0.0.7:5432","state":"down","was":"up","since":1764037800000,"why":"refused","text":"db down from all 2 agents: connect to 10.0.0.7:5432: refused","agents":[{"name":"attic","state":"down","why":"refused"},{"name":"cellar","state":"down","why":"refused"}]}"#;
@@ -25,4 +25,16 @@ pub fn message(events: &[&str]) -> Notification {
 /// The example in the documentation.
 pub fn example() -> Notification {
     message(&[DOWN, UP])
+}
+
+/// The settings of a mail receiver without a login.
+pub fn mail_settings(url: &str, to: &[&str]) -> MailSettings {
+    MailSettings {
+        server: url.parse().unwrap(),
+        password: None,
+        password_file: None,
+        from: "tcpmon@example.org".parse().unwrap(),
+        to: to.iter().map(|address| address.parse().unwrap()).collect(),
+        cert: None,
+    }
 }

@@ -1,22 +1,93 @@
-//! Delivers a notification by running a program or posting to a webhook.
+//! Delivers a notification by running a program, posting to a webhook or sending an e-mail.
 //!
-//! Both managers and agents use this module. The caller decides what to send and when to retry.
+//! The caller decides what to send and when to retry. Managers call [`deliver`]. Agents use only
+//! programs and plain webhooks, and call those directly, so that the rest stays out of their binary.
 
 mod command;
+mod email;
+mod oversize;
+mod route;
+mod smtp;
+mod webhook;
 mod webhook_formats;
 
+use std::fmt;
 use std::path::Path;
 
-use crate::base::error::Context;
-use crate::model::alert::{AlertRule, DeliveryMethod, Notification, PayloadFormat};
-use crate::net::http::{self, DeliveryError, PermanentStatuses, Retry};
+use crate::base::error::{Context, Error, Result};
+use crate::base::json::object_fields;
+use crate::base::secret::Environment;
+use crate::base::units::HttpUrl;
+use crate::model::alert::{
+    AlertRule, DeliveryMethod, Endpoint, MailSettings, Notification, PayloadFormat,
+};
+use crate::net::http::DeliveryError;
 use crate::net::resolve::Resolver;
-use crate::sys::files;
+use crate::sys::{environment, files};
 
-/// Makes one attempt to deliver `message` to the receiver described by `rule`.
+pub(crate) use command::run as run_program;
+pub(crate) use route::Route;
+pub(crate) use webhook::Webhook;
+
+/// A message to deliver, with the details that only e-mail needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Attempt {
+    pub(crate) message: Notification,
+    /// The IDs of the earlier messages whose threads this one continues.
+    pub(crate) replies_to: Vec<String>,
+    /// The addresses that still need the message, or `None` for all recipients.
+    pub(crate) only_to: Option<Vec<String>>,
+}
+
+object_fields!(Attempt: message, replies_to, only_to);
+
+impl Attempt {
+    /// Returns whether this attempt includes the recipient with this address.
+    pub(crate) fn is_addressed_to(&self, address: &str) -> bool {
+        self.only_to.as_ref().is_none_or(|addresses| addresses.iter().any(|to| to == address))
+    }
+}
+
+impl From<Notification> for Attempt {
+    /// Addresses a message to all recipients, as the start of a new thread.
+    fn from(message: Notification) -> Attempt {
+        Attempt { message, replies_to: Vec::new(), only_to: None }
+    }
+}
+
+/// The details of a successful delivery.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Receipt {
+    /// The recipients that the mail server refused. At least one other recipient was accepted.
+    pub(crate) refused: Vec<RefusedRecipient>,
+    /// Describes a connection to a mail server that was not secure.
+    pub(crate) warning: Option<&'static str>,
+}
+
+/// An e-mail recipient for whom the server did not accept a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RefusedRecipient {
+    pub(crate) address: String,
+    /// The server's reply, which is safe to display.
+    pub(crate) reason: String,
+    pub(crate) is_temporary: bool,
+}
+
+object_fields!(RefusedRecipient: address, reason, is_temporary);
+
+impl fmt::Display for RefusedRecipient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = if self.is_temporary { "deferred" } else { "refused" };
+        write!(f, "recipient {} was {verb}: {}", self.address, self.reason)
+    }
+}
+
+/// Tries once to deliver a message to the receiver described by `rule`. A message that is rejected
+/// as too large is shortened or split.
 ///
-/// `dir` is the working directory for programs and the base for a relative webhook file. The rule's
-/// timeout applies to each HTTP request, or to the program (not counting the time to kill it).
+/// `dir` is the working directory for programs and the base for relative paths. The rule's timeout
+/// applies to each HTTP request, to each SMTP session, or to the program (not counting the time to
+/// kill it).
 ///
 /// # Errors
 ///
@@ -24,43 +95,106 @@ use crate::sys::files;
 pub fn deliver(
     resolver: &Resolver,
     rule: &AlertRule,
-    message: &Notification,
+    attempt: &Attempt,
     dir: &Path,
-) -> Result<(), DeliveryError> {
-    let (url, body) = match &rule.way {
-        DeliveryMethod::Run(argv) => return Ok(command::run(argv, message, rule.timeout, dir)?),
-        DeliveryMethod::Webhook { url, body } => (url.clone(), body),
-        DeliveryMethod::WebhookFile { file, body } => {
-            let url = files::read_url(&dir.join(file))?;
-            body.check(&url).context(|| format!("webhook file {file}"))?;
-            (url, body)
-        }
-    };
-    let mut refused = Ok(());
-    for post in webhook_formats::build_requests(message, &url, body) {
-        let headers = [("Content-Type", post.content_type)];
-        let bytes = post.body.as_bytes();
-        let refusals = refusals(body);
-        match http::post(resolver, &post.url, &headers, bytes, rule.timeout, refusals) {
-            // One rejected event must not block the remaining ones.
-            Err(failed) if matches!(failed.retry, Retry::Shorter | Retry::SkipMessage) => {
-                refused = Err(failed);
-            }
-            other => other?,
-        }
-    }
-    refused
+) -> Result<Receipt, DeliveryError> {
+    Delivery { resolver, rule, dir, environment: &environment::variable }.run(attempt)
 }
 
-/// Returns the status codes with which a service rejects a request permanently. Other receivers may
-/// return the same codes temporarily, for example while restarting behind a proxy.
-fn refusals(form: &PayloadFormat) -> PermanentStatuses {
-    match form {
-        // Discord restricts clients that repeat invalid requests (see "Rate Limits").
-        PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404] },
-        // See the retry rules in PagerDuty's "Events API v2".
-        PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[] },
-        _ => PermanentStatuses::default(),
+/// The settings and surroundings of one delivery.
+struct Delivery<'a> {
+    resolver: &'a Resolver,
+    rule: &'a AlertRule,
+    dir: &'a Path,
+    environment: Environment<'a>,
+}
+
+impl Delivery<'_> {
+    fn run(&self, attempt: &Attempt) -> Result<Receipt, DeliveryError> {
+        let message = &attempt.message;
+        match &self.rule.way {
+            DeliveryMethod::Run(argv) => command::run(argv, message, self.rule.timeout, self.dir)?,
+            DeliveryMethod::Webhook { url, body } => {
+                let endpoint = url.resolve(self.environment).map_err(Error::new)?;
+                self.post(endpoint, body, message)
+                    .map_err(|failed| failed.reworded(|text| url.conceal(text, self.environment)))?;
+            }
+            DeliveryMethod::WebhookFile { file, body } => {
+                self.post(self.read_webhook_file(file, body)?, body, message)?;
+            }
+            DeliveryMethod::Mail(mail) => {
+                return self.send_mail(mail, attempt).map_err(|failed| {
+                    let server = mail.server.origin();
+                    failed.reworded(|text| {
+                        format!("mail through {server}: {}", mail.server.conceal(text, self.environment))
+                    })
+                });
+            }
+        }
+        Ok(Receipt::default())
+    }
+
+    fn route(&self) -> Result<Route<'_>> {
+        Route::new(self.resolver, self.rule.proxy.as_ref(), self.environment).map_err(Error::new)
+    }
+
+    fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {
+        // The error about a missing file would reveal the URL.
+        if file.contains("://") {
+            return Err(Error::new("\"webhook_file\" is a URL instead of a path: use \"webhook\""));
+        }
+        let endpoint = files::read_url(&self.dir.join(file))?;
+        format.check(&endpoint.url).context(|| format!("webhook file {file}"))?;
+        Ok(endpoint)
+    }
+
+    fn post(
+        &self,
+        endpoint: Endpoint<HttpUrl>,
+        format: &PayloadFormat,
+        message: &Notification,
+    ) -> Result<(), DeliveryError> {
+        let route = self.route()?;
+        let mut headers = Vec::new();
+        for header in &self.rule.headers {
+            headers.push(header.expand(self.environment).map_err(Error::new)?);
+        }
+        let timeout = self.rule.timeout;
+        let webhook = Webhook { endpoint, format: format.clone(), headers, timeout };
+        let send = |message: &Notification| webhook.post(message, &|post| route.post(post));
+        match format {
+            // Each event is already a request of its own.
+            PayloadFormat::PagerDuty => send(message),
+            PayloadFormat::Alertmanager => oversize::send_split(message, &send),
+            _ => oversize::send_shortened(message, &send),
+        }
+    }
+
+    fn send_mail(&self, mail: &MailSettings, attempt: &Attempt) -> Result<Receipt, DeliveryError> {
+        let (url, mut login) = mail.resolve(self.environment).map_err(Error::new)?;
+        if let (Some(login), Some(file)) = (&mut login, &mail.password_file) {
+            login.password = files::read_password(&self.dir.join(file))?;
+        }
+        let route = self.route()?;
+        let server = smtp::Server {
+            url: &url,
+            login: login.as_ref(),
+            cert: mail.cert,
+            is_proxied: route.is_proxied(),
+            connect: &|| route.connect(&url.address, self.rule.timeout),
+        };
+
+        let mut recipients: Vec<&str> = Vec::new();
+        for to in &mail.to {
+            if attempt.is_addressed_to(&to.address) && !recipients.contains(&to.address.as_str()) {
+                recipients.push(&to.address);
+            }
+        }
+        oversize::send_shortened(&attempt.message, &|message| {
+            let content = email::format(message, mail, &attempt.replies_to);
+            let sender = &mail.from.address;
+            server.submit(&smtp::Envelope { sender, recipients: &recipients, content: &content })
+        })
     }
 }
 

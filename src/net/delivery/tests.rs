@@ -1,35 +1,106 @@
 //! Tests for delivery to programs and webhooks.
 
-use super::*;
-use crate::model::alert::{EventKind, PayloadFormat};
-use crate::net::delivery::examples::example;
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
-use std::time::Duration;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::thread;
 
-fn delivered(way: DeliveryMethod) -> Result<(), DeliveryError> {
-    let rule = AlertRule {
-        comment: None,
-        name: "ops".parse().unwrap(),
-        on: EventKind::ALL.to_vec(),
-        targets: vec!["*".parse().unwrap()],
-        way,
-        timeout: Duration::from_secs(20),
-        repeat: None,
-        group_wait: Duration::ZERO,
-    };
-    deliver(&Resolver::default(), &rule, &example(), Path::new("/"))
+use super::*;
+use crate::base::json::{self, Value};
+use crate::model::config::{KeyRule, parse_fleet};
+use crate::net::delivery::examples::{DOWN, HOSTILE, example, message};
+use crate::net::http::Retry;
+
+/// A request that the test's server has received.
+struct Request {
+    head: Vec<String>,
+    body: String,
+}
+
+impl Request {
+    /// Reads a request. Returns `None` if the client closes without sending one.
+    fn read(stream: &TcpStream) -> Option<Request> {
+        let mut reader = BufReader::new(stream);
+        let lines = reader.by_ref().lines().map(Result::unwrap);
+        let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: "))?;
+        let mut body = String::new();
+        reader.take(length.parse().unwrap()).read_to_string(&mut body).unwrap();
+        Some(Request { head, body })
+    }
+
+    fn headers(&self, name: &str) -> Vec<&str> {
+        let headers = self.head.iter().filter_map(|line| line.split_once(": "));
+        headers.filter(|header| header.0.eq_ignore_ascii_case(name)).map(|header| header.1).collect()
+    }
+
+    fn json(&self) -> Value<'_> {
+        json::parse(self.body.as_bytes()).unwrap()
+    }
+}
+
+/// Parses a receiver from a JSON object.
+fn rule(object: &str) -> AlertRule {
+    let text = format!(r#"{{"alerts":[{object}]}}"#);
+    parse_fleet(text.as_bytes(), KeyRule::Waived).expect(&text).alerts.remove(0)
+}
+
+fn environment(server: SocketAddr, name: &str) -> Option<String> {
+    match name {
+        "URL" => Some(format!("http://{server}/t0ken")),
+        "HTTPS_PROXY" => Some("http://t0ken.invalid".to_string()),
+        "NONE" => None,
+        _ => Some("t0ken".to_string()),
+    }
+}
+
+/// Delivers `message` to the receiver `object`, in which `SERVER` stands for a server whose status
+/// codes come from `answer`. Returns the outcome and the requests.
+fn post(
+    object: &str,
+    message: Notification,
+    answer: fn(&Request) -> u16,
+) -> (Result<Receipt, DeliveryError>, Vec<Request>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = listener.local_addr().unwrap();
+    let server = thread::spawn(move || {
+        let mut requests = Vec::new();
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let Some(request) = Request::read(&stream) else { break };
+            write!(stream, "HTTP/1.1 {} X\r\nContent-Length: 0\r\n\r\n", answer(&request)).unwrap();
+            requests.push(request);
+        }
+        requests
+    });
+    let outcome = Delivery {
+        resolver: &Resolver::default(),
+        rule: &rule(&object.replace("SERVER", &addr.to_string())),
+        dir: Path::new("/"),
+        environment: &|name| environment(addr, name),
+    }
+    .run(&message.into());
+    // A connection without a request stops the server.
+    drop(TcpStream::connect(addr).unwrap());
+    (outcome, server.join().unwrap())
+}
+
+fn receiver(keys: &str) -> String {
+    format!(r#"{{"name":"ops",{keys}}}"#)
+}
+
+fn large_outage() -> Notification {
+    let events: Vec<String> = (0..400).map(|n| DOWN.replace("db", &format!("t{n}"))).collect();
+    message(&events.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 #[cfg(unix)]
 #[test]
 fn a_program_is_run() {
     for (script, expected) in [
-        ("grep -q '\"target\":\"db\"'", Ok(())),
+        ("grep -q '\"target\":\"db\"'", Ok(Receipt::default())),
         ("exit 7", Err("run /bin/sh: exit status: 7".to_string())),
     ] {
-        let argv = ["/bin/sh", "-c", script].map(str::to_string);
-        let got = delivered(DeliveryMethod::Run(argv.into()));
+        let rule = rule(&receiver(&format!(r#""run":["/bin/sh","-c",{}]"#, json::quote(script))));
+        let got = deliver(&Resolver::default(), &rule, &example().into(), Path::new("/"));
         assert_eq!(got.map_err(|failed| failed.error.to_string()), expected);
     }
 }
@@ -37,23 +108,110 @@ fn a_program_is_run() {
 #[test]
 fn a_webhook_gets_the_message_in_its_form() {
     for (form, path, content_type) in [
-        (PayloadFormat::Json, "/ops", "application/json"),
-        (PayloadFormat::Ntfy, "/", "application/json"),
-        (PayloadFormat::Template("x".to_string()), "/ops", "text/plain; charset=utf-8"),
+        ("json", "/ops", "application/json"),
+        ("ntfy", "/", "application/json"),
+        ("x {{id}}", "/ops", "text/plain; charset=utf-8"),
     ] {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/ops", listener.local_addr().unwrap());
-        let server = std::thread::spawn(move || {
-            let (stream, _) = listener.accept().unwrap();
-            let lines = BufReader::new(&stream).lines().map(|line| line.unwrap());
-            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            (&stream).write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
-            head
-        });
-        let url = url.parse().unwrap();
-        delivered(DeliveryMethod::Webhook { url, body: form }).unwrap();
-        let head = server.join().unwrap();
-        assert_eq!(head[0], format!("POST {path} HTTP/1.1"));
-        assert!(head.contains(&format!("Content-Type: {content_type}")), "{head:?}");
+        let keys = format!(r#""webhook":"http://SERVER/ops","body":"{form}""#);
+        let (outcome, requests) = post(&receiver(&keys), example(), |_| 200);
+        assert_eq!(outcome, Ok(Receipt::default()));
+        assert_eq!(requests[0].head[0], format!("POST {path} HTTP/1.1"));
+        assert_eq!(requests[0].headers("Content-Type"), [content_type]);
+    }
+}
+
+#[test]
+fn credentials_and_custom_headers_are_sent_once() {
+    for (keys, name, expected) in [
+        (r#""webhook":"http://me:${WORD}@SERVER/""#, "Authorization", "Basic bWU6dDBrZW4="),
+        (r#""webhook":"${URL}","headers":{"X-Key":"a ${WORD}"}"#, "X-Key", "a t0ken"),
+        (r#""webhook":"${URL}","headers":{"content-type":"a/b"}"#, "Content-Type", "a/b"),
+    ] {
+        let (_, requests) = post(&receiver(keys), example(), |_| 200);
+        assert_eq!(requests[0].headers(name), [expected]);
+    }
+}
+
+#[test]
+fn errors_show_no_value_of_a_variable() {
+    for (keys, expected) in [
+        (r#""webhook":"${URL}""#, "post to http://${URL}: answered 500"),
+        (r#""webhook":"${URL}""#, r#"add "proxy": "${HTTPS_PROXY}""#),
+        (r#""webhook":"${URL}","headers":{"A":"${NONE}"}"#, "variable NONE is not set"),
+        (r#""webhook":"${URL}","proxy":"${URL}""#, "the URL from ${URL}: expected"),
+        (r#""webhook_file":"http://SERVER/t0ken""#, "is a URL instead of a path"),
+    ] {
+        let error = post(&receiver(keys), example(), |_| 500).0.unwrap_err().error.to_string();
+        assert!(error.contains(expected), "{error}");
+        assert!(!error.contains("t0ken") && !error.contains("127.0.0.1"), "{error}");
+    }
+}
+
+#[test]
+fn status_410_means_that_any_receiver_is_gone() {
+    for form in ["json", "slack", "discord", "pagerduty", "alertmanager"] {
+        let url = "http://SERVER/api/v2/alerts/v2/enqueue?routing_key=k";
+        let keys = format!(r#""webhook":"{url}","body":"{form}""#);
+        let (outcome, requests) = post(&receiver(&keys), example(), |_| 410);
+        assert_eq!((outcome.unwrap_err().retry, requests.len()), (Retry::Hourly, 1), "{form}");
+    }
+}
+
+#[test]
+fn a_large_outage_is_shortened_or_split() {
+    let limited = |request: &Request| if request.body.len() > 1_500 { 413 } else { 200 };
+    for form in ["json", "slack", "discord", "teams", "ntfy", "{{subject}} {{json}}"] {
+        let keys = format!(r#""webhook":"http://SERVER/ops","body":"{form}""#);
+        let (outcome, requests) = post(&receiver(&keys), large_outage(), limited);
+        assert_eq!(outcome, Ok(Receipt::default()), "{form}");
+        assert!(requests.last().unwrap().body.contains("t4 and 395 more down"), "{form}");
+    }
+
+    let keys = r#""webhook":"http://SERVER/api/v2/alerts","body":"alertmanager""#;
+    let (outcome, mut requests) = post(&receiver(keys), large_outage(), limited);
+    assert_eq!(outcome, Ok(Receipt::default()));
+    requests.retain(|request| limited(request) == 200);
+    let alerts: usize = requests.iter().map(|request| request.json().array().unwrap().len()).sum();
+    assert_eq!(alerts, 400);
+}
+
+/// Sends a message with the reference's template for `service`, and returns the request.
+fn post_with_template(service: &str, message: Notification) -> Request {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference.md");
+    let reference = std::fs::read_to_string(path).unwrap();
+    let start = reference.find(&format!(r#"{{ "name": "{service}","#)).unwrap();
+    let (object, _) = reference[start..].split_once("\n```").unwrap();
+    let (before, url) = object.split_once("https://").unwrap();
+    let object = format!("{before}http://SERVER{}", &url[url.find('/').unwrap()..]);
+    let (outcome, mut requests) = post(&object, message, |_| 200);
+    assert_eq!(outcome, Ok(Receipt::default()));
+    assert_eq!(requests[0].headers("Content-Type"), ["application/json"]);
+    requests.remove(0)
+}
+
+#[test]
+fn the_templates_in_the_reference_match_their_services() {
+    for message in [example(), message(&[HOSTILE]), large_outage()] {
+        let text = message.text();
+
+        // Pushover's "Message API" limits the message to 1,024 characters and the title to 250.
+        let pushover = post_with_template("pushover", message.clone());
+        assert_eq!(pushover.head[0], "POST /1/messages.json?token=t0ken&user=t0ken HTTP/1.1");
+        let body: String = pushover.json().field("message").unwrap();
+        assert!(body.contains(&message.subject()) && body.len() <= 1_024, "{body}");
+        assert!(pushover.json().field::<String>("title").unwrap().len() <= 250);
+
+        let gotify = post_with_template("gotify", message.clone());
+        assert_eq!(gotify.head[0], "POST /message HTTP/1.1");
+        assert_eq!(gotify.headers("X-Gotify-Key"), ["t0ken"]);
+        assert_eq!(gotify.json().field("message"), Ok(text.clone()));
+        assert!(gotify.json().field::<u64>("priority").is_ok());
+
+        let matrix = post_with_template("matrix", message);
+        assert!(matrix.head[0].starts_with("POST /_matrix/client/v3/rooms/!"));
+        assert!(matrix.head[0].ends_with("/send/m.room.message HTTP/1.1"));
+        assert_eq!(matrix.headers("Authorization"), ["Bearer t0ken"]);
+        assert_eq!(matrix.json().field("msgtype"), Ok("m.text".to_string()));
+        assert!(matrix.json().field::<String>("body").unwrap().ends_with(&text));
     }
 }

@@ -8,8 +8,10 @@ pub mod access;
 mod client;
 pub(crate) mod exchange;
 pub(crate) mod message;
+pub(crate) mod proxy;
 pub mod reply;
 pub mod request;
 pub mod server;
 
+pub(crate) use client::{HOURLY, Post, connect};
 pub use client::{DeliveryError, PermanentStatuses, Retry, post};

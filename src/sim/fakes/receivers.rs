@@ -4,7 +4,7 @@ use super::*;
 use crate::base::error::Error;
 use crate::manager::board::Board;
 use crate::manager::shared::ManagerOptions;
-use crate::model::alert::{AlertEvent, Change, DeliveryMethod, EventKind, PayloadFormat};
+use crate::model::alert::{AlertEvent, Change, DeliveryMethod, EventKind, Notification, PayloadFormat};
 use crate::net::http::Retry;
 use crate::sys::files::simulated as disk;
 
@@ -19,7 +19,7 @@ impl Receivers {
         let turns = self.running().into_values().map(|running| {
             loop {
                 let until =
-                    running.turn(manager, |_, message| Ok(send(message).map_err(Error::from)?));
+                    running.turn(manager, |_, attempt| { send(&attempt.message).map_err(Error::from)?; Ok(Receipt::default()) });
                 if let Some(until) = until.or(disk::is_awaited().then(clock::mono)) {
                     return until;
                 }
@@ -36,7 +36,9 @@ fn rule(name: &str, url: &str) -> AlertRule {
         on: EventKind::ALL.to_vec(),
         targets: vec!["*".parse().unwrap()],
         way: DeliveryMethod::Webhook { url: url.parse().unwrap(), body: PayloadFormat::Json },
-        timeout: Duration::from_secs(30),
+        headers: Vec::new(),
+ proxy: None,
+ timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
     }
@@ -54,11 +56,11 @@ fn the_board_is_saved_before_what_a_receiver_was_notified_of() {
     let (_time, _disk) = (clock::simulated::start(1), disk::start());
     let manager = manager();
     let running =
-        Running::start(&manager, rule("ops", "http://127.0.0.1:9/"), Selection::default()).unwrap();
+        Running::load(&manager, rule("ops", "http://127.0.0.1:9/"), Selection::default()).unwrap();
     manager.notice("something new".to_string());
     lock(&running.receiver).move_times(0);
     // The first turn writes the receiver's file. The manager may be killed after it.
-    running.turn(&manager, |_, _| Ok(()));
+    running.turn(&manager, |_, _| Ok(Receipt::default()));
     assert!(files::exists(&running.path));
     assert!(files::exists(&manager.data().join("events.json")));
 }
@@ -75,11 +77,11 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
     let (id, at, name) = ("1".to_string(), manager.now(), manager.options.name.clone());
     let alert = "chat".parse().unwrap();
     let waits =
-        Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event] };
+        Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event], listed_max: None };
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     files::save_with_spare(&manager.data().join("alerts/chat.json"), &kept).unwrap();
     let refused =
-        ["alert chat reaches nobody: gone: all messages are rejected; configure a new URL"];
+        ["alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`"];
     for (url, expected) in [
         ("http://127.0.0.1:9/gone", &refused[..]),
         // The manager starts again.
@@ -93,17 +95,17 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
             board.receivers = receivers.facts();
             receivers.observe(&name, &BoardView { board: &board, now: manager.now() });
             for running in receivers.running().into_values() {
-                let mut send = |rule: &AlertRule, message: &Notification| {
-                    let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
-                    if url.target.ends_with("gone") {
+                let mut send = |rule: &AlertRule, Attempt { message, .. }: &Attempt| {
+ let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
+                    if url.source().ends_with("gone") {
                         return Err(DeliveryError {
                             error: Error::new("gone"),
-                            retry: Retry::Never,
+                            retry: Retry::Hourly,
                         });
                     }
                     let is_other = rule.name.as_str() == "ops";
                     told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));
-                    Ok(())
+ Ok(Receipt::default())
                 };
                 while running.turn(&manager, &mut send).is_none() {}
             }

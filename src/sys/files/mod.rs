@@ -53,6 +53,7 @@ pub use reserved::{load_with_spare, save_with_spare};
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
 pub use temp_dir::TempDir;
+pub(crate) use token::{read_password, write_password};
 pub use token::{read_token, read_url};
 
 /// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.

@@ -1,16 +1,21 @@
-//! Reads bearer tokens and secret URLs from files that only their owner can access. The files are
-//! read on every use, so a secret can be rotated without a restart.
+//! Reads bearer tokens, passwords and secret URLs from files that only their owner can access. The
+//! files are read on every use, so a secret can be rotated without a restart.
 
 use std::path::Path;
 
+use super::disk::FileMode;
 use super::secret::read_private;
+use super::{sync_parent, write_new};
 use crate::base::error::{Context, Error, Result};
+use crate::base::secret::Secret;
 use crate::base::text::encoding;
 use crate::base::units::{HttpUrl, URL_LEN_MAX};
+use crate::model::alert::Endpoint;
 
 /// Minimum token length in bytes. Shorter tokens could be guessed.
 const TOKEN_LEN_MIN: usize = 16;
 const TOKEN_LEN_MAX: usize = 256;
+const PASSWORD_FILE_BYTES_MAX: usize = 4096;
 
 /// Reads a token from a file.
 ///
@@ -30,15 +35,39 @@ pub fn read_token(path: &Path) -> Result<String> {
     )))
 }
 
+/// Reads a password from a file. Only the line ending is removed, because spaces and quotes may be
+/// part of a password.
+///
+/// # Errors
+///
+/// Fails like [`read_token`]. The message never includes the file's content.
+pub(crate) fn read_password(path: &Path) -> Result<Secret> {
+    let bytes = read_private(path, "password file", PASSWORD_FILE_BYTES_MAX)?;
+    let bytes = encoding::normalize(&bytes);
+    let password = std::str::from_utf8(&bytes).unwrap_or_default().trim_end_matches('\n');
+    if password.is_empty() || password.contains(['\n', '\0']) {
+        let path = path.display();
+        return Err(Error::new(format!("password file {path}: expected one line of UTF-8 text")));
+    }
+    Ok(Secret::new(password))
+}
+
+/// Durably writes a password to a new file that only its owner can access.
+pub(crate) fn write_password(path: &Path, password: &[u8]) -> Result<()> {
+    write_new(path, path, &[password, b"\n"].concat(), FileMode::Owner)
+        .and_then(|()| sync_parent(path))
+        .context(|| format!("write password file {}", path.display()))
+}
+
 /// Reads a webhook URL from a file.
 ///
 /// # Errors
 ///
 /// Fails like [`read_token`]. The message never includes the URL.
-pub fn read_url(path: &Path) -> Result<HttpUrl> {
+pub fn read_url(path: &Path) -> Result<Endpoint<HttpUrl>> {
     let bytes = read_private(path, "webhook file", 2 * URL_LEN_MAX + 6)?;
     encoding::single_value(&bytes)
-        .parse::<HttpUrl>()
+        .parse::<Endpoint<HttpUrl>>()
         .context(|| format!("webhook file {}", path.display()))
 }
 
@@ -71,11 +100,25 @@ mod tests {
     }
 
     #[test]
+    fn a_password_keeps_everything_but_its_line_ending() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("mail.password");
+        write_password(&path, b" 'a b\"").unwrap();
+        assert_eq!(read_password(&path).unwrap().expose(), " 'a b\"");
+        write(&path, "\u{feff}é\r\n\r\n", 0o600);
+        assert_eq!(read_password(&path).unwrap().expose(), "é");
+        for text in ["", "\n", "user\npassword\n"] {
+            write(&path, text, 0o600);
+            assert!(read_password(&path).is_err(), "{text:?}");
+        }
+    }
+
+    #[test]
     fn a_url_is_read_from_a_file_and_never_shown() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("phone.url");
         write(&path, "\u{feff}https://h/secret?a=b\r\n", 0o600);
-        assert_eq!(read_url(&path).unwrap().to_string(), "https://h/secret?a=b");
+        assert_eq!(read_url(&path).unwrap().url.to_string(), "https://h/secret?a=b");
         for text in ["", "secret", "https://h/secret\nhttps://h/secret", "https://h/ secret"] {
             write(&path, text, 0o600);
             let error = read_url(&path).unwrap_err().to_string();

@@ -12,12 +12,13 @@ use super::receiver::{Receiver, ReceiverState};
 use crate::base::error::Result;
 use crate::manager::board::BoardView;
 use crate::manager::shared::Shared;
-use crate::model::alert::{AlertRule, Notification, TimedCondition};
+use crate::model::alert::{AlertRule, TimedCondition};
 use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
-use crate::net::delivery::deliver;
+use crate::net::delivery::{Attempt, Receipt, deliver};
 use crate::net::http::DeliveryError;
 use crate::sys::clock;
+use crate::sys::environment;
 use crate::sys::files;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
@@ -48,18 +49,39 @@ impl Receivers {
             *lock(&gone.stopped) = true;
             gone.notifier.notify();
         }
-        let notices = manager.forget_removed("alert", is_configured)?;
+        let mut notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
             let part = fleet.select(&rule.targets);
+            let problem = rule.check_environment(&environment::variable).err();
             if let Some(running) = known.get(&rule.name) {
-                lock(&running.receiver).set_rule(rule, part);
+                let mut receiver = lock(&running.receiver);
+                receiver.set_rule(rule, part);
+                notices.extend(receiver.set_problem(problem, manager.now()));
+                drop(receiver);
                 running.notifier.notify();
                 continue;
             }
-            let running = Running::start(manager, rule.clone(), part)?;
+            let running = Running::load(manager, rule.clone(), part)?;
+            notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));
+            running.start(manager, &rule.name)?;
             lock(&self.0).insert(rule.name.clone(), running);
         }
         Ok(notices)
+    }
+
+    /// Lets a receiver take note of the result of `alert test`.
+    pub(crate) fn record_test(
+        &self,
+        manager: &Shared,
+        attempt: &Attempt,
+        result: &Result<Receipt, DeliveryError>,
+    ) {
+        let Some(running) = self.running().remove(&attempt.message.alert) else { return };
+        let notices = lock(&running.receiver).record_extra_attempt(attempt, result, manager.now());
+        running.notifier.notify();
+        for notice in notices {
+            manager.notice(notice);
+        }
     }
 
     /// Returns a copy of the map, so that its lock is held only briefly.
@@ -102,22 +124,25 @@ impl Receivers {
 }
 
 impl Running {
-    fn start(manager: &Arc<Shared>, rule: AlertRule, part: Selection) -> Result<Arc<Running>> {
-        let name = rule.name.clone();
+    fn load(manager: &Shared, rule: AlertRule, part: Selection) -> Result<Arc<Running>> {
+ let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
         let kept = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
         let receiver = Mutex::new(Receiver::new(rule, part, kept));
-        let running = Arc::new(Running { path, receiver, ..Running::default() });
-        let started = Arc::clone(&running);
+        Ok(Arc::new(Running { path, receiver, ..Running::default() }))
+    }
+
+    fn start(self: &Arc<Running>, manager: &Arc<Shared>, name: &Name) -> Result<()> {
+        let running = Arc::clone(self);
         let manager = Arc::clone(manager);
-        threads::start(&format!("alert-{name}"), STACK_BYTES, move || started.run(&manager))?;
-        Ok(running)
+        threads::start(&format!("alert-{name}"), STACK_BYTES, move || running.run(&manager))?;
+        Ok(())
     }
 
     /// Runs the delivery thread until the receiver is removed from the fleet file.
     fn run(&self, manager: &Shared) {
-        let send = |rule: &AlertRule, message: &Notification| {
-            deliver(&manager.resolver, rule, message, &manager.fleet().base)
+        let send = |rule: &AlertRule, attempt: &Attempt| {
+ deliver(&manager.resolver, rule, attempt, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
             let generation = self.notifier.generation();
@@ -132,7 +157,7 @@ impl Running {
     fn turn(
         &self,
         manager: &Shared,
-        send: impl FnOnce(&AlertRule, &Notification) -> std::result::Result<(), DeliveryError>,
+        send: impl FnOnce(&AlertRule, &Attempt) -> Result<Receipt, DeliveryError>,
     ) -> Option<Mono> {
         let now = manager.now();
         let mut receiver = lock(&self.receiver);
@@ -145,15 +170,26 @@ impl Running {
             return None;
         }
         let rule = receiver.rule.clone();
-        let next_at = receiver.next_at(now);
-        let Some(message) = receiver.begin_attempt(now) else {
+        let mut notices = Vec::new();
+        if let Some(message) = receiver.begin_attempt(now) {
+            let attempt = receiver.add_to_threads(message);
+            drop(receiver);
+            let result = send(&rule, &attempt);
+            let mut receiver = lock(&self.receiver);
+            if let Ok(receipt) = &result {
+                notices = receiver.record_receipt(&attempt, receipt, manager.now());
+            }
+            notices.extend(receiver.record_attempt(result.map(drop), manager.now()));
+        } else if let Some(attempt) = receiver.deferred_attempt(now) {
+            drop(receiver);
+            let result = send(&rule, &attempt);
+            notices = lock(&self.receiver).record_extra_attempt(&attempt, &result, manager.now());
+        } else {
+            let next_at = receiver.next_at(now).into_iter().chain(receiver.deferred_at()).min();
             let wait = next_at.map_or(IDLE_WAIT_MAX, |at| at.since(now).min(IDLE_WAIT_MAX));
             return Some(clock::mono().after(wait));
-        };
-        drop(receiver);
-        let result = send(&rule, &message);
-        let notice = lock(&self.receiver).record_attempt(result, manager.now());
-        if let Some(notice) = notice {
+        }
+        for notice in notices {
             manager.notice(notice);
         }
         None

@@ -11,12 +11,16 @@
 //! A difference of states would miss an outage that began and ended between two messages. The board
 //! numbers such outages, and each message lists those that the receiver has not been sent yet.
 
+mod outcomes;
+mod recipients;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use self::recipients::Recipients;
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::json::object_fields;
-use crate::base::units::format_age;
+
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
@@ -25,7 +29,7 @@ use crate::model::alert::{
 };
 use crate::model::config::{Edits, Selection};
 use crate::model::{Name, Wall};
-use crate::net::http::{DeliveryError, Retry};
+use crate::net::delivery::Attempt;
 
 /// How long an undelivered message is retried before it is replaced.
 const MESSAGE_LIFETIME: Duration = Duration::from_secs(300);
@@ -39,6 +43,10 @@ const BURST_WAIT: Duration = Duration::from_secs(80);
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
+/// Maximum number of e-mail threads that one message continues.
+const THREADS_MAX: usize = 20;
+/// The time of the next attempt while one is running.
+const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
 
 /// A condition that was reported to a receiver, and the time of the report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +56,8 @@ pub struct Notified {
     pub at: Wall,
     /// Set if a message that reported this condition, or an improvement, may have been lost.
     unsure: bool,
+    /// The ID of the e-mail that first reported the problem. Later ones reply to it.
+ thread: Option<u64>,
 }
 
 /// The part of a receiver's state that is saved to disk.
@@ -73,13 +83,15 @@ pub struct ReceiverState {
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value of `incidents` once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
+ /// The e-mail recipients that were refused, if there ever were any.
+ pub(crate) recipients: Option<Recipients>,
 }
 
-object_fields!(Notified: condition, since, at, unsure or false);
+object_fields!(Notified: condition, since, at, unsure or false, thread);
 
 impl Notified {
     fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
-        Notified { condition, since, at, unsure: false }
+        Notified { condition, since, at, unsure: false, thread: None }
     }
 
     fn fact(self) -> TimedCondition {
@@ -92,7 +104,7 @@ impl Notified {
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
@@ -106,10 +118,16 @@ pub struct Receiver {
     due_at: Wall,
     /// When the last message with at least [`BURST_MIN`] events was created.
     burst_at: Wall,
-    /// The time of the next delivery attempt. It is infinitely late while an attempt is running.
+    /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
     try_at: Wall,
-    /// The service rejects all messages, so none is sent until the URL changes.
-    is_gone: bool,
+    /// Whether the failure won't end by itself, so that other receivers are notified of it.
+    is_rejecting: bool,
+    /// Whether the failure concerns a message that is no longer in flight.
+    is_failure_past: bool,
+    /// Since when and why the rule can't be used in this process's environment.
+    disabled: Option<(Wall, String)>,
+    /// When the receiver was last enabled, or last stopped failing.
+    repaired_at: Wall,
     save_at: Option<Wall>,
     /// When the next target that can't be checked is due to be reported.
     incident_at: Option<Wall>,
@@ -118,36 +136,32 @@ pub struct Receiver {
 impl Receiver {
     pub fn new(rule: AlertRule, part: Selection, kept: ReceiverState) -> Receiver {
         let try_at = kept.not_before.unwrap_or_default();
-        Receiver { rule, part, state: kept, try_at, ..Receiver::default() }
+        let is_failure_past = kept.failing.is_some() && kept.in_flight.is_none();
+        let mut receiver = Receiver { rule, part, state: kept, try_at, is_failure_past, ..Receiver::default() };
+        receiver.forget_former_recipients();
+        receiver
     }
 
     /// Applies a changed rule. If the destination may have changed, any backoff or permanent
     /// rejection by the old one is forgotten. A webhook file may hold a new URL at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
         let may_be_other =
-            self.rule.way != rule.way || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
-        let has_waited = self.state.not_before.is_some() || self.is_gone;
+            self.rule.way != rule.way || self.rule.headers != rule.headers || self.rule.proxy != rule.proxy || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
+        let has_waited = self.state.not_before.is_some() || self.is_rejecting;
         if may_be_other && has_waited {
             self.state.not_before = None;
-            self.is_gone = false;
+            self.is_rejecting = false;
             self.try_at = Wall(0);
         }
         self.rule = rule.clone();
         self.part = part;
+        self.forget_former_recipients();
     }
 
-    /// Returns the receiver's own condition and its last delivery error. The condition is `None`
-    /// while a failure may still be temporary.
-    pub fn fact(&self) -> (Option<TimedCondition>, String) {
-        match &self.state.failing {
-            None => {
-                let since = self.state.delivered_at.unwrap_or_default();
-                (Some(Condition::Fine.since(since)), String::new())
-            }
-            Some((since, error)) if self.is_gone => {
-                (Some(Condition::Trouble.since(*since)), error.clone())
-            }
-            Some((_, error)) => (None, error.clone()),
+    fn forget_former_recipients(&mut self) {
+        match (&self.rule.way, &mut self.state.recipients) {
+            (DeliveryMethod::Mail(mail), Some(recipients)) => recipients.retain(&mail.to),
+            (_, recipients) => *recipients = None,
         }
     }
 
@@ -160,8 +174,11 @@ impl Receiver {
         now: Wall,
         fresh_id: impl FnOnce() -> String,
     ) {
-        if self.is_outdated(now) {
-            self.give_up(now);
+        if self.disabled.is_some() {
+ return;
+ }
+ if self.is_outdated(now) {
+ self.give_up(now);
         }
         if self.state.in_flight.is_some() {
             return;
@@ -198,7 +215,8 @@ impl Receiver {
                 alert: self.rule.name.clone(),
                 manager: manager.clone(),
                 test: false,
-                events,
+ events,
+ listed_max: None,
             });
         } else if self.state.ended_notified != last_ended {
             // None of the outages up to this number needs to be reported.
@@ -415,7 +433,8 @@ impl Receiver {
                 .redact(&event.text, |name| name != event.subject.name() && facts.has_target(name));
         }
         for change in others {
-            self.set_notified(&change.subject, Notified::new(change.is, now));
+            let thread = self.state.notified.get(&change.subject).and_then(|known| known.thread);
+            self.set_notified(&change.subject, Notified { thread, ..Notified::new(change.is, now) });
         }
         events
     }
@@ -457,6 +476,7 @@ impl Receiver {
         times.extend(&mut self.waiting_since);
         times.extend(&mut self.save_at);
         times.extend(&mut self.state.not_before);
+ times.extend(self.state.recipients.iter_mut().flat_map(Recipients::times_mut));
         for known in self.state.notified.values_mut() {
             times.extend([&mut known.since, &mut known.at]);
         }
@@ -490,7 +510,7 @@ impl Receiver {
 
     /// Returns when the next save or delivery attempt is due.
     pub fn next_at(&self, now: Wall) -> Option<Wall> {
-        if self.state.in_flight.is_none() || self.is_outdated(now) {
+        if self.state.in_flight.is_none() || self.disabled.is_some() || self.is_outdated(now) {
             return self.save_at;
         }
         Some(self.save_at.map_or(self.try_at, |save_at| save_at.min(self.try_at)))
@@ -499,56 +519,25 @@ impl Receiver {
     /// Starts a delivery attempt and returns its message, if one is due. The caller must report the
     /// result with [`Receiver::record_attempt`].
     pub fn begin_attempt(&mut self, now: Wall) -> Option<Notification> {
-        if self.try_at > now || self.is_outdated(now) {
+        if self.try_at > now || self.disabled.is_some() || self.is_outdated(now) {
             return None;
         }
         let message = self.state.in_flight.clone()?;
-        self.try_at = Wall(u64::MAX);
+        self.try_at = ATTEMPT_RUNNING;
         Some(message)
     }
 
-    /// Records the result of a delivery attempt. Returns a line to log if the delivery status changed.
-    pub fn record_attempt(
-        &mut self,
-        result: Result<(), DeliveryError>,
-        now: Wall,
-    ) -> Option<String> {
-        self.save_at = Some(now);
-        let name = self.rule.name.clone();
-        let failing = self.state.failing.take();
-        self.state.not_before = None;
-        let Err(DeliveryError { error, retry: next }) = result else {
-            self.state.delivered += 1;
-            self.state.delivered_at = Some(now);
-            self.record_latest(now);
-            self.mark_delivered();
-            let lasted = failing.map(|(since, _)| format_age(now.since(since)));
-            return lasted.map(|lasted| format!("alert {name}: delivered after {lasted}"));
-        };
-        let since = failing.as_ref().map_or(now, |(since, _)| *since);
-        let text = match next {
-            Retry::After(pause) => {
-                self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
-                if !pause.is_zero() {
-                    self.state.not_before = Some(self.try_at);
-                }
-                error.to_string()
+    /// Makes `message` a reply to the e-mails that first reported the problems that it is about.
+    pub(crate) fn add_to_threads(&self, message: Notification) -> Attempt {
+        let mut replies_to = Vec::new();
+        for event in &message.events {
+            let thread = self.state.notified.get(&event.subject).and_then(|known| known.thread);
+            let Some(id) = thread.map(|id| format!("{id:016x}")) else { continue };
+            if replies_to.len() < THREADS_MAX && !replies_to.contains(&id) {
+                replies_to.push(id);
             }
-            // The message was rejected, but a retry would be too, so treat it as handled.
-            Retry::Shorter | Retry::SkipMessage => {
-                self.mark_delivered();
-                format!("{error}: the message was rejected permanently")
-            }
-            // The message stays in flight, but `due` has set its next attempt to never.
-            Retry::Never => {
-                self.is_gone = true;
-                format!("{error}: all messages are rejected; configure a new URL")
-            }
-        };
-        let is_news = failing.is_none() || !matches!(next, Retry::After(_));
-        let log_line = is_news.then(|| format!("alert {name}: {text}"));
-        self.state.failing = Some((since, text));
-        log_line
+        }
+        Attempt { message, replies_to, only_to: None }
     }
 
     fn record_latest(&mut self, now: Wall) {
@@ -617,9 +606,21 @@ impl Receiver {
         });
         let present = message.events.iter().filter(|event| !event.is_past());
         for event in past.chain(present) {
-            reported.insert(event.subject.clone(), Notified::new(event.is, message.at));
+            let thread = self.thread_after(message, &event.subject);
+            reported.insert(event.subject.clone(), Notified { thread, ..Notified::new(event.is, message.at) });
         }
         reported.into_iter().collect()
+    }
+
+    /// Returns the e-mail thread of `subject` once `message` has reported it.
+    fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
+        // Every watchdog message would otherwise be part of one endless thread.
+        if !matches!(self.rule.way, DeliveryMethod::Mail(_)) || matches!(subject, Subject::Manager(_)) {
+            return None;
+        }
+        // A message that may have been lost is no use as the start of a thread.
+        let known = self.state.notified.get(subject).filter(|known| !known.unsure);
+        known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
 
     /// Returns the last condition that was reported for `subject`.

@@ -7,6 +7,8 @@ use crate::base::error::Error;
 use crate::base::json::{self, Field};
 use crate::model::alert::PayloadFormat;
 use crate::model::config::{KeyRule, parse_fleet};
+use crate::net::delivery::{Receipt, RefusedRecipient};
+use crate::net::http::{DeliveryError, Retry};
 
 fn name(text: &str) -> Name {
     text.parse().unwrap()
@@ -35,7 +37,9 @@ fn rule() -> AlertRule {
             url: "http://127.0.0.1:9/".parse().unwrap(),
             body: PayloadFormat::Json,
         },
-        timeout: Duration::from_secs(30),
+        headers: Vec::new(),
+ proxy: None,
+ timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
     }
@@ -708,12 +712,15 @@ fn what_is_refused_for_good_is_not_sent_again() {
             .contains("the message was rejected permanently")
     );
 
-    play.next = Retry::Never;
+    play.next = Retry::Hourly;
     play.change("mail down");
     play.until(3000);
     play.change("mail up");
-    play.until(9000);
+    play.until(5600);
     assert_eq!(play.tries.len(), 3);
+ play.until(9000);
+ assert_eq!(play.tries[3].0, 2001 + 3600);
+ assert_eq!(play.tries.len(), 4);
     assert!(play.notices[2].contains("all messages are rejected"), "{:?}", play.notices);
     // With another URL, the state of then comes, and the end of what it may have heard of.
     play.line = Line::Works;
@@ -721,4 +728,137 @@ fn what_is_refused_for_good_is_not_sent_again() {
     play.receiver.set_rule(&AlertRule { way, ..rule() }, Selection::default());
     play.change("cache down");
     assert_eq!(play.until(9100), ["cache down<up, mail up<down 1000s"]);
+}
+
+fn mail_rule(to: &str) -> AlertRule {
+    let keys = r#""name":"ops","group_wait":"0s","repeat":"1h","smtp":"smtp://h","from":"me@h""#;
+    let text = format!(r#"{{"alerts":[{{{keys},"to":[{to}]}}]}}"#);
+    parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().alerts.remove(0)
+}
+
+impl Play {
+    /// Delivers the message that is due at `second`, whose ID is that number, with this receipt.
+    fn deliver_mail(&mut self, second: u64, receipt: &Receipt) -> Attempt {
+        let now = at(second);
+        self.second = second;
+        self.receiver.observe(&self.world, &name("host"), now, || format!("{second:016}"));
+        let message = self.receiver.begin_attempt(now).unwrap();
+        let attempt = self.receiver.add_to_threads(message);
+        self.notices.extend(self.receiver.record_receipt(&attempt, receipt, now));
+        self.receiver.record_attempt(Ok(()), now);
+        attempt
+    }
+}
+
+fn refusing(address: &str, is_temporary: bool) -> Receipt {
+    let refused = RefusedRecipient { address: address.into(), reason: "no".into(), is_temporary };
+    Receipt { refused: vec![refused], warning: None }
+}
+
+fn failed(retry: Retry) -> Result<Receipt, DeliveryError> {
+    Err(DeliveryError { error: Error::new("refused"), retry })
+}
+
+#[test]
+fn reminders_and_recoveries_reply_to_the_first_mail_about_their_outage() {
+    let mut play = Play::new(mail_rule(r#""a@h""#));
+    for (second, changes, parents) in [
+        (1, &["db down"][..], &[][..]),
+        (2000, &["web down"], &[]),
+        (3601, &["restart"], &[1]),
+        (3700, &["db up", "web up"], &[1, 2000]),
+        (3800, &["db down"], &[]),
+        (3900, &["db up"], &[3800]),
+    ] {
+        changes.iter().for_each(|change| play.change(change));
+        let expected: Vec<String> = parents.iter().map(|id| format!("{id:016}")).collect();
+        assert_eq!(play.deliver_mail(second, &Receipt::default()).replies_to, expected, "{second}");
+    }
+}
+
+#[test]
+fn a_deferred_recipient_is_retried_alone_and_delays_nobody() {
+    let mut play = Play::new(mail_rule(r#""a@h","b@h""#));
+    play.change("db down");
+    let first = play.deliver_mail(1, &refusing("b@h", true));
+    play.change("web down");
+    assert_eq!(shown(&play.deliver_mail(2, &refusing("b@h", true)).message), "web down<up");
+    assert_eq!(play.notices, ["alert ops: recipient b@h was deferred: no"]);
+    play.change("restart");
+
+    let receiver = &mut play.receiver;
+    assert_eq!(receiver.deferred_attempt(at(5)), None);
+    let retry = receiver.deferred_attempt(at(6)).unwrap();
+    assert_eq!(retry, Attempt { only_to: Some(vec!["b@h".to_string()]), ..first });
+    receiver.record_extra_attempt(&retry, &failed(Retry::After(Duration::ZERO)), at(6));
+    assert_eq!((receiver.failure(), receiver.refused_recipients().len()), (None, 1));
+    for _ in 0..2 {
+        let retry = receiver.deferred_attempt(at(11)).unwrap();
+        receiver.record_extra_attempt(&retry, &Ok(Receipt::default()), at(11));
+    }
+    assert_eq!((receiver.deferred_at(), receiver.refused_recipients()), (None, &[][..]));
+}
+
+#[test]
+fn retries_for_a_recipient_end() {
+    let mut play = Play::new(mail_rule(r#""a@h","b@h""#));
+    play.change("db down");
+    play.deliver_mail(1, &refusing("b@h", false));
+    assert_eq!((play.receiver.deferred_at(), play.receiver.refused_recipients().len()), (None, 1));
+
+    play.change("db up");
+    play.deliver_mail(2, &refusing("b@h", true));
+    let mut edited = play.receiver.clone();
+    edited.set_rule(&mail_rule(r#""a@h""#), Selection::default());
+    assert_eq!((edited.deferred_at(), edited.refused_recipients()), (None, &[][..]));
+
+    let next_day = at(2 + 24 * 3600);
+    let retry = play.receiver.deferred_attempt(next_day).unwrap();
+    play.receiver.record_extra_attempt(&retry, &failed(Retry::After(Duration::ZERO)), next_day);
+    assert_eq!(play.receiver.deferred_at(), None);
+}
+
+#[test]
+fn a_successful_test_ends_the_hourly_wait() {
+    let mut play = Play::new(rule());
+    (play.line, play.next) = (Line::Away, Retry::Hourly);
+    play.change("db down");
+    play.until(1000);
+    let test = Attempt::from(Notification { test: true, ..play.tries[0].1.clone() });
+    play.receiver.record_extra_attempt(&test, &failed(Retry::Hourly), at(1000));
+    play.line = Line::Works;
+    assert_eq!(play.until(1100), [""; 0]);
+    assert_eq!(play.receiver.fact().0.unwrap().condition, Condition::Trouble);
+
+    play.receiver.record_extra_attempt(&test, &Ok(Receipt::default()), at(1100));
+    assert_eq!(play.until(1101), ["db down<up"]);
+    assert!(play.receiver.fact().0.unwrap().is_fine());
+}
+
+#[test]
+fn a_rejected_message_does_not_lengthen_the_next_backoff() {
+    let mut play = Play::new(rule());
+    (play.line, play.next) = (Line::Away, Retry::SkipMessage);
+    play.change("db down");
+    play.until(1000);
+    play.next = Retry::After(Duration::ZERO);
+    play.change("web down");
+    play.until(1006);
+    assert_eq!(play.tries.iter().map(|(at, _)| *at).collect::<Vec<u64>>(), [1, 1001, 1006]);
+}
+
+#[test]
+fn a_disabled_receiver_is_reported_and_catches_up_later() {
+    let mut play = Play::new(rule());
+    let problem = Some("no URL".to_string());
+    let log_line = play.receiver.set_problem(problem.clone(), at(0));
+    assert_eq!(log_line.unwrap(), "alert ops is disabled: no URL");
+    assert_eq!(play.receiver.set_problem(problem, at(1)), None);
+    play.change("db down");
+    assert_eq!(play.until(100), [""; 0]);
+    assert_eq!(play.receiver.fact(), (Some(Condition::Trouble.since(at(0))), "no URL".to_string()));
+
+    play.receiver.set_problem(None, at(100));
+    assert_eq!(play.receiver.fact().0, Some(Condition::Fine.since(at(100))));
+    assert_eq!(play.until(101), ["db down<up"]);
 }

@@ -6,6 +6,7 @@
 
 use std::io;
 
+use super::mail::NewMailReceiver;
 use super::maintenance::add_window;
 use super::{Console, Menu, add_line};
 use crate::base::error::{Error, Result};
@@ -30,6 +31,7 @@ const HELP: &[&str] = &[
     "  invite NAME            let an agent join",
     "  agent NAME HOST:PORT   add an agent that the manager connects to",
     "  alert NAME URL FORM    such as: alert phone https://ntfy.sh/my-topic ntfy",
+    "  alert NAME URL TO      e-mail: alert ops smtps://USER@HOST ops@example.org",
     "  test NAME              send a test message to an alert's receiver",
     "  maintenance NAME WHEN  add a window, such as: maintenance db Sun 02:00-04:00",
     "  rehearse               compare a week's alerts under the old and new rules",
@@ -96,6 +98,8 @@ enum FollowUp {
     Confirm { prompt: String, command: String },
     /// Runs `command` with the user's answer appended.
     Value { prompt: String, command: String },
+    /// Adds `receiver` with the user's answer as its password.
+ Password { prompt: String, receiver: Box<NewMailReceiver> },
 }
 
 /// The result of one line of input.
@@ -118,13 +122,14 @@ impl Menu<'_> {
         self.print_view(console, &mut editor)?;
         loop {
             let prompt = match &editor.pending {
-                Some(FollowUp::Confirm { prompt, .. } | FollowUp::Value { prompt, .. }) => {
+                Some(FollowUp::Confirm { prompt, .. } | FollowUp::Value { prompt, .. } | FollowUp::Password { prompt, .. }) => {
                     prompt.clone()
                 }
                 None => "> ".to_string(),
             };
-            let outcome =
-                console.prompt(&prompt, HELP, |text| self.handle_input(text, &mut editor))?;
+            console.hides_input = matches!(editor.pending, Some(FollowUp::Password { .. }));
+            let outcome = console.prompt(&prompt, HELP, |text| self.handle_input(text, &mut editor))?;
+            console.hides_input = false;
             let was_question = editor.pending.take().is_some();
             match outcome.unwrap_or(EditOutcome::Back) {
                 EditOutcome::Back if was_question => {}
@@ -182,8 +187,14 @@ impl Menu<'_> {
             }
             (Some(FollowUp::Confirm { .. }), "n" | "no") | (_, "") => return Ok(EditOutcome::Back),
             (Some(FollowUp::Value { command, .. }), _) => format!("{command} {input}"),
+            (Some(FollowUp::Password { receiver, .. }), _) => {
+                return self.add_mail_receiver(editor, NewMailReceiver::clone(receiver), Some(input));
+            }
             _ => input.to_string(),
         };
+        if let Some(receiver) = NewMailReceiver::parse(&command) {
+            return self.add_mail_receiver(editor, receiver?, None);
+        }
 
         fleet_file::change(&self.fleet_path(), self.key_rule, |fleet| {
             let before = fleet.clone();
@@ -204,10 +215,7 @@ impl Menu<'_> {
             }
 
             let changed_alert = fleet.alerts.iter().find(|rule| !before.alerts.contains(rule));
-            let offer_test = changed_alert.map(|AlertRule { name, .. }| FollowUp::Confirm {
-                prompt: format!("Send a test message to {name}? [Y/n] "),
-                command: format!("test {name}"),
-            });
+            let offer_test = changed_alert.map(|rule| offer_test(&rule.name));
             let heartbeats = fleet.targets.iter().filter(|target| target.kind.is_heartbeat());
             editor.new_heartbeats = heartbeats
                 .filter(|target| before.target(&target.name).is_none())
@@ -215,6 +223,27 @@ impl Menu<'_> {
                 .collect();
             editor.original.get_or_insert(before);
             Ok(EditOutcome::Saved(offer_test))
+        })
+    }
+
+    /// Adds a mail receiver to the fleet file, or asks for its password if that is still missing.
+    fn add_mail_receiver(
+        &self,
+        editor: &mut Editor,
+        receiver: NewMailReceiver,
+        password: Option<&str>,
+    ) -> Result<EditOutcome> {
+        receiver.check_name(&fleet_file::read(&self.fleet_path())?)?;
+        if let (None, Some(prompt)) = (password, receiver.password_prompt()) {
+            let receiver = Box::new(receiver);
+            return Ok(EditOutcome::Unchanged(Some(FollowUp::Password { prompt, receiver })));
+        }
+
+        let rule = self.complete_mail_receiver(receiver, password)?;
+        fleet_file::change(&self.fleet_path(), self.key_rule, |fleet| {
+            editor.original.get_or_insert_with(|| fleet.clone());
+            fleet.alerts.push(rule.clone());
+            Ok(EditOutcome::Saved(Some(offer_test(&rule.name))))
         })
     }
 
@@ -373,9 +402,11 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
-        _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
+        ItemKind::Alert if value("smtp") != "-" => value("to").to_string(),
+ _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
         _ => places[..2].concat(),
     };
+    
     let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];
     cells.map(|cell| text::fit(cell, CELL_COLUMNS.min(text::width(cell))))
 }
@@ -409,6 +440,13 @@ fn edit_setting(
     };
     item_settings(fleet, item, Some((&key, &words[1..].join(" "))))?;
     Ok(None)
+}
+
+fn offer_test(receiver: &Name) -> FollowUp {
+    FollowUp::Confirm {
+        prompt: format!("Send a test message to {receiver}? [Y/n] "),
+        command: format!("test {receiver}"),
+    }
 }
 
 fn add_alert(fleet: &mut Fleet, name: &str, url: &str, form: &[&str]) -> Result<()> {

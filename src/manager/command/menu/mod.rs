@@ -5,6 +5,7 @@
 //! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
 mod edit;
+mod mail;
 mod maintenance;
 
 use std::io::{self, IsTerminal, Write};
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::secret::HIDDEN;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::manager::command::live::{self, AskManager};
@@ -22,6 +24,8 @@ use crate::model::Name;
 use crate::model::config::{Contact, Fleet, FleetAgent, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
+
+pub(super) use mail::WRITE_PASSWORD;
 
 const MAIN: [&str; 4] = [
     "  1  create or load a configuration",
@@ -251,11 +255,13 @@ pub struct Console<'a> {
     out: &'a mut dyn Write,
     /// Whether to echo the input. This is off on a terminal, which echoes by itself.
     echoes: bool,
+    /// Whether the next input is a password, which must not be echoed.
+    hides_input: bool,
 }
 
 impl<'a> Console<'a> {
     pub fn new(lines: &'a Lines, out: &'a mut dyn Write) -> Console<'a> {
-        Console { lines, out, echoes: !io::stdin().is_terminal() }
+        Console { lines, out, echoes: !io::stdin().is_terminal(), hides_input: false }
     }
 
     /// Prints one line, escaping any control characters.
@@ -288,7 +294,7 @@ impl<'a> Console<'a> {
                 return Ok(None);
             };
             if self.echoes {
-                self.print_line(&line)?;
+                self.print_line(if self.hides_input { HIDDEN } else { &line })?;
             }
 
             match &*line.trim().to_lowercase() {

@@ -46,7 +46,7 @@ pub(crate) fn short_tables(
     let mut targets = snapshot.targets_by_severity();
     targets.retain(|target| target.needs_attention());
     let mut receivers = receivers.to_vec();
-    receivers.retain(|receiver| receiver.state.failing.is_some());
+    receivers.retain(|receiver| receiver.failure().is_some() || !receiver.refused_recipients().is_empty());
     let mut exports = exports.to_vec();
     exports.retain(|(_, progress)| progress.failing.is_some());
 
@@ -130,10 +130,18 @@ fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
             receiver.rule.name.to_string(),
             format_count(receiver.state.delivered),
             ago(receiver.state.delivered_at, now),
-            failure_note(receiver.state.failing.as_ref(), now),
+            receiver_note(receiver, now),
         ]);
     }
     following_table(["ALERT", "DELIVERED", "LAST", "NOTE"], rows)
+}
+
+fn receiver_note(receiver: &Receiver, now: Wall) -> String {
+    if receiver.failure().is_some() {
+        return failure_note(receiver.failure(), now);
+    }
+    let refused: Vec<String> = receiver.refused_recipients().iter().map(ToString::to_string).collect();
+    refused.join("; ")
 }
 
 fn exports_table(exports: &[ExportRow], now: Wall) -> String {

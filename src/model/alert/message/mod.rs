@@ -77,9 +77,22 @@ impl Notification {
         text::escape(&parts.join("; ")).into_owned()
     }
 
+    /// Returns one line for each event. A shortened message ends with the number of omitted events.
     pub fn text(&self) -> String {
-        let lines = self.events.iter().map(|event| text::escape(&event.text));
-        lines.collect::<Vec<_>>().join("\n")
+        let listed = self.listed_events();
+        if listed.is_empty() {
+            return self.subject();
+        }
+        let mut lines: Vec<_> = listed.iter().map(|event| text::escape(&event.text)).collect();
+        if listed.len() < self.events.len() {
+            lines.push(format!("and {} more", self.events.len() - listed.len()).into());
+        }
+        lines.join("\n")
+    }
+
+    fn listed_events(&self) -> &[AlertEvent] {
+        let count = self.listed_max.unwrap_or(usize::MAX).min(self.events.len());
+        &self.events[..count]
     }
 }
 
@@ -95,8 +108,9 @@ impl Field for Notification {
             alert: value.field("alert")?,
             manager: value.field("manager")?,
             test: value.field::<Option<bool>>("test")?.unwrap_or_default(),
-            events,
-        })
+ events,
+ listed_max: None,
+ })
     }
 
     fn write(&self, out: &mut String) {
@@ -108,7 +122,7 @@ impl Field for Notification {
                 .field("subject", &self.subject())
                 .field("text", &self.text())
                 .field("count", &(self.events.len() as u64))
-                .field("events", &self.events)
+                .field("events", &self.listed_events().to_vec())
                 .field("test", &self.test.then_some(true));
         });
     }

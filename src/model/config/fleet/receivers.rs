@@ -5,19 +5,106 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::base::secret::Template;
+use crate::base::units::HttpUrl;
 use crate::model::Name;
-use crate::model::alert::{AlertRule, DeliveryMethod, EventKind, PayloadFormat};
+use crate::model::alert::{AlertRule, DeliveryMethod, EventKind, MailSettings, Mailbox, PayloadFormat, ProxyUrl, RECIPIENTS_MAX, SmtpUrl, UrlTemplate};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
+use crate::model::script::CertRule;
 
 /// Maximum length of the `run` list, which holds a program and its arguments.
 const RUN_ARGS_MAX: usize = 64;
 const TIMEOUT: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(600);
 const REPEAT: RangeInclusive<Duration> = Duration::from_secs(60)..=Duration::from_secs(7 * 86_400);
 const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(600);
+
+const PROXY_DESCRIPTION: &str = "the HTTP proxy to connect through: `http://HOST:PORT`";
+/// The keys that have no meaning without `smtp`.
+const MAIL_KEYS: [&str; 5] = ["password", "password_file", "from", "to", "cert"];
+
+/// A [`DeliveryMethod`] as the separate keys of the fleet file.
+#[derive(Default)]
+struct MethodKeys {
+    run: Option<Vec<String>>,
+    webhook: Option<UrlTemplate<HttpUrl>>,
+    webhook_file: Option<String>,
+    body: PayloadFormat,
+    smtp: Option<UrlTemplate<SmtpUrl>>,
+    password: Option<Template>,
+    password_file: Option<String>,
+    from: Option<Mailbox>,
+    to: Option<Vec<Mailbox>>,
+    cert: Option<CertRule>,
+}
+
+impl MethodKeys {
+    fn new(method: DeliveryMethod) -> MethodKeys {
+        let empty = MethodKeys::default();
+        match method {
+            DeliveryMethod::Run(command) => MethodKeys { run: Some(command), ..empty },
+            DeliveryMethod::Webhook { url, body } => MethodKeys { webhook: Some(url), body, ..empty },
+            DeliveryMethod::WebhookFile { file, body } => {
+                MethodKeys { webhook_file: Some(file), body, ..empty }
+            }
+            DeliveryMethod::Mail(mail) => MethodKeys {
+                smtp: Some(mail.server),
+                password: mail.password,
+                password_file: mail.password_file,
+                from: Some(mail.from),
+                to: Some(mail.to),
+                cert: mail.cert,
+                ..empty
+            },
+        }
+    }
+
+    fn visit(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.describe("the program to run, and its arguments");
+        keys.string_list::<String>("run", &mut self.run, RUN_ARGS_MAX, "text in quotes");
+        keys.describe("the URL to post messages to, instead of `run`");
+        keys.url::<HttpUrl>("webhook", &mut self.webhook);
+        keys.describe("a private file that contains the URL, instead of `webhook`");
+        keys.path("webhook_file", &mut self.webhook_file);
+        keys.describe("the format of a webhook's body: see Webhooks below");
+        keys.text("body", &mut self.body, "a format or a template in quotes");
+        keys.describe("the mail server, instead of `run`: see E-mail below");
+        keys.url::<SmtpUrl>("smtp", &mut self.smtp);
+        keys.describe("the password of the user in `smtp`");
+        keys.password("password", &mut self.password);
+        keys.describe("a private file with the password, instead of `password`");
+        keys.path("password_file", &mut self.password_file);
+        keys.describe("the sender of e-mails");
+        keys.text::<Mailbox>("from", &mut self.from, "an e-mail address in quotes");
+        keys.describe("the recipients of e-mails");
+        keys.string_list::<Mailbox>("to", &mut self.to, RECIPIENTS_MAX, "an e-mail address in quotes");
+        keys.describe("how to check the mail server's certificate: `warn` accepts any");
+        keys.text::<CertRule>("cert", &mut self.cert, "\"warn\", \"required\" or \"trusted\"");
+    }
+
+    fn into_method(self) -> DeliveryMethod {
+        if let Some(url) = self.webhook {
+            return DeliveryMethod::Webhook { url, body: self.body };
+        }
+        if let Some(file) = self.webhook_file {
+            return DeliveryMethod::WebhookFile { file, body: self.body };
+        }
+        let Some(server) = self.smtp else {
+            return DeliveryMethod::Run(self.run.unwrap_or_default());
+        };
+        DeliveryMethod::Mail(Box::new(MailSettings {
+            server,
+            password: self.password,
+            password_file: self.password_file,
+            from: self.from.unwrap_or_default(),
+            to: self.to.unwrap_or_default(),
+            cert: self.cert,
+        }))
+    }
+}
 
 impl Default for AlertRule {
     fn default() -> AlertRule {
@@ -30,6 +117,8 @@ impl Default for AlertRule {
                 .collect(),
             targets: vec![Pattern::any()],
             way: DeliveryMethod::Run(Vec::new()),
+ headers: Vec::new(),
+ proxy: None,
             timeout: Duration::from_secs(30),
             repeat: None,
             group_wait: Duration::from_secs(30),
@@ -47,29 +136,13 @@ impl Entry for AlertRule {
         keys.describe("the targets to alert on: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
-        // The `way` field is spread over four keys.
-        let mut body = self.form().cloned().unwrap_or_default();
-        let mut run = None;
-        let mut webhook = None;
-        let mut webhook_file = None;
-        match self.way.clone() {
-            DeliveryMethod::Run(command) => run = Some(command),
-            DeliveryMethod::Webhook { url, .. } => webhook = Some(url),
-            DeliveryMethod::WebhookFile { file, .. } => webhook_file = Some(file),
-        }
-        keys.describe("the program to run, and its arguments");
-        keys.string_list::<String>("run", &mut run, RUN_ARGS_MAX, "text in quotes");
-        keys.describe("the URL to post messages to, instead of `run`");
-        keys.url("webhook", &mut webhook);
-        keys.describe("a private file that contains the URL, instead of `webhook`");
-        keys.path("webhook_file", &mut webhook_file);
-        keys.describe("the format of a webhook's body: see Webhooks below");
-        keys.text("body", &mut body, "a format or a template in quotes");
-        self.way = match (webhook, webhook_file) {
-            (Some(url), _) => DeliveryMethod::Webhook { url, body },
-            (None, Some(file)) => DeliveryMethod::WebhookFile { file, body },
-            _ => DeliveryMethod::Run(run.unwrap_or_default()),
-        };
+        let mut method = MethodKeys::new(self.way.clone());
+        method.visit(keys);
+        self.way = method.into_method();
+        keys.describe("additional headers for a webhook");
+        keys.headers("headers", &mut self.headers);
+        keys.describe(PROXY_DESCRIPTION);
+        keys.url::<ProxyUrl>("proxy", &mut self.proxy);
 
         keys.describe("time limit of a delivery");
         keys.duration("timeout", &mut self.timeout, TIMEOUT);
@@ -81,15 +154,15 @@ impl Entry for AlertRule {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        let ways = ["run", "webhook", "webhook_file"];
-        if ways.iter().filter(|way| object.value.get(way).is_some()).count() != 1 {
-            object
-                .problem("an alert needs exactly one of \"run\", \"webhook\" and \"webhook_file\"");
-        }
-        if let DeliveryMethod::Webhook { url, body } = &self.way {
-            if let Err(message) = body.check(url) {
-                object.problem_at_key("webhook", &message);
+        check_method_keys(object);
+        match &self.way {
+            DeliveryMethod::Webhook { url, body } => {
+                if let Some(Err(message)) = url.literal().map(|endpoint| body.check(&endpoint.url)) {
+                    object.problem_at_key("webhook", &message);
+                }
             }
+            DeliveryMethod::Mail(mail) => check_mail(mail, object),
+            DeliveryMethod::Run(_) | DeliveryMethod::WebhookFile { .. } => {}
         }
 
         let opens_incidents =
@@ -111,6 +184,57 @@ impl Entry for AlertRule {
         if matches!(&self.way, DeliveryMethod::Run(command) if has_unescaped_backslash(command)) {
             object.problem_at_key("run", "write each backslash twice: C:\\\\tools\\\\notify.exe");
         }
+    }
+}
+
+/// Checks that a receiver has one delivery method, and no keys that belong to another.
+fn check_method_keys(object: &mut ParseContext<'_, '_>) {
+    let mut methods = vec!["run", "webhook", "webhook_file", "smtp"];
+    methods.retain(|key| object.value.get(key).is_some());
+    let [method] = methods[..] else {
+        object.problem(
+            "an alert needs exactly one of \"run\", \"webhook\", \"webhook_file\" and \"smtp\"",
+        );
+        return;
+    };
+
+    if method == "smtp" {
+        object.problem_at_key("body", "this key only applies to a webhook");
+    } else {
+        for key in MAIL_KEYS {
+            object.problem_at_key(key, "this key only applies to e-mail, with \"smtp\"");
+        }
+    }
+    if matches!(method, "run" | "smtp") {
+        object.problem_at_key("headers", "this key only applies to a webhook");
+    }
+    if method == "run" {
+        object.problem_at_key("proxy", "this key only applies to a webhook or to e-mail");
+    }
+}
+
+fn check_mail(mail: &MailSettings, object: &mut ParseContext<'_, '_>) {
+    for key in ["from", "to"] {
+        if object.value.get(key).is_none() {
+            object.problem(format!("e-mail needs \"{key}\""));
+        }
+    }
+    if object.value.get("to").and_then(|to| to.array()).is_some_and(|to| to.is_empty()) {
+        object.problem_at_key("to", "expected at least one e-mail address");
+    }
+    if mail.password.as_ref().is_some_and(|password| password.source().is_empty()) {
+        object.problem_at_key("password", "the password is empty");
+    }
+
+    if mail.password.is_some() && mail.password_file.is_some() {
+        object.problem("give only one of \"password\" and \"password_file\"");
+        return;
+    }
+    // A password that could not be read has already been reported.
+    let is_password_invalid = mail.password.is_none() && object.value.get("password").is_some();
+    let Some(endpoint) = mail.server.literal().filter(|_| !is_password_invalid) else { return };
+    if let Err(message) = mail.check_login(endpoint.credentials.as_ref()) {
+        object.problem_at_key("smtp", &message);
     }
 }
 
@@ -140,7 +264,8 @@ impl Default for ExportRule {
             comment: None,
             name: Name::default(),
             url: "http://blank/".parse().expect("the placeholder URL is valid"),
-            token_file: None,
+            proxy: None,
+ token_file: None,
             targets: vec![Pattern::any()],
             since: None,
             timeout: Duration::from_secs(10),
@@ -154,9 +279,11 @@ impl Entry for ExportRule {
         keys.describe("the export's name");
         keys.name(&mut self.name);
         keys.describe("a URL that accepts the InfluxDB line protocol");
-        keys.url("influx", &mut self.url);
+        keys.url::<HttpUrl>("influx", &mut self.url);
         keys.describe("a file that contains the database's token");
         keys.path("token_file", &mut self.token_file);
+ keys.describe(PROXY_DESCRIPTION);
+ keys.url::<ProxyUrl>("proxy", &mut self.proxy);
         keys.describe("the targets to export: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
         keys.describe("how far back a new export begins; by default, now");

@@ -143,7 +143,7 @@ fn defuse_links(text: &str) -> String {
 }
 
 /// Returns the title, which names the manager because several may post to the same channel.
-fn title(message: &Notification) -> String {
+pub(super) fn title(message: &Notification) -> String {
     if message.test {
         message.subject()
     } else {

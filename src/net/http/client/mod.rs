@@ -8,8 +8,8 @@ use super::exchange::{self, ClientRequest, ExchangeError};
 use super::message::{Headers, MessageError};
 use super::reply::reason_phrase;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
-use crate::base::units::{HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
-use crate::model::Wall;
+use crate::base::units::{HostPort, HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
+use crate::model::{Mono, Wall};
 use crate::net::connection::Connection;
 use crate::net::dial::dial_once;
 use crate::net::resolve::Resolver;
@@ -21,6 +21,11 @@ const ERROR_BODY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum retry delay that a server can request.
 const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
+/// The delay of [`Retry::Hourly`].
+pub(crate) const HOURLY: Duration = Duration::from_secs(3600);
+/// The remedy for status 407.
+pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";
+
 /// Whether and how to retry a failed delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
@@ -30,8 +35,8 @@ pub enum Retry {
     Shorter,
     /// The message was permanently rejected. A different one may be accepted.
     SkipMessage,
-    /// The receiver no longer exists, so nothing more should be sent.
-    Never,
+    /// The receiver rejects every message, and may penalize frequent attempts.
+ Hourly,
 }
 
 /// A delivery that failed or could not be confirmed.
@@ -39,6 +44,13 @@ pub enum Retry {
 pub struct DeliveryError {
     pub error: Error,
     pub retry: Retry,
+}
+
+impl DeliveryError {
+    /// Returns the same failure with the message that `reword` makes of the current one.
+    pub(crate) fn reworded(self, reword: impl FnOnce(&str) -> String) -> DeliveryError {
+        DeliveryError { error: Error::new(reword(&self.error.to_string())), retry: self.retry }
+    }
 }
 
 impl From<Error> for DeliveryError {
@@ -59,7 +71,7 @@ pub struct PermanentStatuses {
 impl PermanentStatuses {
     fn retry_policy(self, status: u16, pause: Duration) -> Retry {
         match status {
-            _ if self.everything.contains(&status) => Retry::Never,
+            _ if self.everything.contains(&status) => Retry::Hourly,
             // RFC 9110, section 15.5.14.
             413 => Retry::Shorter,
             _ if self.content.contains(&status) => Retry::SkipMessage,
@@ -82,24 +94,62 @@ pub fn post(
     timeout: Duration,
     refusals: PermanentStatuses,
 ) -> Result<(), DeliveryError> {
-    let operation = || format!("post to {}", url.origin());
-    let host = url.authority();
-    let request = ClientRequest {
-        method: "POST",
-        target: &url.target,
-        host: &host,
-        headers,
-        body: Some(body),
-    };
-    let response = deliver(resolver, url, request, timeout).context(operation)?;
-    let status = response.status;
-    if status / 100 == 2 {
-        return Ok(());
+    Post { url, headers, body, timeout, refusals }.send(resolver)
+}
+
+/// A POST request, and the rules for judging its response.
+#[derive(Clone, Copy)]
+pub(crate) struct Post<'a> {
+    pub(crate) url: &'a HttpUrl,
+    pub(crate) headers: &'a [(&'a str, &'a str)],
+    pub(crate) body: &'a [u8],
+    pub(crate) timeout: Duration,
+    pub(crate) refusals: PermanentStatuses,
+}
+
+impl Post<'_> {
+    /// Sends the request directly to its server, as described for [`post`].
+    pub(crate) fn send(self, resolver: &Resolver) -> Result<(), DeliveryError> {
+        let connection = connect(resolver, &self.url.address, clock::mono().after(self.timeout));
+        self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
     }
-    let text = format!("{}: answered {status} {}", operation(), reason_phrase(status));
-    let error = Error::new(text.trim_end().to_string() + &describe_redirect(&response, url));
-    let next = refusals.retry_policy(status, pause(&response, clock::wall()));
-    Err(DeliveryError { error, retry: next })
+
+    /// Sends the request for `target` on a new connection, unless connecting has failed. Errors
+    /// start with `operation`.
+    pub(super) fn send_on(
+        self,
+        connection: Result<Connection, String>,
+        target: &str,
+        operation: &str,
+    ) -> Result<(), DeliveryError> {
+        let host = self.url.authority();
+        let body = Some(self.body);
+        let request = ClientRequest { method: "POST", target, host: &host, headers: self.headers, body };
+        let response = connection
+            .and_then(|connection| deliver(connection, self.url, request, self.timeout))
+            .context(|| operation.to_string())?;
+        let status = response.status;
+        if status / 100 == 2 {
+            return Ok(());
+        }
+        let text = format!("{operation}: answered {status} {}", reason_phrase(status));
+        let mut text = text.trim_end().to_string() + &describe_redirect(&response, self.url);
+        if status == 407 {
+            text += PROXY_LOGIN_HINT;
+        }
+        let retry = self.refusals.retry_policy(status, pause(&response, clock::wall()));
+        Err(DeliveryError { error: Error::new(text), retry })
+    }
+}
+
+/// Opens a connection that `deadline` limits as a whole.
+pub(crate) fn connect(
+    resolver: &Resolver,
+    address: &HostPort,
+    deadline: Mono,
+) -> Result<Connection, String> {
+    let stream = dial_once(resolver, address, deadline).outcome.map_err(|failure| failure.text)?;
+    Ok(Connection::new(stream))
 }
 
 /// A server's answer to a delivery. The headers and body are only read after an error status.
@@ -110,16 +160,14 @@ struct Receipt {
     body: Vec<u8>,
 }
 
-/// Connects to the server of `url`, sends `request` and closes the connection.
+/// Starts TLS if `url` requires it, sends `request` and closes the connection.
 fn deliver(
-    resolver: &Resolver,
+ mut connection: Connection,
     url: &HttpUrl,
     request: ClientRequest<'_>,
     timeout: Duration,
 ) -> Result<Receipt, String> {
-    let deadline = clock::mono().after(timeout);
-    let dialled = dial_once(resolver, &url.address, deadline);
-    let mut connection = Connection::new(dialled.outcome.map_err(|failure| failure.text)?);
+    
     if url.is_secure {
         connection
             .start_trusted_tls(&url.address.host.to_string())
@@ -143,7 +191,7 @@ fn deliver(
     Ok(receipt)
 }
 
-fn describe_exchange_error(error: &ExchangeError, timeout: Duration) -> String {
+pub(super) fn describe_exchange_error(error: &ExchangeError, timeout: Duration) -> String {
     match error {
         ExchangeError::Send(error) | ExchangeError::Receive(MessageError::Io(error)) => {
             describe_io_error(error, timeout)

@@ -213,7 +213,7 @@ fn what_follows_depends_on_the_status_and_the_service() {
     let again = Retry::After(pause);
     for (status, of_service, of_others) in [
         (400, Retry::SkipMessage, again),
-        (404, Retry::Never, again),
+        (404, Retry::Hourly, again),
         (413, Retry::Shorter, Retry::Shorter),
         (429, again, again),
         (502, again, again),

@@ -1,0 +1,198 @@
+//! The effect of delivery outcomes on a receiver: when it is tried again, and how its failure is
+//! reported.
+//!
+//! No outcome stops a receiver for good. One that rejects every message is still tried hourly, and
+//! at once after a successful `alert test`.
+
+use super::{ATTEMPT_RUNNING, RETRY_MAX, RETRY_MIN, Receiver};
+use crate::base::units::format_age;
+use crate::model::Wall;
+use crate::model::alert::{Condition, DeliveryMethod, TimedCondition};
+use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
+use crate::net::http::{DeliveryError, HOURLY, Retry};
+
+impl Receiver {
+    /// Returns since when and why messages don't reach the receiver, or `None` if they do.
+    pub(crate) fn failure(&self) -> Option<&(Wall, String)> {
+        self.disabled.as_ref().or(self.state.failing.as_ref())
+    }
+
+    /// Returns the e-mail recipients whose latest message was refused, while others got it.
+    pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
+        self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
+    }
+
+    /// Returns the receiver's own condition and its last delivery error. The condition is `None`
+    /// while a failure may still be temporary.
+    pub fn fact(&self) -> (Option<TimedCondition>, String) {
+        let Some((since, error)) = self.failure() else {
+            let since = self.state.delivered_at.unwrap_or_default().max(self.repaired_at);
+            return (Some(Condition::Fine.since(since)), String::new());
+        };
+        let is_permanent = self.is_rejecting || self.disabled.is_some();
+        (is_permanent.then(|| Condition::Trouble.since(*since)), error.clone())
+    }
+
+    /// Disables the receiver if its settings have a `problem` in this process's environment, and
+    /// enables it otherwise. Returns a line to log if the problem is new.
+    pub(crate) fn set_problem(&mut self, problem: Option<String>, now: Wall) -> Option<String> {
+        let Some(problem) = problem else {
+            if self.disabled.take().is_some() || self.repaired_at == Wall(0) {
+                self.repaired_at = now;
+            }
+            return None;
+        };
+        if self.disabled.as_ref().is_some_and(|(_, known)| *known == problem) {
+            return None;
+        }
+        let log_line = format!("alert {} is disabled: {problem}", self.rule.name);
+        self.disabled = Some((now, problem));
+        Some(log_line)
+    }
+
+    /// Records the result of an attempt that [`Receiver::begin_attempt`] started. Returns a line to
+    /// log if the delivery status changed.
+    pub fn record_attempt(
+        &mut self,
+        result: Result<(), DeliveryError>,
+        now: Wall,
+    ) -> Option<String> {
+        self.save_at = Some(now);
+        self.state.not_before = None;
+        let Err(DeliveryError { error, retry }) = result else {
+            self.state.delivered += 1;
+            self.state.delivered_at = Some(now);
+            self.record_latest(now);
+            self.mark_delivered();
+            return self.clear_failure(now);
+        };
+
+        // An earlier message's rejection must not lengthen this message's backoff.
+        let is_new_message = std::mem::take(&mut self.is_failure_past);
+        let earlier = self.state.failing.take().filter(|_| !is_new_message);
+        let since = earlier.as_ref().map_or(now, |(since, _)| *since);
+        let text = match retry {
+            Retry::After(pause) => {
+                self.try_at = now.after(now.since(since).clamp(RETRY_MIN, RETRY_MAX).max(pause));
+                if !pause.is_zero() {
+                    self.state.not_before = Some(self.try_at);
+                }
+                error.to_string()
+            }
+            // The message was rejected, but a retry would be too, so treat it as handled.
+            Retry::Shorter | Retry::SkipMessage => {
+                self.mark_delivered();
+                self.is_failure_past = true;
+                // A mail server usually objects to an address, which the next message has too.
+                self.is_rejecting = matches!(self.rule.way, DeliveryMethod::Mail(_));
+                format!("{error}: the message was rejected permanently")
+            }
+            Retry::Hourly => {
+                self.try_at = now.after(HOURLY);
+                self.is_rejecting = true;
+                describe_rejection(&error.to_string())
+            }
+        };
+        let is_news = earlier.is_none() || !matches!(retry, Retry::After(_));
+        let log_line = is_news.then(|| format!("alert {}: {text}", self.rule.name));
+        self.state.failing = Some((since, text));
+        log_line
+    }
+
+    /// Records which recipients of a delivered message were refused. Returns a line to log for each
+    /// recipient that was not refused before.
+    pub(crate) fn record_receipt(
+        &mut self,
+        attempt: &Attempt,
+        receipt: &Receipt,
+        now: Wall,
+    ) -> Vec<String> {
+        if self.state.recipients.is_none() && receipt.refused.is_empty() {
+            return Vec::new();
+        }
+        let mut log_lines = Vec::new();
+        for refused in &receipt.refused {
+            if !self.refused_recipients().iter().any(|known| known.address == refused.address) {
+                log_lines.push(format!("alert {}: {refused}", self.rule.name));
+            }
+        }
+        self.state.recipients.get_or_insert_default().record_receipt(attempt, receipt, now);
+        self.save_at = Some(now);
+        log_lines
+    }
+
+    /// Records the result of a test message, or of a retry for some recipients. Returns the lines
+    /// to log.
+    pub(crate) fn record_extra_attempt(
+        &mut self,
+        attempt: &Attempt,
+        result: &Result<Receipt, DeliveryError>,
+        now: Wall,
+    ) -> Vec<String> {
+        self.save_at = Some(now);
+        let failed = match result {
+            Ok(receipt) => {
+                let mut log_lines = self.record_receipt(attempt, receipt, now);
+                log_lines.extend(self.resume(now));
+                return log_lines;
+            }
+            Err(failed) => failed,
+        };
+        if let (Some(recipients), false) = (&mut self.state.recipients, attempt.message.test) {
+            recipients.record_failure(attempt, failed, now);
+        }
+
+        let text = match failed.retry {
+            Retry::Hourly => describe_rejection(&failed.error.to_string()),
+            Retry::SkipMessage if attempt.message.test => failed.error.to_string(),
+            _ => return Vec::new(),
+        };
+        self.is_rejecting |= failed.retry == Retry::Hourly;
+        self.is_failure_past |= self.state.in_flight.is_none();
+        let since = self.state.failing.as_ref().map_or(now, |(since, _)| *since);
+        let log_line = format!("alert {}: {text}", self.rule.name);
+        self.state.failing = Some((since, text));
+        vec![log_line]
+    }
+
+    /// Ends a failure after another message got through. A message that was waiting for the hourly
+    /// retry is sent now.
+    fn resume(&mut self, now: Wall) -> Option<String> {
+        if self.state.in_flight.is_none() {
+            return self.clear_failure(now);
+        }
+        if self.is_rejecting && self.try_at != ATTEMPT_RUNNING {
+            self.try_at = now;
+            return self.clear_failure(now);
+        }
+        None
+    }
+
+    /// Marks the receiver as working. Returns a line to log if it was failing.
+    fn clear_failure(&mut self, now: Wall) -> Option<String> {
+        self.is_rejecting = false;
+        self.is_failure_past = false;
+        let (since, _) = self.state.failing.take()?;
+        self.repaired_at = now;
+        Some(format!("alert {}: delivered after {}", self.rule.name, format_age(now.since(since))))
+    }
+
+    /// Returns a retry for some recipients of an earlier message, if one is due. The caller must
+    /// report the result with [`Receiver::record_extra_attempt`].
+    pub(crate) fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
+        self.deferred_at()?;
+        self.state.recipients.as_ref()?.due(now)
+    }
+
+    /// Returns when the next retry for some recipients is due. A message in flight has priority.
+    pub(crate) fn deferred_at(&self) -> Option<Wall> {
+        if self.disabled.is_some() || self.state.in_flight.is_some() {
+            return None;
+        }
+        self.state.recipients.as_ref()?.next_at()
+    }
+}
+
+fn describe_rejection(error: &str) -> String {
+    format!("{error}: all messages are rejected; retrying hourly, and on `alert test`")
+}

@@ -1,0 +1,110 @@
+//! Tracks the recipients that a mail server has refused while it accepted others.
+//!
+//! A message counts as delivered once any recipient has it. Retrying it as a whole would send
+//! duplicates to the others, and hold back their next messages. A recipient that was refused
+//! temporarily, for example by greylisting, therefore gets its own retries.
+
+use std::time::Duration;
+
+use super::{RETRY_MAX, RETRY_MIN};
+use crate::base::json::object_fields;
+use crate::model::Wall;
+use crate::model::alert::Mailbox;
+use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
+use crate::net::http::{DeliveryError, HOURLY, Retry};
+
+/// Maximum number of messages that wait for some of their recipients. The oldest is dropped first.
+const DEFERRED_MAX: usize = 20;
+/// How long a message is retried for a recipient.
+const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+
+/// The refused recipients of one receiver, and the messages that they are still owed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Recipients {
+    /// The recipients whose latest message was refused.
+    pub(crate) refused: Vec<RefusedRecipient>,
+    deferred: Vec<Deferred>,
+}
+
+object_fields!(Recipients: refused, deferred);
+
+/// A message that some recipients have yet to get.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Deferred {
+    attempt: Attempt,
+    try_at: Wall,
+}
+
+object_fields!(Deferred: attempt, try_at);
+
+impl Recipients {
+    /// Records which recipients of `attempt` were refused, and schedules the retries.
+    pub(super) fn record_receipt(&mut self, attempt: &Attempt, receipt: &Receipt, now: Wall) {
+        self.refused.retain(|known| !attempt.is_addressed_to(&known.address));
+        self.refused.extend(receipt.refused.iter().cloned());
+
+        let temporary = receipt.refused.iter().filter(|refused| refused.is_temporary);
+        let waiting: Vec<String> = temporary.map(|refused| refused.address.clone()).collect();
+        self.deferred.retain(|deferred| deferred.attempt.message.id != attempt.message.id);
+        if !waiting.is_empty() && !attempt.message.test {
+            self.defer(Attempt { only_to: Some(waiting), ..attempt.clone() }, now);
+        }
+    }
+
+    /// Records that a retry which [`Recipients::due`] returned has reached nobody.
+    pub(super) fn record_failure(&mut self, attempt: &Attempt, failed: &DeliveryError, now: Wall) {
+        self.deferred.retain(|deferred| deferred.attempt.message.id != attempt.message.id);
+        match failed.retry {
+            Retry::After(_) => self.defer(attempt.clone(), now),
+            Retry::Hourly => {
+                self.defer(attempt.clone(), now);
+                // Each message would repeat the rejected login.
+                for deferred in &mut self.deferred {
+                    deferred.try_at = now.after(HOURLY);
+                }
+            }
+            Retry::Shorter | Retry::SkipMessage => {
+                for known in &mut self.refused {
+                    if attempt.is_addressed_to(&known.address) {
+                        known.reason = failed.error.to_string();
+                        known.is_temporary = false;
+                    }
+                }
+            }
+        }
+    }
+
+    fn defer(&mut self, attempt: Attempt, now: Wall) {
+        let age = now.since(attempt.message.at);
+        if age >= DEFERRED_LIFETIME {
+            return;
+        }
+        self.deferred.push(Deferred { attempt, try_at: now.after(age.clamp(RETRY_MIN, RETRY_MAX)) });
+        self.deferred.sort_by_key(|deferred| deferred.attempt.message.at);
+        self.deferred.drain(..self.deferred.len().saturating_sub(DEFERRED_MAX));
+    }
+
+    /// Returns the oldest retry that is due.
+    pub(super) fn due(&self, now: Wall) -> Option<Attempt> {
+        let due = self.deferred.iter().find(|deferred| deferred.try_at <= now)?;
+        Some(due.attempt.clone())
+    }
+
+    /// Returns the time of the next retry.
+    pub(super) fn next_at(&self) -> Option<Wall> {
+        self.deferred.iter().map(|deferred| deferred.try_at).min()
+    }
+
+    /// Returns the times that must be shifted when the clock is stepped.
+    pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
+        self.deferred.iter_mut().map(|deferred| &mut deferred.try_at)
+    }
+
+    /// Forgets all recipients that are not among the `configured` ones.
+    pub(super) fn retain(&mut self, configured: &[Mailbox]) {
+        self.refused.retain(|known| configured.iter().any(|to| to.address == known.address));
+        self.deferred.retain(|deferred| {
+            configured.iter().any(|to| deferred.attempt.is_addressed_to(&to.address))
+        });
+    }
+}

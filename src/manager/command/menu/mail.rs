@@ -1,0 +1,129 @@
+//! The menu's `alert` command for e-mail.
+//!
+//! Other users can often read the fleet file, so a typed password is saved in a private file.
+
+use std::path::PathBuf;
+
+use super::Menu;
+use crate::base::error::{Error, Result};
+use crate::base::secret::{Credentials, Secret, Template, split_user_info};
+use crate::manager::fleet_file;
+use crate::model::Name;
+use crate::model::alert::{AlertRule, DeliveryMethod, MailSettings, Mailbox};
+use crate::model::config::Fleet;
+use crate::sys::files::{self, FileOperation, Owner};
+
+const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
+                     alert ops smtps://alerts@example.org@mail.example.org ops@example.org";
+/// Maximum number of file names that are tried for a password.
+const FILE_NAMES_MAX: usize = 100;
+
+/// Creates a private file that holds the input. The output is `None` if the file already exists.
+pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
+    FileOperation("@write-password", |path, password| {
+        if files::exists(path) {
+            return Ok(None);
+        }
+        files::write_password(path, password).map(|()| Some(Vec::new()))
+    });
+
+/// A mail receiver that the user has typed, and that is not yet in the fleet file.
+#[derive(Clone)]
+pub(super) struct NewMailReceiver {
+    name: Name,
+    /// The settings, without any password.
+    settings: MailSettings,
+    /// The user name and password from the URL.
+    login: Option<Credentials>,
+}
+
+impl NewMailReceiver {
+    /// Parses `alert NAME URL ADDRESS...`. Returns `None` unless the URL is that of a mail server.
+    pub(super) fn parse(command: &str) -> Option<Result<NewMailReceiver>> {
+        let words: Vec<&str> = command.split_whitespace().collect();
+        let ["alert", name, url, ref addresses @ ..] = words[..] else { return None };
+        let (scheme, _) = url.split_once("://")?;
+        let is_mail = matches!(&*scheme.to_ascii_lowercase(), "smtp" | "smtps");
+        is_mail.then(|| NewMailReceiver::new(name, url, &addresses.join(",")))
+    }
+
+    fn new(name: &str, url: &str, addresses: &str) -> Result<NewMailReceiver> {
+        let mut to: Vec<Mailbox> = Vec::new();
+        for address in addresses.split(',').filter(|address| !address.is_empty()) {
+            to.push(address.parse()?);
+        }
+        let first_recipient = to.first().ok_or_else(|| Error::new(USAGE))?;
+
+        let (_, login) = Credentials::take_from(url);
+        // Providers let an account send only from its own address.
+        let account = login.as_ref().and_then(|login| login.user.expose().parse().ok());
+        let from = account.unwrap_or_else(|| first_recipient.clone());
+        let server = remove_password(url).parse()?;
+        let settings =
+            MailSettings { server, password: None, password_file: None, from, to, cert: None };
+        Ok(NewMailReceiver { name: name.parse()?, settings, login })
+    }
+
+    /// Returns the prompt for the password, or `None` if no password needs to be asked for.
+    pub(super) fn password_prompt(&self) -> Option<String> {
+        let login = self.login.as_ref().filter(|login| login.password == Secret::default())?;
+        Some(format!("Password of {} (visible as you type), or ${{VARIABLE}}: ", login.user.expose()))
+    }
+
+    /// Fails if `fleet` already has a receiver with this name.
+    pub(super) fn check_name(&self, fleet: &Fleet) -> Result<()> {
+        let name = &self.name;
+        if fleet.alerts.iter().any(|rule| rule.name == *name) {
+            return Err(format!("an alert is already named {name}: remove it first").into());
+        }
+        Ok(())
+    }
+}
+
+fn remove_password(url: &str) -> String {
+    let Some(parts) = split_user_info(url) else { return url.to_string() };
+    let user = parts.user_info.split(':').next().unwrap_or_default();
+    format!("{}{user}@{}", parts.before, parts.after)
+}
+
+impl Menu<'_> {
+    /// Saves the receiver's password, and returns its rule. `typed` is the answer to the prompt for
+    /// the password, if there was one.
+    pub(super) fn complete_mail_receiver(
+        &self,
+        receiver: NewMailReceiver,
+        typed: Option<&str>,
+    ) -> Result<AlertRule> {
+        let NewMailReceiver { name, mut settings, login } = receiver;
+        if let Some(login) = &login {
+            let password = typed.unwrap_or(login.password.expose());
+            match password.parse::<Template>() {
+                Ok(variable) if variable.redacted() == password && variable.has_variables() => {
+                    settings.password = Some(variable);
+                }
+                _ => settings.password_file = Some(self.save_password(&name, password)?),
+            }
+        }
+        Ok(AlertRule { name, way: DeliveryMethod::Mail(Box::new(settings)), ..AlertRule::default() })
+    }
+
+    /// Writes a password to a new file, and returns the path to put into the fleet file.
+    fn save_password(&self, receiver: &Name, password: &str) -> Result<String> {
+        // A service can't read a private file of root, so its own directory gets the file.
+        let dir = match Owner::controlling(&self.data) {
+            Some(_) => fleet_file::absolute_path(&self.data),
+            None => PathBuf::new(),
+        };
+        let fleet_path = self.fleet_path();
+        let base = fleet_file::base_dir(&fleet_path);
+        for number in 1..=FILE_NAMES_MAX {
+            // An existing file may belong to another receiver.
+            let suffix = if number == 1 { String::new() } else { format!("-{number}") };
+            let path = dir.join(format!("{receiver}{suffix}.password"));
+            if WRITE_PASSWORD.run(&base.join(&path), password.as_bytes())?.is_some() {
+                return Ok(path.display().to_string());
+            }
+        }
+        Err(format!("{receiver}.password exists: remove the unused password files").into())
+    }
+}

@@ -1,0 +1,185 @@
+//! The URLs of webhooks, databases, mail servers and proxies.
+//!
+//! Such a URL may contain credentials and refer to environment variables. The fleet file keeps it as
+//! a [`UrlTemplate`], which is resolved to an [`Endpoint`] for each delivery.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::str::FromStr;
+
+use crate::base::secret::{Credentials, Environment, HIDDEN, Template, split_user_info};
+use crate::base::text;
+use crate::base::units::{HostPort, HttpUrl};
+
+/// A kind of URL that names a server, and has no credentials.
+pub trait ServerUrl: FromStr<Err = String> + fmt::Display {
+    /// Returns the host and port of the server.
+    fn address(&self) -> &HostPort;
+}
+
+impl ServerUrl for HttpUrl {
+    fn address(&self) -> &HostPort {
+        &self.address
+    }
+}
+
+/// The URL of an HTTP proxy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ProxyUrl(HttpUrl);
+
+impl FromStr for ProxyUrl {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<ProxyUrl, String> {
+        match text.parse::<HttpUrl>() {
+            Ok(url) if url.is_secure => {
+                Err("expected http://, which also carries https; TLS to a proxy is not supported"
+                    .to_string())
+            }
+            Ok(url) if &*url.target == "/" => Ok(ProxyUrl(url)),
+            _ => Err("expected a URL such as \"http://proxy:3128\"".to_string()),
+        }
+    }
+}
+
+impl fmt::Display for ProxyUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.origin())
+    }
+}
+
+impl ServerUrl for ProxyUrl {
+    fn address(&self) -> &HostPort {
+        &self.0.address
+    }
+}
+
+/// A URL, and the credentials that were written in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Endpoint<T> {
+    pub url: T,
+    pub(crate) credentials: Option<Credentials>,
+}
+
+impl<T: ServerUrl> FromStr for Endpoint<T> {
+    type Err = String;
+
+    /// Parses a URL that may contain `user:password@`. The error does not quote the text.
+    fn from_str(text: &str) -> Result<Endpoint<T>, String> {
+        let (url, credentials) = Credentials::take_from(text);
+        match url.parse() {
+            Ok(url) => Ok(Endpoint { url, credentials }),
+            // One of these characters has ended the authority before its `@`.
+            Err(expected) if url.contains("://") && url.contains('@') => {
+                Err(format!("{expected}; in a password, write / as %2F, ? as %3F and # as %23"))
+            }
+            Err(expected) => Err(expected),
+        }
+    }
+}
+
+/// A URL as it is written in the fleet file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UrlTemplate<T> {
+    template: Template,
+    kind: PhantomData<T>,
+}
+
+impl<T: ServerUrl> FromStr for UrlTemplate<T> {
+    type Err = String;
+
+    /// Checks as much of the URL as is known without the environment.
+    fn from_str(text: &str) -> Result<UrlTemplate<T>, String> {
+        let mut template: Template = text.parse()?;
+        if template.has_variables() {
+            check_scheme::<T>(text)?;
+        } else {
+            let literal = template.expand(&|_| None).map_err(|missing| missing.to_string())?;
+            let endpoint: Endpoint<T> = literal.expose().parse()?;
+            if endpoint.credentials.is_none() && !text.contains("${") {
+                template = endpoint.url.to_string().parse()?;
+            }
+        }
+        Ok(UrlTemplate { template, kind: PhantomData })
+    }
+}
+
+/// Checks the scheme of a URL that has variables, unless a variable may provide the scheme.
+fn check_scheme<T: ServerUrl>(text: &str) -> Result<(), String> {
+    if text.starts_with("${") {
+        return Ok(());
+    }
+    let scheme = text.split_once("://").map_or("", |(scheme, _)| scheme);
+    format!("{scheme}://host").parse::<T>().map(drop)
+}
+
+impl<T: ServerUrl> UrlTemplate<T> {
+    /// Returns the text to save in the fleet file, which must not be displayed.
+    pub(crate) fn source(&self) -> &str {
+        self.template.source()
+    }
+
+    /// Returns the text as it was written, except for a literal password.
+    pub(crate) fn without_password(&self) -> String {
+        let Some(url) = split_user_info(self.source()) else {
+            return self.source().to_string();
+        };
+        match url.user_info.split_once(':') {
+            Some((user, password)) => {
+                let password = password.parse().map_or(HIDDEN.into(), |t: Template| t.redacted());
+                format!("{}{user}:{password}@{}", url.before, url.after)
+            }
+            None => self.source().to_string(),
+        }
+    }
+
+    /// Returns the endpoint, or `None` if it depends on the environment.
+    pub(crate) fn literal(&self) -> Option<Endpoint<T>> {
+        self.resolve(&|_| None).ok()
+    }
+
+    /// Replaces the variables and parses the result.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a variable is missing or makes the URL invalid. The message names the variable.
+    pub(crate) fn resolve(&self, environment: Environment<'_>) -> Result<Endpoint<T>, String> {
+        let text = self.template.expand_url(environment).map_err(|missing| missing.to_string())?;
+        text.expose().trim().parse().map_err(|expected| self.describe_invalid(expected))
+    }
+
+    /// Prefixes the reason why the resolved URL is invalid with the variables that it came from.
+    pub(crate) fn describe_invalid(&self, reason: String) -> String {
+        format!("the URL from {}: {reason}", self.template.redacted())
+    }
+
+    /// Returns the scheme, host and port as they were written, with any variables unexpanded.
+    pub(crate) fn origin(&self) -> String {
+        let (url, _) = Credentials::take_from(self.source());
+        let start = url.find("://").map_or(0, |at| at + "://".len());
+        let end = url[start..].find(['/', '?', '#']).map_or(url.len(), |at| start + at);
+        // Without a slash in between, literal text after a variable may already be part of the path.
+        let end = url[..end].rfind('}').map_or(end, |at| at + 1);
+        url[..end].to_string()
+    }
+
+    /// Removes the server's address from an error message if the address comes from a variable.
+    pub(crate) fn conceal(&self, message: &str, environment: Environment<'_>) -> String {
+        let origin = self.origin();
+        let Some(variables_at) = origin.find("${") else {
+            return message.to_string();
+        };
+        let Ok(endpoint) = self.resolve(environment) else {
+            return message.to_string();
+        };
+        let variables = &origin[variables_at..];
+        let address = endpoint.url.address();
+        let host = address.host.to_string();
+        let message = message.replace(&address.to_string(), variables);
+        let message = message.replace(&format!("[{host}]"), variables);
+        text::replace_words(&message, |word| (word == host).then_some(variables))
+    }
+}
+
+#[cfg(test)]
+mod tests;

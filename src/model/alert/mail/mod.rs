@@ -1,0 +1,193 @@
+//! The settings of an e-mail receiver: its server, login, sender and recipients.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::endpoint::{ServerUrl, UrlTemplate};
+use crate::base::secret::{Credentials, Environment, Secret, Template};
+use crate::base::text;
+use crate::base::units::{HostPort, host_to_ascii};
+use crate::model::script::CertRule;
+
+/// Maximum number of recipients. Every server must accept this many (RFC 5321, section 4.5.3.1.8).
+pub(crate) const RECIPIENTS_MAX: usize = 100;
+/// Maximum length of an address (RFC 5321, section 4.5.3.1.3, less the angle brackets).
+const ADDRESS_BYTES_MAX: usize = 254;
+const DISPLAY_NAME_BYTES_MAX: usize = 200;
+
+/// The ports for submitting mail (RFC 8314, section 3.3).
+const STARTTLS_PORT: u16 = 587;
+const IMPLICIT_TLS_PORT: u16 = 465;
+
+/// The settings of a receiver that gets its messages by e-mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MailSettings {
+    pub(crate) server: UrlTemplate<SmtpUrl>,
+    pub(crate) password: Option<Template>,
+    /// The path of a private file with the password, as configured.
+    pub(crate) password_file: Option<String>,
+    pub(crate) from: Mailbox,
+    pub(crate) to: Vec<Mailbox>,
+    /// How to verify the server's certificate. `None` lets the presence of a login decide.
+    pub(crate) cert: Option<CertRule>,
+}
+
+impl MailSettings {
+    /// Checks that the URL's `credentials` and the password keys add up to one login, or to none.
+    pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
+        let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
+        let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());
+        let sources = [in_url, self.password.is_some(), self.password_file.is_some()];
+        let problem = match (has_user, sources.iter().filter(|is_given| **is_given).count()) {
+            (false, 0) | (true, 1) => return Ok(()),
+            (false, _) => "the password needs a user name, as in smtps://alerts%40example.org@HOST",
+            (true, 0) => "the user name needs a password: add \"password_file\" or \"password\"",
+            (true, _) => "give only one of \"password\", \"password_file\" and a password in the URL",
+        };
+        Err(problem.to_string())
+    }
+
+    /// Returns the server and the login, with all variables replaced. If the password is in
+    /// `password_file`, the login's password is empty.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a variable is missing or has an unsuitable value.
+    pub(crate) fn resolve(
+        &self,
+        environment: Environment<'_>,
+    ) -> Result<(SmtpUrl, Option<Credentials>), String> {
+        let endpoint = self.server.resolve(environment)?;
+        let mut login = endpoint.credentials;
+        self.check_login(login.as_ref()).map_err(|reason| self.server.describe_invalid(reason))?;
+        login.take_if(|login| login.user == Secret::default());
+        if let (Some(login), Some(password)) = (&mut login, &self.password) {
+            login.password = password.expand(environment).map_err(|missing| missing.to_string())?;
+        }
+        Ok((endpoint.url, login))
+    }
+}
+
+/// An `smtp` or `smtps` URL without credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SmtpUrl {
+    /// Whether the connection uses TLS from the start, instead of STARTTLS.
+    pub(crate) is_implicit_tls: bool,
+    pub(crate) address: HostPort,
+}
+
+impl SmtpUrl {
+    /// Returns whether the port is the standard one for the other way to start TLS.
+    pub(crate) fn has_port_of_other_scheme(&self) -> bool {
+        self.address.port == default_port(!self.is_implicit_tls)
+    }
+}
+
+fn default_port(is_implicit_tls: bool) -> u16 {
+    if is_implicit_tls { IMPLICIT_TLS_PORT } else { STARTTLS_PORT }
+}
+
+impl FromStr for SmtpUrl {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<SmtpUrl, String> {
+        let expected = "expected a URL such as \"smtps://user@host\" or \"smtp://host:25\"";
+        let (scheme, authority) = text.split_once("://").ok_or(expected)?;
+        let is_implicit_tls = scheme.eq_ignore_ascii_case("smtps");
+        if !is_implicit_tls && !scheme.eq_ignore_ascii_case("smtp") {
+            return Err(expected.to_string());
+        }
+        let mut authority = authority.strip_suffix('/').unwrap_or(authority).to_string();
+        if authority.ends_with(']') || !authority.contains(':') {
+            authority += &format!(":{}", default_port(is_implicit_tls));
+        }
+        let address = authority.parse().map_err(|_| expected)?;
+        Ok(SmtpUrl { is_implicit_tls, address })
+    }
+}
+
+impl fmt::Display for SmtpUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.is_implicit_tls { "smtps" } else { "smtp" };
+        let address = self.address.to_string();
+        let default_suffix = format!(":{}", default_port(self.is_implicit_tls));
+        write!(f, "{scheme}://{}", address.strip_suffix(&default_suffix).unwrap_or(&address))
+    }
+}
+
+impl ServerUrl for SmtpUrl {
+    fn address(&self) -> &HostPort {
+        &self.address
+    }
+}
+
+/// An e-mail address with an optional display name: `Operations <ops@example.org>`.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Mailbox {
+    /// The display name, which has no control characters. It is empty if there is none.
+    pub(crate) name: String,
+    /// The address. It is ASCII, and needs no quoting in an SMTP command or a header.
+    pub(crate) address: String,
+}
+
+impl Mailbox {
+    /// Returns the part of the address after the `@`.
+    pub(crate) fn domain(&self) -> &str {
+        self.address.rsplit('@').next().unwrap_or_default()
+    }
+}
+
+impl FromStr for Mailbox {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Mailbox, String> {
+        let expected = "expected one e-mail address such as \"ops@example.org\"";
+        let text = text.trim_matches(' ');
+        let named = text.strip_suffix('>').and_then(|rest| rest.split_once('<'));
+        let (name, address) = named.unwrap_or(("", text));
+        let name = name.trim_matches([' ', '"']);
+        // An `@` in the name suggests a list of addresses, all but the last of which would be lost.
+        if name.len() > DISPLAY_NAME_BYTES_MAX
+            || name.contains(text::needs_escaping)
+            || name.contains('@')
+        {
+            return Err(expected.to_string());
+        }
+
+        let (local_part, domain) = address.split_once('@').ok_or(expected)?;
+        if !local_part.is_ascii() {
+            return Err("expected an address with only ASCII characters before the @".to_string());
+        }
+        let domain = host_to_ascii(domain);
+        let address = format!("{local_part}@{domain}");
+        let is_valid = is_dotted(local_part, is_atom_char)
+            && is_dotted(&domain, |c| c.is_ascii_alphanumeric() || c == '-')
+            && address.len() <= ADDRESS_BYTES_MAX;
+        if !is_valid {
+            return Err(expected.to_string());
+        }
+        Ok(Mailbox { name: name.to_string(), address })
+    }
+}
+
+impl fmt::Display for Mailbox {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.name.is_empty() {
+            return f.write_str(&self.address);
+        }
+        write!(f, "{} <{}>", self.name, self.address)
+    }
+}
+
+/// Returns whether a character may appear unquoted in a header's word (RFC 5322, section 3.2.3).
+pub(crate) fn is_atom_char(char: char) -> bool {
+    char.is_ascii_alphanumeric() || "!#$%&'*+-/=?^_`{|}~".contains(char)
+}
+
+/// Returns whether `text` consists of non-empty runs of allowed characters, separated by dots.
+fn is_dotted(text: &str, is_allowed: fn(char) -> bool) -> bool {
+    text.split('.').all(|part| !part.is_empty() && part.chars().all(is_allowed))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,134 @@
+//! Formats a notification as a plain-text e-mail (RFC 5322).
+//!
+//! The result is always 7-bit text with short lines, which every relay passes on unchanged.
+//! Formatting is deterministic, so a retry sends the same bytes.
+
+use super::webhook_formats::title;
+use crate::base::crypto::base64_encode;
+use crate::base::text;
+use crate::base::units::http_date;
+use crate::model::alert::{MailSettings, Mailbox, Notification, is_atom_char};
+
+/// The recommended maximum length of a line (RFC 5322, section 2.1.1).
+const LINE_LEN_MAX: usize = 78;
+/// Maximum length of a line that has encoded words or is quoted-printable (RFC 2045, RFC 2047).
+const ENCODED_LINE_LEN_MAX: usize = 76;
+/// Maximum number of bytes in one encoded word, so that the word fits after `Subject: `.
+const ENCODED_WORD_BYTES_MAX: usize = 39;
+
+/// Returns the headers and body of the e-mail, with CRLF line endings and without dot-stuffing.
+///
+/// `replies_to` holds the IDs of the notifications whose threads this one continues.
+pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[String]) -> String {
+    let mut out = format!("Date: {}\r\n", http_date(message.at).replace("GMT", "+0000"));
+    out += &header("From", &mailbox_words(&mail.from, ""));
+    let mut recipients = Vec::new();
+    for (index, mailbox) in mail.to.iter().enumerate() {
+        let separator = if index + 1 < mail.to.len() { "," } else { "" };
+        recipients.extend(mailbox_words(mailbox, separator));
+    }
+    out += &header("To", &recipients);
+    out += &header("Subject", &words(&title(message), |char| char.is_ascii_graphic()));
+    out += &header("Message-ID", &[message_id(&message.id, mail)]);
+    if !replies_to.is_empty() {
+        let parents: Vec<String> = replies_to.iter().map(|id| message_id(id, mail)).collect();
+        out += &header("In-Reply-To", &parents);
+        out += &header("References", &parents);
+    }
+    // These prevent out-of-office replies. Exchange needs the second one.
+    out += "Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\n";
+    out += "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n";
+
+    let body = message.text();
+    let is_plain = body.is_ascii() && body.lines().all(|line| line.len() <= LINE_LEN_MAX);
+    let encoding = if is_plain { "7bit" } else { "quoted-printable" };
+    out += &format!("Content-Transfer-Encoding: {encoding}\r\n\r\n");
+    for line in body.lines() {
+        if is_plain {
+            out += line;
+        } else {
+            out += &quoted_printable(line);
+        }
+        out += "\r\n";
+    }
+    out
+}
+
+fn message_id(notification_id: &str, mail: &MailSettings) -> String {
+    // The ID may have been read from a damaged state file.
+    let id = notification_id.replace(|char: char| !char.is_ascii_alphanumeric(), "");
+    format!("<tcpmon.{id}@{}>", mail.from.domain())
+}
+
+/// Formats a header whose value consists of `words`, folding it between them.
+fn header(name: &str, words: &[String]) -> String {
+    let mut out = format!("{name}:");
+    let mut line_len = out.len();
+    for (index, word) in words.iter().enumerate() {
+        if index > 0 && line_len + 1 + word.len() > ENCODED_LINE_LEN_MAX {
+            out += "\r\n";
+            line_len = 0;
+        }
+        out.push(' ');
+        out += word;
+        line_len += 1 + word.len();
+    }
+    out + "\r\n"
+}
+
+/// Returns the words of a mailbox in a header. `separator` is appended to the last one.
+fn mailbox_words(mailbox: &Mailbox, separator: &str) -> Vec<String> {
+    let Mailbox { name, address } = mailbox;
+    if name.is_empty() {
+        return vec![format!("{address}{separator}")];
+    }
+    let mut words = words(name, is_atom_char);
+    words.push(format!("<{address}>{separator}"));
+    words
+}
+
+/// Splits `text` into the words of a header. If it has a character for which `is_plain` is false,
+/// or would be mistaken for encoded text, all of it is encoded (RFC 2047).
+fn words(text: &str, is_plain: fn(char) -> bool) -> Vec<String> {
+    let needs_no_encoding = text.split(' ').all(|word| {
+        !word.is_empty() && word.len() < ENCODED_LINE_LEN_MAX && word.chars().all(is_plain)
+    });
+    if needs_no_encoding && !text.contains("=?") {
+        return text.split(' ').map(str::to_string).collect();
+    }
+
+    let mut words = Vec::new();
+    let mut rest = text;
+    while !rest.is_empty() {
+        // A character must not be split across two words.
+        let part = text::truncate(rest, ENCODED_WORD_BYTES_MAX);
+        let mut encoded = Vec::new();
+        base64_encode(part.as_bytes(), &mut encoded);
+        words.push(format!("=?utf-8?B?{}?=", String::from_utf8_lossy(&encoded)));
+        rest = &rest[part.len()..];
+    }
+    words
+}
+
+/// Encodes one line of text, inserting soft line breaks as needed (RFC 2045, section 6.7).
+fn quoted_printable(line: &str) -> String {
+    let mut out = String::new();
+    let mut line_len = 0;
+    for (index, byte) in line.bytes().enumerate() {
+        // Relays may remove a space at the end of a line.
+        let is_inner_space = byte == b' ' && index + 1 < line.len();
+        let is_literal = is_inner_space || (byte.is_ascii_graphic() && byte != b'=');
+        let encoded = if is_literal { char::from(byte).into() } else { format!("={byte:02X}") };
+        // The `=` of a soft line break needs the last column.
+        if line_len + encoded.len() >= ENCODED_LINE_LEN_MAX {
+            out += "=\r\n";
+            line_len = 0;
+        }
+        out += &encoded;
+        line_len += encoded.len();
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests;

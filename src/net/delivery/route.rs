@@ -1,0 +1,87 @@
+//! The way from the manager to a receiver or a database: directly, or through a proxy.
+//!
+//! A proxy is used only if the fleet file names it. The proxy variables of the environment merely
+//! add a hint to errors, so that they can't divert deliveries that work.
+
+use std::time::Duration;
+
+use crate::base::secret::Environment;
+use crate::base::units::HostPort;
+use crate::model::alert::{ProxyUrl, UrlTemplate};
+use crate::net::connection::Connection;
+use crate::net::http::proxy::Proxy;
+use crate::net::http::{self, DeliveryError, Post, Retry};
+use crate::net::resolve::Resolver;
+use crate::sys::clock;
+
+const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"];
+
+/// Connects to servers as the `proxy` key of a receiver or an export specifies.
+pub(crate) struct Route<'a> {
+    resolver: &'a Resolver,
+    environment: Environment<'a>,
+    proxy: Option<(Proxy, &'a UrlTemplate<ProxyUrl>)>,
+}
+
+impl<'a> Route<'a> {
+    /// Creates a route through `proxy`, or a direct one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the proxy's URL needs a variable that is missing or unsuitable.
+    pub(crate) fn new(
+        resolver: &'a Resolver,
+        proxy: Option<&'a UrlTemplate<ProxyUrl>>,
+        environment: Environment<'a>,
+    ) -> Result<Route<'a>, String> {
+        let proxy = match proxy {
+            Some(url) => Some((Proxy::new(&url.resolve(environment)?), url)),
+            None => None,
+        };
+        Ok(Route { resolver, environment, proxy })
+    }
+
+    pub(super) fn is_proxied(&self) -> bool {
+        self.proxy.is_some()
+    }
+
+    /// Sends an HTTP request.
+    pub(crate) fn post(&self, post: Post<'_>) -> Result<(), DeliveryError> {
+        let outcome = match &self.proxy {
+            Some((proxy, _)) => proxy.post(self.resolver, post),
+            None => post.send(self.resolver),
+        };
+        outcome.map_err(|failed| match failed.retry {
+            // The server itself has answered, so a proxy would not help.
+            Retry::Shorter | Retry::SkipMessage | Retry::Hourly if !self.is_proxied() => failed,
+            _ => failed.reworded(|message| self.explain(message)),
+        })
+    }
+
+    /// Opens a connection to `server`, with a deadline that is `timeout` from now.
+    pub(super) fn connect(&self, server: &HostPort, timeout: Duration) -> Result<Connection, String> {
+        let outcome = match &self.proxy {
+            Some((proxy, url)) => proxy
+                .open_tunnel(self.resolver, server, timeout)
+                .map_err(|error| format!("through proxy {}: {error}", url.origin())),
+            None => http::connect(self.resolver, server, clock::mono().after(timeout))
+                .map_err(|error| format!("{error}; check the host, the port and the firewall")),
+        };
+        outcome.map_err(|error| self.explain(&error))
+    }
+
+    /// Conceals a proxy that comes from a variable, or suggests one if the environment names one.
+    fn explain(&self, message: &str) -> String {
+        if let Some((_, url)) = &self.proxy {
+            return url.conceal(message, self.environment);
+        }
+        for name in PROXY_VARIABLES {
+            if (self.environment)(name).is_some_and(|value| !value.is_empty()) {
+                return format!(
+                    "{message}; {name} is set but not used: to use it, add \"proxy\": \"${{{name}}}\""
+                );
+            }
+        }
+        message.to_string()
+    }
+}

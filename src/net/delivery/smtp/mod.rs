@@ -1,0 +1,348 @@
+//! Submits an e-mail to an SMTP server (RFC 5321), with TLS (RFC 3207, RFC 8314) and a login
+//! (RFC 4954).
+//!
+//! Every error names the step that failed, quotes the server and, if possible, suggests a remedy.
+
+mod reply;
+mod session;
+
+use std::time::Duration;
+
+use self::reply::Reply;
+use self::session::{Session, TlsError, base64, plain_response, temporary};
+use super::{Receipt, RefusedRecipient};
+use crate::base::secret::Credentials;
+use crate::model::alert::SmtpUrl;
+use crate::model::script::CertRule;
+use crate::net::connection::Connection;
+use crate::net::http::{DeliveryError, Retry};
+
+/// Maximum length of a command, without its CRLF (RFC 5321, section 4.5.3.1.4).
+const COMMAND_BYTES_MAX: usize = 510;
+
+const SERVICE_CLOSING: u16 = 421;
+const AUTH_CHALLENGE: u16 = 334;
+const START_MAIL_INPUT: u16 = 354;
+const LOGIN_REQUIRED: u16 = 530;
+const TOO_MUCH_DATA: u16 = 552;
+
+/// The server to submit mail to, and how to reach it.
+pub(super) struct Server<'a> {
+    pub(super) url: &'a SmtpUrl,
+    pub(super) login: Option<&'a Credentials>,
+    /// The receiver's `cert` setting.
+    pub(super) cert: Option<CertRule>,
+    /// Whether `connect` returns a tunnel through a proxy.
+    pub(super) is_proxied: bool,
+    /// Opens a connection whose deadline limits the whole session.
+    pub(super) connect: &'a dyn Fn() -> Result<Connection, String>,
+}
+
+/// An e-mail and the addresses of its envelope.
+pub(super) struct Envelope<'a> {
+    pub(super) sender: &'a str,
+    pub(super) recipients: &'a [&'a str],
+    /// The headers and body. Every line ends with CRLF.
+    pub(super) content: &'a str,
+}
+
+/// Whether to use STARTTLS when nothing requires it.
+#[derive(Clone, Copy, PartialEq)]
+enum OptionalTls {
+    Try,
+    Skip,
+}
+
+/// The reason why a session ended without a delivery.
+enum SessionError {
+    /// An optional TLS handshake failed, so the mail can be sent on a new connection without TLS.
+    OptionalTlsFailed(DeliveryError),
+    Failed(DeliveryError),
+}
+
+impl From<DeliveryError> for SessionError {
+    fn from(failed: DeliveryError) -> SessionError {
+        SessionError::Failed(failed)
+    }
+}
+
+impl Server<'_> {
+    /// Submits one e-mail. It counts as delivered if the server accepts it for any recipient.
+    pub(super) fn submit(&self, envelope: &Envelope<'_>) -> Result<Receipt, DeliveryError> {
+        let mut outcome = self.run_session(envelope, OptionalTls::Try);
+        if matches!(outcome, Err(SessionError::OptionalTlsFailed(_))) {
+            outcome = self.run_session(envelope, OptionalTls::Skip);
+        }
+        outcome.map_err(|(SessionError::OptionalTlsFailed(failed) | SessionError::Failed(failed))| {
+            failed
+        })
+    }
+
+    fn run_session(
+        &self,
+        envelope: &Envelope<'_>,
+        optional_tls: OptionalTls,
+    ) -> Result<Receipt, SessionError> {
+        let connection = (self.connect)().map_err(temporary)?;
+        let mut session = Session::new(connection, self.login);
+        let outcome = self.open(&mut session, optional_tls).and_then(|warning| {
+            let refused = self.transfer(&mut session, envelope)?;
+            Ok(Receipt { refused, warning })
+        });
+        session.close();
+        outcome
+    }
+
+    /// Greets the server, starts TLS and logs in. Returns a warning if the connection is not secure.
+    fn open(
+        &self,
+        session: &mut Session,
+        optional_tls: OptionalTls,
+    ) -> Result<Option<&'static str>, SessionError> {
+        let is_local = session.is_loopback() && !self.is_proxied;
+        let mut is_trusted = None;
+        if self.url.is_implicit_tls {
+            is_trusted = Some(self.start_tls(session)?);
+        }
+        self.read_greeting(session)?;
+        let mut features = hello(session)?;
+
+        if !self.url.is_implicit_tls {
+            let is_required = self.demands_certificate() || (self.login.is_some() && !is_local);
+            if is_required || optional_tls == OptionalTls::Try {
+                is_trusted = self.upgrade(session, &features, is_required)?;
+            }
+            if is_trusted.is_some() {
+                features = hello(session)?;
+            }
+        }
+        if let Some(login) = self.login {
+            log_in(session, &features, login)?;
+        }
+        Ok(match is_trusted {
+            _ if is_local => None,
+            None => Some("the connection was not encrypted"),
+            Some(false) => Some("the server's certificate is not trusted"),
+            Some(true) => None,
+        })
+    }
+
+    /// Returns whether the receiver's `cert` setting explicitly asks for a verified certificate.
+    fn demands_certificate(&self) -> bool {
+        matches!(self.cert, Some(CertRule::Required | CertRule::Trusted))
+    }
+
+    fn read_greeting(&self, session: &mut Session) -> Result<(), DeliveryError> {
+        let reply = session.read_reply("greeting").map_err(|failed| {
+            let hint = if self.url.is_implicit_tls {
+                "check the host and port"
+            } else if self.url.has_port_of_other_scheme() {
+                "port 465 needs smtps://"
+            } else {
+                "check the port, and use smtps:// if it expects TLS from the start"
+            };
+            temporary(format!("{}; {hint}", failed.error))
+        })?;
+        if reply.is_success() {
+            return Ok(());
+        }
+        let reply = session.describe(&reply);
+        Err(temporary(format!("greeting: {reply}; check that the server accepts mail from this host")))
+    }
+
+    /// Switches to TLS with STARTTLS. Returns whether the certificate is trusted, or `None` if the
+    /// session continues in plain text.
+    fn upgrade(
+        &self,
+        session: &mut Session,
+        features: &Reply,
+        is_required: bool,
+    ) -> Result<Option<bool>, SessionError> {
+        let mut problem = "the server does not offer it".to_string();
+        if features.extension("STARTTLS").is_some() {
+            let reply = session.command("STARTTLS", "STARTTLS")?;
+            if reply.is_success() {
+                return match self.start_tls(session) {
+                    Ok(is_trusted) => Ok(Some(is_trusted)),
+                    Err(SessionError::OptionalTlsFailed(failed)) if is_required => Err(failed.into()),
+                    Err(error) => Err(error),
+                };
+            }
+            problem = session.describe(&reply);
+        }
+        if !is_required {
+            return Ok(None);
+        }
+        let cause = if self.login.is_some() { "a password" } else { "\"cert\"" };
+        let text = format!("STARTTLS: {problem}, but {cause} requires TLS; try smtps:// or port 587");
+        Err(temporary(text).into())
+    }
+
+    /// Performs the TLS handshake. Returns whether the certificate is trusted.
+    fn start_tls(&self, session: &mut Session) -> Result<bool, SessionError> {
+        // Where plain text would be accepted, so is any certificate (RFC 7435).
+        let is_opportunistic = !self.url.is_implicit_tls && self.login.is_none();
+        let default = if is_opportunistic { CertRule::Warn } else { CertRule::Trusted };
+        match session.start_tls(&self.url.address.host.to_string(), self.cert.unwrap_or(default)) {
+            Ok(is_trusted) => Ok(is_trusted),
+            Err(TlsError::Certificate(failure)) => {
+                let hint = "check the host name, or set \"cert\": \"warn\" for an internal relay";
+                Err(temporary(format!("TLS: {}; {hint}", failure.text)).into())
+            }
+            Err(TlsError::Handshake(failure)) if self.url.is_implicit_tls => {
+                let hint = "if this port uses STARTTLS, as 587 and 25 do, write smtp://";
+                Err(temporary(format!("{}; {hint}", failure.text)).into())
+            }
+            Err(TlsError::Handshake(failure)) => {
+                let text = format!("{}; check that the server supports TLS 1.2", failure.text);
+                Err(SessionError::OptionalTlsFailed(temporary(text)))
+            }
+        }
+    }
+
+    /// Sends the envelope and the content. Returns the recipients that the server refused.
+    fn transfer(
+        &self,
+        session: &mut Session,
+        envelope: &Envelope<'_>,
+    ) -> Result<Vec<RefusedRecipient>, DeliveryError> {
+        let step = format!("sender {}", envelope.sender);
+        let reply = session.command(&step, &format!("MAIL FROM:<{}>", envelope.sender))?;
+        if !reply.is_success() {
+            let hint = "check that \"from\" is an address that you may send from";
+            return Err(self.rejection(session, &step, &reply, hint));
+        }
+
+        let refused = self.add_recipients(session, envelope.recipients)?;
+
+        let mut reply = session.command("message", "DATA")?;
+        if reply.code == START_MAIL_INPUT {
+            reply = session.command("message", &(stuff_dots(envelope.content) + "."))?;
+            if reply.is_success() {
+                return Ok(refused);
+            }
+        }
+        Err(self.rejection(session, "message", &reply, "see the mail server's log"))
+    }
+
+    /// Names each recipient to the server, and returns those that it refused. Fails if it refused all.
+    fn add_recipients(
+        &self,
+        session: &mut Session,
+        recipients: &[&str],
+    ) -> Result<Vec<RefusedRecipient>, DeliveryError> {
+        let hint = match self.login {
+            Some(_) => "check \"to\"",
+            None => "check \"to\", and whether the server needs a login",
+        };
+        let mut refused = Vec::new();
+        let mut failure = None;
+        for address in recipients {
+            let step = format!("recipient {address}");
+            let reply = session.command(&step, &format!("RCPT TO:<{address}>"))?;
+            if reply.is_success() {
+                continue;
+            }
+            let mut failed = self.rejection(session, &step, &reply, hint);
+            if reply.code == SERVICE_CLOSING {
+                return Err(failed);
+            }
+            // The server has not seen the message yet, so 552 means that the mailbox is full.
+            if failed.retry == Retry::Shorter {
+                failed.retry = Retry::SkipMessage;
+            }
+            let is_temporary = !reply.is_permanent_failure();
+            // If any recipient may be accepted later, the message must be retried.
+            if is_temporary || failure.is_none() {
+                failure = Some(failed);
+            }
+            let reason = session.describe(&reply);
+            refused.push(RefusedRecipient { address: address.to_string(), reason, is_temporary });
+        }
+        match failure {
+            Some(failed) if refused.len() == recipients.len() => Err(failed),
+            _ => Ok(refused),
+        }
+    }
+
+    /// Converts a negative reply within a mail transaction. `hint` is added to a permanent failure.
+    fn rejection(&self, session: &Session, step: &str, reply: &Reply, hint: &str) -> DeliveryError {
+        let (retry, hint) = match reply.code {
+            LOGIN_REQUIRED if self.login.is_none() => {
+                (Retry::Hourly, "add a user name to \"smtp\", and a \"password_file\"")
+            }
+            TOO_MUCH_DATA => (Retry::Shorter, hint),
+            _ if reply.is_permanent_failure() => (Retry::SkipMessage, hint),
+            _ => (Retry::After(Duration::ZERO), "the server asks to try again later"),
+        };
+        DeliveryError { error: format!("{step}: {}; {hint}", session.describe(reply)).into(), retry }
+    }
+}
+
+/// Introduces this client, and returns the reply that lists the server's extensions.
+fn hello(session: &mut Session) -> Result<Reply, DeliveryError> {
+    let name = session.client_name();
+    let mut reply = session.command("EHLO", &format!("EHLO {name}"))?;
+    if reply.is_permanent_failure() {
+        // If the fallback fails too, the first reply is the more informative one.
+        let fallback = session.command("HELO", &format!("HELO {name}"));
+        reply = fallback.ok().filter(Reply::is_success).unwrap_or(reply);
+    }
+    if reply.is_success() {
+        return Ok(reply);
+    }
+    let reply = session.describe(&reply);
+    Err(temporary(format!("EHLO: {reply}; check that the server accepts mail from this host")))
+}
+
+/// Logs in with PLAIN or LOGIN. Only one mechanism is tried, since each failure may count towards
+/// locking the account.
+fn log_in(session: &mut Session, features: &Reply, login: &Credentials) -> Result<(), DeliveryError> {
+    let Some(mechanisms) = features.extension("AUTH") else {
+        let hint = "try port 587 or smtps://, or remove the user name and password";
+        return Err(temporary(format!("login: the server offers none; {hint}")));
+    };
+    let lines = if mechanisms.iter().any(|name| name == "PLAIN") {
+        let response = plain_response(login);
+        let command = format!("AUTH PLAIN {response}");
+        if command.len() <= COMMAND_BYTES_MAX {
+            vec![command]
+        } else {
+            vec!["AUTH PLAIN".to_string(), response]
+        }
+    } else if mechanisms.iter().any(|name| name == "LOGIN") {
+        vec!["AUTH LOGIN".to_string(), base64(login.user.expose()), base64(login.password.expose())]
+    } else {
+        let text = "login: the server offers neither PLAIN nor LOGIN; enable one, or use a relay";
+        return Err(temporary(text.to_string()));
+    };
+
+    let mut reply = session.command("login", &lines[0])?;
+    for line in &lines[1..] {
+        if reply.code == AUTH_CHALLENGE {
+            reply = session.command("login", line)?;
+        }
+    }
+    if reply.code == AUTH_CHALLENGE {
+        // This cancels the exchange, so that QUIT is not taken for a response.
+        reply = session.command("login", "*")?;
+    }
+    if reply.is_success() {
+        return Ok(());
+    }
+    let text = format!("login: {}", session.describe(&reply));
+    if !reply.is_permanent_failure() {
+        return Err(temporary(text + "; the server asks to try again later"));
+    }
+    let hint = "check the user name and password (some providers require an app password)";
+    Err(DeliveryError { error: format!("{text}; {hint}").into(), retry: Retry::Hourly })
+}
+
+/// Doubles the dot at the start of a line, so that no line ends the message (RFC 5321, section 4.5.2).
+/// The first line is a header, and never starts with a dot.
+fn stuff_dots(content: &str) -> String {
+    content.replace("\r\n.", "\r\n..")
+}
+
+#[cfg(test)]
+mod tests;

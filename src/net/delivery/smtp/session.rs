@@ -1,0 +1,154 @@
+//! One connection to an SMTP server: it exchanges commands and replies, and describes failures.
+
+use std::io;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::reply::{Malformed, Reply};
+use crate::base::crypto::base64_encode;
+use crate::base::secret::{Credentials, HIDDEN};
+use crate::base::text;
+use crate::model::script::CertRule;
+use crate::model::{Failure, Trust};
+use crate::net::connection::{Connection, evaluate_tls, io_failure};
+use crate::net::http::{DeliveryError, Retry};
+use crate::sys::clock;
+
+/// Maximum length of a server's text in an error message.
+const QUOTED_REPLY_BYTES_MAX: usize = 200;
+/// How long to wait for the reply to QUIT, which does not affect the outcome.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A connection to an SMTP server.
+pub(super) struct Session {
+    connection: Connection,
+    /// Received bytes that are not yet part of a complete reply.
+    input: Vec<u8>,
+    /// The forms of the login that a server might repeat in a reply.
+    secrets: Vec<String>,
+    /// Whether the connection is between two commands, so that QUIT can be sent.
+    is_usable: bool,
+}
+
+impl Session {
+    pub(super) fn new(connection: Connection, login: Option<&Credentials>) -> Session {
+        let mut secrets = Vec::new();
+        if let Some(login) = login {
+            let password = login.password.expose();
+            secrets = vec![plain_response(login), base64(password), password.to_string()];
+            secrets.extend([base64(login.user.expose()), login.user.expose().to_string()]);
+        }
+        Session { connection, input: Vec::new(), secrets, is_usable: true }
+    }
+
+    /// Returns whether the other end of the connection is a loopback address.
+    pub(super) fn is_loopback(&self) -> bool {
+        self.connection.stream.peer().is_some_and(|ip| ip.to_canonical().is_loopback())
+    }
+
+    /// Returns this host's name for EHLO. It is an address literal (RFC 5321, section 4.1.3),
+    /// because servers may reject a host name that is not fully qualified.
+    pub(super) fn client_name(&self) -> String {
+        let socket = self.connection.stream.try_clone_socket();
+        match socket.and_then(|socket| socket.local_addr()).map(|addr| addr.ip().to_canonical()) {
+            Ok(IpAddr::V4(ip)) => format!("[{ip}]"),
+            Ok(IpAddr::V6(ip)) => format!("[IPv6:{ip}]"),
+            Err(_) => "localhost".to_string(),
+        }
+    }
+
+    /// Sends one line and returns the reply. `step` names the command in errors.
+    pub(super) fn command(&mut self, step: &str, line: &str) -> Result<Reply, DeliveryError> {
+        let sent = self.connection.send(format!("{line}\r\n").as_bytes());
+        // A server may reject a large message and close before reading all of it, so a refusal
+        // takes precedence over a send error.
+        match (self.read_reply(step), sent) {
+            (Ok(reply), _) if reply.code >= 400 => Ok(reply),
+            (_, Err(error)) => Err(self.broken(step, &error)),
+            (reply, Ok(())) => reply,
+        }
+    }
+
+    /// Reads the next reply. `step` names the reply in errors.
+    pub(super) fn read_reply(&mut self, step: &str) -> Result<Reply, DeliveryError> {
+        let error = loop {
+            match Reply::take_from(&mut self.input) {
+                Ok(Some(reply)) => return Ok(reply),
+                Ok(None) => {}
+                Err(Malformed) => break io::Error::other("the server does not speak SMTP"),
+            }
+            match self.connection.receive() {
+                Ok(bytes) if bytes.is_empty() => break io::Error::other("closed by the server"),
+                Ok(bytes) => self.input.extend(bytes),
+                Err(error) => break error,
+            }
+        };
+        Err(self.broken(step, &error))
+    }
+
+    fn broken(&mut self, step: &str, error: &io::Error) -> DeliveryError {
+        self.is_usable = false;
+        temporary(io_failure(step, error).text)
+    }
+
+    /// Performs the TLS handshake and applies `rule` to the certificate. Returns whether the
+    /// certificate is valid and trusted.
+    pub(super) fn start_tls(&mut self, host: &str, rule: CertRule) -> Result<bool, TlsError> {
+        // Replies that arrived in plain text must not count as protected (RFC 3207, section 4.2).
+        self.input.clear();
+        let (details, handshake) = self.connection.start_tls(host, rule != CertRule::Warn);
+        self.is_usable = handshake.is_ok();
+        let certificate = details.as_ref().and_then(|details| details.certificate.as_ref());
+        let is_trusted = certificate.is_some_and(|certificate| {
+            certificate.flaw.is_none() && certificate.trust == Some(Trust::Trusted)
+        });
+        if let Err(error) = handshake {
+            return Err(TlsError::Handshake(io_failure("TLS", &error)));
+        }
+        evaluate_tls(details.as_ref(), Ok(()), rule, false).map_err(TlsError::Certificate)?;
+        Ok(is_trusted)
+    }
+
+    /// Returns a reply's code and text, in a form that is safe to display.
+    pub(super) fn describe(&self, reply: &Reply) -> String {
+        let mut text = reply.lines.join(" ");
+        for secret in &self.secrets {
+            text = text.replace(secret, HIDDEN);
+        }
+        let text = text::escape(&text);
+        let description = format!("{} {}", reply.code, text::truncate(&text, QUOTED_REPLY_BYTES_MAX));
+        description.trim_end().to_string()
+    }
+
+    /// Ends the session. Errors are ignored, because the outcome of the delivery is already known.
+    pub(super) fn close(mut self) {
+        if self.is_usable {
+            self.connection.stream.deadline = clock::mono().after(QUIT_TIMEOUT);
+            let _ = self.command("QUIT", "QUIT");
+        }
+        let _ = self.connection.shutdown();
+        self.connection.stream.finish();
+    }
+}
+
+/// The reason why TLS could not be started.
+pub(super) enum TlsError {
+    Handshake(Failure),
+    Certificate(Failure),
+}
+
+/// Returns a failure that is retried with the normal backoff.
+pub(super) fn temporary(message: String) -> DeliveryError {
+    DeliveryError { error: message.into(), retry: Retry::After(Duration::ZERO) }
+}
+
+/// Returns the client's response for AUTH PLAIN (RFC 4616).
+pub(super) fn plain_response(login: &Credentials) -> String {
+    base64(&format!("\0{}\0{}", login.user.expose(), login.password.expose()))
+}
+
+pub(super) fn base64(text: &str) -> String {
+    let mut encoded = Vec::new();
+    base64_encode(text.as_bytes(), &mut encoded);
+    String::from_utf8_lossy(&encoded).into_owned()
+}

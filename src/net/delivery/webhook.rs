@@ -1,0 +1,70 @@
+//! Posts a notification to a webhook.
+
+use std::time::Duration;
+
+use super::webhook_formats::build_requests;
+use crate::base::secret::{Credentials, SecretHeader};
+use crate::base::units::HttpUrl;
+use crate::model::alert::{Endpoint, Notification, PayloadFormat};
+use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
+
+/// A webhook whose settings are all known.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Webhook {
+    pub(crate) endpoint: Endpoint<HttpUrl>,
+    pub(crate) format: PayloadFormat,
+    /// Custom headers. They replace the default `Content-Type` and `Authorization`.
+    pub(crate) headers: Vec<SecretHeader>,
+    /// The time limit of each request.
+    pub(crate) timeout: Duration,
+}
+
+impl Webhook {
+    /// Sends the requests for `message` with `send`, which decides whether they go through a proxy.
+    pub(crate) fn post(
+        &self,
+        message: &Notification,
+        send: &dyn Fn(Post<'_>) -> Result<(), DeliveryError>,
+    ) -> Result<(), DeliveryError> {
+        let authorization = self.endpoint.credentials.as_ref().map(Credentials::basic_authorization);
+        let mut outcome = Ok(());
+        for request in build_requests(message, &self.endpoint.url, &self.format) {
+            let mut headers = vec![("Content-Type", request.content_type)];
+            if let Some(authorization) = &authorization {
+                headers.push(("Authorization", authorization.expose()));
+            }
+            for custom in &self.headers {
+                headers.retain(|(name, _)| !name.eq_ignore_ascii_case(&custom.name));
+                headers.push((&custom.name, custom.value.expose()));
+            }
+            let post = Post {
+                url: &request.url,
+                headers: &headers,
+                body: request.body.as_bytes(),
+                timeout: self.timeout,
+                refusals: refusals(&self.format),
+            };
+            match send(post) {
+                // One rejected event must not block the remaining ones.
+                Err(failed) if matches!(failed.retry, Retry::Shorter | Retry::SkipMessage) => {
+                    outcome = Err(failed);
+                }
+                other => other?,
+            }
+        }
+        outcome
+    }
+}
+
+/// Returns the status codes with which a service rejects a request permanently. Except for 410
+/// (RFC 9110, section 15.5.11), other receivers may return the same codes temporarily, for example
+/// while restarting behind a proxy.
+fn refusals(format: &PayloadFormat) -> PermanentStatuses {
+    match format {
+        // Discord restricts clients that repeat invalid requests (see "Rate Limits").
+        PayloadFormat::Discord => PermanentStatuses { content: &[400], everything: &[404, 410] },
+        // See the retry rules in PagerDuty's "Events API v2".
+        PayloadFormat::PagerDuty => PermanentStatuses { content: &[400], everything: &[410] },
+        _ => PermanentStatuses { content: &[], everything: &[410] },
+    }
+}

@@ -1,0 +1,102 @@
+//! Reaches a server through an HTTP proxy.
+//!
+//! TLS and SMTP pass through a tunnel (RFC 9110, section 9.3.6). Plain HTTP requests are sent to the
+//! proxy itself with an absolute URL, because most proxies allow tunnels only to port 443.
+
+use std::io::BufReader;
+use std::time::Duration;
+
+use super::client::{DeliveryError, PROXY_LOGIN_HINT, Post, connect, describe_exchange_error};
+use super::exchange::{self, ClientRequest, ExchangeError};
+use super::reply::reason_phrase;
+use crate::base::secret::{Credentials, Secret};
+use crate::base::units::HostPort;
+use crate::model::alert::{Endpoint, ProxyUrl, ServerUrl};
+use crate::net::connection::Connection;
+use crate::net::resolve::Resolver;
+use crate::sys::clock;
+
+/// An HTTP proxy, with its credentials.
+pub(crate) struct Proxy {
+    address: HostPort,
+    /// The value of the `Proxy-Authorization` header.
+    authorization: Option<Secret>,
+}
+
+impl Proxy {
+    pub(crate) fn new(endpoint: &Endpoint<ProxyUrl>) -> Proxy {
+        Proxy {
+            address: endpoint.url.address().clone(),
+            authorization: endpoint.credentials.as_ref().map(Credentials::basic_authorization),
+        }
+    }
+
+    /// Sends `post` through the proxy, which also resolves the server's name.
+    pub(crate) fn post(&self, resolver: &Resolver, post: Post<'_>) -> Result<(), DeliveryError> {
+        let operation = format!("post to {} through proxy {}", post.url.origin(), self.address);
+        if post.url.is_secure {
+            let tunnel = self.open_tunnel(resolver, &post.url.address, post.timeout);
+            return post.send_on(tunnel, &post.url.target, &operation);
+        }
+        let mut headers = post.headers.to_vec();
+        headers.extend(self.authorization_header());
+        let connection = connect(resolver, &self.address, clock::mono().after(post.timeout));
+        Post { headers: &headers, ..post }.send_on(connection, &post.url.to_string(), &operation)
+    }
+
+    /// Returns a connection to `server` through the proxy. Its deadline is `timeout` from now.
+    pub(crate) fn open_tunnel(
+        &self,
+        resolver: &Resolver,
+        server: &HostPort,
+        timeout: Duration,
+    ) -> Result<Connection, String> {
+        let deadline = clock::mono().after(timeout);
+        let mut connection = connect(resolver, &self.address, deadline)?;
+        let server = server.to_string();
+        let mut headers = vec![("Connection", "keep-alive")];
+        headers.extend(self.authorization_header());
+        let request = ClientRequest {
+            method: "CONNECT",
+            target: &server,
+            host: &server,
+            headers: &headers,
+            body: None,
+        };
+        let status = request_tunnel(&mut connection, request)
+            .map_err(|error| format!("CONNECT: {}", describe_exchange_error(&error, timeout)))?;
+
+        let hint = match status {
+            200..=299 => return Ok(connection),
+            403 => "; ask its administrator to allow this host and port",
+            407 => PROXY_LOGIN_HINT,
+            _ => "",
+        };
+        let status = format!("{status} {}", reason_phrase(status));
+        Err(format!("the proxy answered CONNECT with {}{hint}", status.trim_end()))
+    }
+
+    fn authorization_header(&self) -> Option<(&str, &str)> {
+        Some(("Proxy-Authorization", self.authorization.as_ref()?.expose()))
+    }
+}
+
+
+
+/// Sends a CONNECT request and returns the status of the response.
+fn request_tunnel(
+    connection: &mut Connection,
+    request: ClientRequest<'_>,
+) -> Result<u16, ExchangeError> {
+    connection.send(&request.to_bytes()).map_err(ExchangeError::Send)?;
+    // A mail server's greeting may directly follow the response, so no byte too many may be read.
+    let source = BufReader::with_capacity(1, &mut connection.stream);
+    let mut response = exchange::Response::read(source, request.method)?;
+    if response.status / 100 == 2 {
+        response.read_headers().map_err(ExchangeError::Receive)?;
+    }
+    Ok(response.status)
+}
+
+#[cfg(test)]
+mod tests;
