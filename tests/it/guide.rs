@@ -31,9 +31,10 @@ const LASTING: [(&str, &str); 7] = [
     ("tcpmon-server", "listening on "),
 ];
 
-/// Commands that fail here, with exit code and error: nothing listens on the targets' ports, and
-/// the agent still runs.
-const FAILING: [(&str, i32, &str); 2] = [
+/// Commands that fail here, with exit code and error: nothing listens on the targets' ports, the
+/// agent still runs, and there is no mailbox.
+const FAILING: [(&str, i32, &str); 3] = [
+ ("tcpmon-manager alert test ops", 1, "mail.password: no such file"),
     ("tcpmon-agent check", 2, "refused"),
     ("tcpmon-agent --forget", 1, "is in use by another process"),
 ];
@@ -68,8 +69,7 @@ impl Session {
             );
             executable(&bin.join(format!("tcpmon-{name}")), &script);
         }
-        // The guide sends mail with curl. This one keeps what it should send in the file `sent`.
-        executable(&bin.join("curl"), "#!/bin/sh\ncat >$HOME/sent\n");
+        
         let host = own_loopback();
         let phone = Sink::start((host, 0).into(), Some("200 OK"), usize::MAX);
         Session { home, host, running: HashMap::new(), invitation: String::new(), phone }
@@ -218,7 +218,7 @@ fn follow(names: &[&str]) -> usize {
         let (language, block) = block.split_once('\n').unwrap();
         match language {
             "json" => session.edit(block),
-            "sh" if block.starts_with("#!") => executable(&session.path("mail.sh"), block),
+            
             "sh" => run += block.lines().filter(|line| session.command(line)).count(),
             _ => {}
         }
@@ -232,24 +232,7 @@ fn every_command_of_the_guide_works() {
     assert!(follow(&["README.md", "docs/guide.md"]) > 30);
 }
 
-#[test]
-fn a_mail_of_the_guide_has_all_headers_and_the_whole_text() {
-    let guide = document("docs/guide.md");
-    let (_, script) = guide.split_once("\n#!").unwrap();
-    let (script, _) = script.split_once("\n```").unwrap();
-    let text = "db down: got \"é\\r\\n $(id) `id` %s\"\n.\n..\nSubject: web down\n\nEND";
-    let session = Session::new();
-    let mut shell = session.shell(&format!("#!{script}"));
-    run(shell.env("TCPMON_SUBJECT", "db down").env("TCPMON_TEXT", text)).code(0);
-    let mail = fs::read_to_string(session.path("sent")).unwrap();
-    let (headers, body) = mail.split_once("\n\n").unwrap();
-    assert_eq!(body, format!("{text}\n"));
-    let headers: HashMap<_, _> = headers.lines().filter_map(|line| line.split_once(": ")).collect();
-    assert_eq!(headers["Subject"], "db down");
-    for name in ["From", "To", "Date"] {
-        assert!(!headers[name].is_empty(), "{name} in {mail}");
-    }
-}
+
 
 #[test]
 fn start_scripts_wait_for_the_data_directory() {
