@@ -95,7 +95,8 @@ impl Exports {
             *lock(&export.stopped) = !is_unchanged;
             is_unchanged
         });
-        let mut notices = manager.forget_removed("export", |name| rules.iter().any(|rule| rule.name.as_str() == name))?;
+        let mut notices = manager
+            .forget_removed("export", |name| rules.iter().any(|rule| rule.name.as_str() == name))?;
         for rule in rules {
             if exports.contains_key(&rule.name) {
                 continue;
@@ -276,7 +277,8 @@ impl Export {
         let ExportRule { url, proxy, token_file, timeout, .. } = &self.rule;
         let environment = &environment::variable;
         let endpoint = url.resolve(environment).map_err(Error::new)?;
-        let route = Route::new(&manager.resolver, proxy.as_ref(), environment).map_err(Error::new)?;
+        let route =
+            Route::new(&manager.resolver, proxy.as_ref(), environment).map_err(Error::new)?;
         let authorization = match token_file {
             Some(file) => {
                 let token = files::read_token(&manager.fleet().base.join(file))?;
@@ -290,8 +292,16 @@ impl Export {
             let part = whole_lines(&outbox.text, outbox.part_bytes);
             let len = part.len();
             let lines = part.lines().count();
-            let post = Post { url: &endpoint.url, headers: &headers, body: part.as_bytes(), timeout: *timeout, refusals: REFUSALS };
-            let outcome = route.post(post).map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
+            let post = Post {
+                url: &endpoint.url,
+                headers: &headers,
+                body: part.as_bytes(),
+                timeout: *timeout,
+                refusals: REFUSALS,
+            };
+            let outcome = route
+                .post(post)
+                .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if lines > 1 => {
                     outbox.part_bytes = len / 2;

@@ -34,7 +34,7 @@ const LASTING: [(&str, &str); 7] = [
 /// Commands that fail here, with exit code and error: nothing listens on the targets' ports, the
 /// agent still runs, and there is no mailbox.
 const FAILING: [(&str, i32, &str); 3] = [
- ("tcpmon-manager alert test ops", 1, "mail.password: no such file"),
+    ("tcpmon-manager alert test ops", 1, "mail.password: no such file"),
     ("tcpmon-agent check", 2, "refused"),
     ("tcpmon-agent --forget", 1, "is in use by another process"),
 ];
@@ -69,7 +69,7 @@ impl Session {
             );
             executable(&bin.join(format!("tcpmon-{name}")), &script);
         }
-        
+
         let host = own_loopback();
         let phone = Sink::start((host, 0).into(), Some("200 OK"), usize::MAX);
         Session { home, host, running: HashMap::new(), invitation: String::new(), phone }
@@ -218,7 +218,7 @@ fn follow(names: &[&str]) -> usize {
         let (language, block) = block.split_once('\n').unwrap();
         match language {
             "json" => session.edit(block),
-            
+
             "sh" => run += block.lines().filter(|line| session.command(line)).count(),
             _ => {}
         }
@@ -231,8 +231,6 @@ fn every_command_of_the_guide_works() {
     // The guide continues where the readme ends.
     assert!(follow(&["README.md", "docs/guide.md"]) > 30);
 }
-
-
 
 #[test]
 fn start_scripts_wait_for_the_data_directory() {

@@ -11,9 +11,7 @@ use std::time::Duration;
 use super::Agent;
 use crate::base::error::Result;
 use crate::base::units::{HostPort, format_age};
-use crate::model::alert::{
-    AlertEvent, Change, Condition, Notification, Subject,
-};
+use crate::model::alert::{AlertEvent, Change, Condition, Notification, Subject};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Webhook, run_program};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
@@ -105,7 +103,12 @@ impl Watchdog {
 }
 
 /// Starts the watchdog thread, which notifies `receiver` and saves its state in `dir`.
-pub fn start(agent: &Arc<Agent>, resolver: Resolver, receiver: AlertReceiver, dir: &Path) -> Result<()> {
+pub fn start(
+    agent: &Arc<Agent>,
+    resolver: Resolver,
+    receiver: AlertReceiver,
+    dir: &Path,
+) -> Result<()> {
     let agent = Arc::clone(agent);
     let path = dir.join("away.json");
     let notified = files::load_state(&path, "a time")?;
@@ -179,7 +182,7 @@ fn is_online(
 ) -> bool {
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     if let AlertReceiver::Webhook(webhook) = receiver {
- let url = &webhook.endpoint.url;
+        let url = &webhook.endpoint.url;
         if is_remote(resolver, &url.address, deadline) {
             return dial_once(resolver, &url.address, deadline).outcome.is_ok();
         }
@@ -231,7 +234,7 @@ fn message(
         alert: agent.clone(),
         manager: manager.clone(),
         test: false,
- listed_max: None,
+        listed_max: None,
         events: vec![AlertEvent { change, address: None, why: None, text, agents: Vec::new() }],
     }
 }

@@ -65,7 +65,12 @@ fn after_a_restart_only_a_manager_that_was_heard_is_back() {
 fn an_agent_is_online_while_a_target_elsewhere_answers() {
     // Nothing connects to these: only their addresses are compared with this host's.
     let (own, other, third) = ("127.0.0.1:80", "192.0.2.7:80", "192.0.2.8:80");
-    let here = AlertReceiver::Webhook(Webhook { endpoint: "http://127.0.0.1:9/".parse().unwrap(), format: PayloadFormat::Json, headers: Vec::new(), timeout: DELIVERY_TIMEOUT });
+    let here = AlertReceiver::Webhook(Webhook {
+        endpoint: "http://127.0.0.1:9/".parse().unwrap(),
+        format: PayloadFormat::Json,
+        headers: Vec::new(),
+        timeout: DELIVERY_TIMEOUT,
+    });
     let target = |(address, at, why): &(&str, u64, Option<FailureKind>)| TargetNow {
         target: "t".parse().unwrap(),
         address: address.parse().unwrap(),

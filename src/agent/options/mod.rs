@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::join::Joined;
 use super::known_managers::MANAGERS_MAX;
+use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
 use super::{http, spool};
 use crate::base::error::{Error, Result};
 use crate::base::units::{
     AddressFilter, HostPort, HttpUrl, format_duration, parse_duration, parse_size_at_least,
 };
-use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
 use crate::model::Name;
 use crate::model::alert::{Endpoint, PayloadFormat};
 use crate::model::config::{self, MODULE_DEFAULT, MODULES_BYTES_MAX, ProbeModule};

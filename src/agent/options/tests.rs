@@ -28,7 +28,9 @@ fn an_alert_is_a_program_a_url_or_a_private_file_with_one() {
 
 #[test]
 fn an_invalid_alert_is_not_repeated() {
-    for value in ["h/t0ken", "htps://h/t0ken", "https://h/t0ken x", "https://telegram.example/t0ken"] {
+    for value in
+        ["h/t0ken", "htps://h/t0ken", "https://h/t0ken x", "https://telegram.example/t0ken"]
+    {
         let args = cli::parse(&PROGRAM, vec!["--alert".into(), value.into()]).unwrap();
         let error = read_alert(&args).unwrap_err();
         assert!(error.starts_with("--alert: ") && !error.contains("t0ken"), "{error}");

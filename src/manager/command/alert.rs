@@ -97,7 +97,8 @@ fn describe_result(
     let hint = if is_pagerduty { ". Resolve the incident that it has opened" } else { "" };
     let mut out = format!("alert {}: delivered in {elapsed}{hint}\n", rule.name);
     for refused in &receipt.refused {
-        let hint = if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
+        let hint =
+            if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
         out += &format!("warning: {refused}; {hint}\n");
     }
     if let Some(warning) = receipt.warning {

@@ -41,9 +41,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         out += &format!("warning: {warning}\n");
     }
     for warning in environment_warnings(&fleet) {
- out += &format!("warning: {warning}\n");
- }
- if !fleet.alerts.is_empty() {
+        out += &format!("warning: {warning}\n");
+    }
+    if !fleet.alerts.is_empty() {
         out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
     }
     Ok(out)

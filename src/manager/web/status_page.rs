@@ -602,7 +602,9 @@ pub fn failing_receivers(receivers: &[Receiver]) -> String {
     let mut out = String::new();
     for receiver in receivers {
         let failure = receiver.failure().map(|(_, reason)| reason.clone());
-        if let Some(reason) = failure.or(receiver.refused_recipients().first().map(ToString::to_string)) {
+        if let Some(reason) =
+            failure.or(receiver.refused_recipients().first().map(ToString::to_string))
+        {
             let name = &receiver.rule.name;
             let reason = escape_html(truncate(&reason, TEXT_LEN_MAX));
             out += &format!("<span class=\"i slow\">alert {name} <small>{reason}</small></span>");

@@ -58,15 +58,15 @@ pub enum DeliveryMethod {
     /// A program and its arguments, run without a shell.
     Run(Vec<String>),
     Webhook {
- url: UrlTemplate<HttpUrl>,
+        url: UrlTemplate<HttpUrl>,
         body: PayloadFormat,
     },
     /// A webhook whose URL is kept in a separate file. `file` is the path as configured.
     WebhookFile {
         file: String,
- body: PayloadFormat,
- },
- Mail(Box<MailSettings>),
+        body: PayloadFormat,
+    },
+    Mail(Box<MailSettings>),
 }
 
 /// The format of a webhook's payload.

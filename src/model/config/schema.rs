@@ -200,7 +200,9 @@ impl<'v> Keys<'_, 'v> {
             name,
             slot,
             |cx| read_secret(cx, "expected text in quotes"),
-            |text: &Template| if hides_secrets { quote(&text.redacted()) } else { quote(text.source()) },
+            |text: &Template| {
+                if hides_secrets { quote(&text.redacted()) } else { quote(text.source()) }
+            },
         );
     }
 
@@ -309,7 +311,10 @@ impl<'v> Keys<'_, 'v> {
 }
 
 /// Reads a string that may contain a secret, so that errors must not quote it.
-fn read_secret<T: FromStr<Err = String>>(cx: &mut ParseContext<'_, '_>, expected: &str) -> Option<T> {
+fn read_secret<T: FromStr<Err = String>>(
+    cx: &mut ParseContext<'_, '_>,
+    expected: &str,
+) -> Option<T> {
     match cx.value.kind() {
         Kind::String(text) => return text.parse().map_err(|error: String| cx.problem(error)).ok(),
         // A number may be a password without its quotes.

@@ -19,7 +19,7 @@ pub struct ExportRule {
     pub comment: Option<String>,
     pub name: Name,
     pub url: UrlTemplate<HttpUrl>,
- pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
+    pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,
     /// The file with the token for the `Authorization: Token` header, as written in the fleet file.
     pub token_file: Option<String>,
     pub targets: Vec<Pattern>,

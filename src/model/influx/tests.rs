@@ -9,7 +9,7 @@ fn rule() -> ExportRule {
         name: "x".parse().unwrap(),
         url: "http://h/write".parse().unwrap(),
         proxy: None,
- token_file: None,
+        token_file: None,
         targets: vec!["w*".parse().unwrap()],
         since: None,
         timeout: Duration::from_secs(1),

@@ -116,8 +116,9 @@ impl Delivery<'_> {
             DeliveryMethod::Run(argv) => command::run(argv, message, self.rule.timeout, self.dir)?,
             DeliveryMethod::Webhook { url, body } => {
                 let endpoint = url.resolve(self.environment).map_err(Error::new)?;
-                self.post(endpoint, body, message)
-                    .map_err(|failed| failed.reworded(|text| url.conceal(text, self.environment)))?;
+                self.post(endpoint, body, message).map_err(|failed| {
+                    failed.reworded(|text| url.conceal(text, self.environment))
+                })?;
             }
             DeliveryMethod::WebhookFile { file, body } => {
                 self.post(self.read_webhook_file(file, body)?, body, message)?;
@@ -126,7 +127,10 @@ impl Delivery<'_> {
                 return self.send_mail(mail, attempt).map_err(|failed| {
                     let server = mail.server.origin();
                     failed.reworded(|text| {
-                        format!("mail through {server}: {}", mail.server.conceal(text, self.environment))
+                        format!(
+                            "mail through {server}: {}",
+                            mail.server.conceal(text, self.environment)
+                        )
                     })
                 });
             }

@@ -23,7 +23,10 @@ pub(super) fn send_shortened<T>(
 
 /// Sends `message`, and splits it in halves for as long as it is too large. This suits services that
 /// need every event, and that ignore the parts which a retry repeats.
-pub(super) fn send_split(message: &Notification, send: Sender<'_, ()>) -> Result<(), DeliveryError> {
+pub(super) fn send_split(
+    message: &Notification,
+    send: Sender<'_, ()>,
+) -> Result<(), DeliveryError> {
     let outcome = send(message);
     if message.events.len() < 2 || !is_too_large(&outcome) {
         return outcome;
@@ -52,7 +55,8 @@ mod tests {
     use crate::net::delivery::examples::{DOWN, message};
 
     fn outage(targets: usize) -> Notification {
-        let events: Vec<String> = (0..targets).map(|n| DOWN.replace("db", &format!("t{n}"))).collect();
+        let events: Vec<String> =
+            (0..targets).map(|n| DOWN.replace("db", &format!("t{n}"))).collect();
         message(&events.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
@@ -70,7 +74,10 @@ mod tests {
             let sent = sent.unwrap();
             let sent = json::parse(sent.as_bytes()).unwrap();
             assert_eq!(sent.field("count"), Ok(400_u64));
-            assert_eq!(sent.field("subject"), Ok("t0, t1, t2, t3, t4 and 395 more down".to_string()));
+            assert_eq!(
+                sent.field("subject"),
+                Ok("t0, t1, t2, t3, t4 and 395 more down".to_string())
+            );
             assert_eq!(sent.get("events").unwrap().array().unwrap().len(), listed);
             let text: String = sent.field("text").unwrap();
             assert!(text.starts_with("t0"), "{text}");

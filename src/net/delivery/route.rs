@@ -59,7 +59,11 @@ impl<'a> Route<'a> {
     }
 
     /// Opens a connection to `server`, with a deadline that is `timeout` from now.
-    pub(super) fn connect(&self, server: &HostPort, timeout: Duration) -> Result<Connection, String> {
+    pub(super) fn connect(
+        &self,
+        server: &HostPort,
+        timeout: Duration,
+    ) -> Result<Connection, String> {
         let outcome = match &self.proxy {
             Some((proxy, url)) => proxy
                 .open_tunnel(self.resolver, server, timeout)

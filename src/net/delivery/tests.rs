@@ -30,7 +30,10 @@ impl Request {
 
     fn headers(&self, name: &str) -> Vec<&str> {
         let headers = self.head.iter().filter_map(|line| line.split_once(": "));
-        headers.filter(|header| header.0.eq_ignore_ascii_case(name)).map(|header| header.1).collect()
+        headers
+            .filter(|header| header.0.eq_ignore_ascii_case(name))
+            .map(|header| header.1)
+            .collect()
     }
 
     fn json(&self) -> Value<'_> {

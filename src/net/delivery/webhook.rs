@@ -26,7 +26,8 @@ impl Webhook {
         message: &Notification,
         send: &dyn Fn(Post<'_>) -> Result<(), DeliveryError>,
     ) -> Result<(), DeliveryError> {
-        let authorization = self.endpoint.credentials.as_ref().map(Credentials::basic_authorization);
+        let authorization =
+            self.endpoint.credentials.as_ref().map(Credentials::basic_authorization);
         let mut outcome = Ok(());
         for request in build_requests(message, &self.endpoint.url, &self.format) {
             let mut headers = vec![("Content-Type", request.content_type)];

@@ -13,5 +13,5 @@ pub mod reply;
 pub mod request;
 pub mod server;
 
-pub(crate) use client::{HOURLY, Post, connect};
 pub use client::{DeliveryError, PermanentStatuses, Retry, post};
+pub(crate) use client::{HOURLY, Post, connect};

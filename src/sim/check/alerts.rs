@@ -146,7 +146,7 @@ fn an_outage_may_end_in_only_one_message() {
         alert: name("log"),
         manager: name("main"),
         test: false,
- listed_max: None,
+        listed_max: None,
         events: vec![event(change)],
     };
     let mut notified = Notified::default();

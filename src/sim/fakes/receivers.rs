@@ -4,7 +4,9 @@ use super::*;
 use crate::base::error::Error;
 use crate::manager::board::Board;
 use crate::manager::shared::ManagerOptions;
-use crate::model::alert::{AlertEvent, Change, DeliveryMethod, EventKind, Notification, PayloadFormat};
+use crate::model::alert::{
+    AlertEvent, Change, DeliveryMethod, EventKind, Notification, PayloadFormat,
+};
 use crate::net::http::Retry;
 use crate::sys::files::simulated as disk;
 
@@ -18,8 +20,10 @@ impl Receivers {
     ) -> Mono {
         let turns = self.running().into_values().map(|running| {
             loop {
-                let until =
-                    running.turn(manager, |_, attempt| { send(&attempt.message).map_err(Error::from)?; Ok(Receipt::default()) });
+                let until = running.turn(manager, |_, attempt| {
+                    send(&attempt.message).map_err(Error::from)?;
+                    Ok(Receipt::default())
+                });
                 if let Some(until) = until.or(disk::is_awaited().then(clock::mono)) {
                     return until;
                 }
@@ -37,8 +41,8 @@ fn rule(name: &str, url: &str) -> AlertRule {
         targets: vec!["*".parse().unwrap()],
         way: DeliveryMethod::Webhook { url: url.parse().unwrap(), body: PayloadFormat::Json },
         headers: Vec::new(),
- proxy: None,
- timeout: Duration::from_secs(30),
+        proxy: None,
+        timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
     }
@@ -76,12 +80,20 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
         AlertEvent { change, address: None, why: None, text: String::new(), agents: Vec::new() };
     let (id, at, name) = ("1".to_string(), manager.now(), manager.options.name.clone());
     let alert = "chat".parse().unwrap();
-    let waits =
-        Notification { id, at, alert, manager: name.clone(), test: false, events: vec![event], listed_max: None };
+    let waits = Notification {
+        id,
+        at,
+        alert,
+        manager: name.clone(),
+        test: false,
+        events: vec![event],
+        listed_max: None,
+    };
     let kept = ReceiverState { in_flight: Some(waits), ..ReceiverState::default() };
     files::save_with_spare(&manager.data().join("alerts/chat.json"), &kept).unwrap();
-    let refused =
-        ["alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`"];
+    let refused = [
+        "alert chat reaches nobody: gone: all messages are rejected; retrying hourly, and on `alert test`",
+    ];
     for (url, expected) in [
         ("http://127.0.0.1:9/gone", &refused[..]),
         // The manager starts again.
@@ -96,7 +108,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
             receivers.observe(&name, &BoardView { board: &board, now: manager.now() });
             for running in receivers.running().into_values() {
                 let mut send = |rule: &AlertRule, Attempt { message, .. }: &Attempt| {
- let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
+                    let DeliveryMethod::Webhook { url, .. } = &rule.way else { unreachable!() };
                     if url.source().ends_with("gone") {
                         return Err(DeliveryError {
                             error: Error::new("gone"),
@@ -105,7 +117,7 @@ fn others_hear_once_that_a_receiver_refuses_everything() {
                     }
                     let is_other = rule.name.as_str() == "ops";
                     told.extend(message.events.iter().filter(|_| is_other).map(|e| e.text.clone()));
- Ok(Receipt::default())
+                    Ok(Receipt::default())
                 };
                 while running.turn(&manager, &mut send).is_none() {}
             }

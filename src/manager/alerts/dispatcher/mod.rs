@@ -125,7 +125,7 @@ impl Receivers {
 
 impl Running {
     fn load(manager: &Shared, rule: AlertRule, part: Selection) -> Result<Arc<Running>> {
- let name = &rule.name;
+        let name = &rule.name;
         let path = manager.data().join("alerts").join(format!("{name}.json"));
         let kept = files::load_with_spare(&path, "a receiver's state")?.unwrap_or_default();
         let receiver = Mutex::new(Receiver::new(rule, part, kept));
@@ -142,7 +142,7 @@ impl Running {
     /// Runs the delivery thread until the receiver is removed from the fleet file.
     fn run(&self, manager: &Shared) {
         let send = |rule: &AlertRule, attempt: &Attempt| {
- deliver(&manager.resolver, rule, attempt, &manager.fleet().base)
+            deliver(&manager.resolver, rule, attempt, &manager.fleet().base)
         };
         while !*lock(&self.stopped) {
             let generation = self.notifier.generation();

@@ -57,7 +57,7 @@ pub struct Notified {
     /// Set if a message that reported this condition, or an improvement, may have been lost.
     unsure: bool,
     /// The ID of the e-mail that first reported the problem. Later ones reply to it.
- thread: Option<u64>,
+    thread: Option<u64>,
 }
 
 /// The part of a receiver's state that is saved to disk.
@@ -83,8 +83,8 @@ pub struct ReceiverState {
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value of `incidents` once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
- /// The e-mail recipients that were refused, if there ever were any.
- pub(crate) recipients: Option<Recipients>,
+    /// The e-mail recipients that were refused, if there ever were any.
+    pub(crate) recipients: Option<Recipients>,
 }
 
 object_fields!(Notified: condition, since, at, unsure or false, thread);
@@ -137,7 +137,8 @@ impl Receiver {
     pub fn new(rule: AlertRule, part: Selection, kept: ReceiverState) -> Receiver {
         let try_at = kept.not_before.unwrap_or_default();
         let is_failure_past = kept.failing.is_some() && kept.in_flight.is_none();
-        let mut receiver = Receiver { rule, part, state: kept, try_at, is_failure_past, ..Receiver::default() };
+        let mut receiver =
+            Receiver { rule, part, state: kept, try_at, is_failure_past, ..Receiver::default() };
         receiver.forget_former_recipients();
         receiver
     }
@@ -145,8 +146,10 @@ impl Receiver {
     /// Applies a changed rule. If the destination may have changed, any backoff or permanent
     /// rejection by the old one is forgotten. A webhook file may hold a new URL at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
-        let may_be_other =
-            self.rule.way != rule.way || self.rule.headers != rule.headers || self.rule.proxy != rule.proxy || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
+        let may_be_other = self.rule.way != rule.way
+            || self.rule.headers != rule.headers
+            || self.rule.proxy != rule.proxy
+            || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
         let has_waited = self.state.not_before.is_some() || self.is_rejecting;
         if may_be_other && has_waited {
             self.state.not_before = None;
@@ -175,10 +178,10 @@ impl Receiver {
         fresh_id: impl FnOnce() -> String,
     ) {
         if self.disabled.is_some() {
- return;
- }
- if self.is_outdated(now) {
- self.give_up(now);
+            return;
+        }
+        if self.is_outdated(now) {
+            self.give_up(now);
         }
         if self.state.in_flight.is_some() {
             return;
@@ -215,8 +218,8 @@ impl Receiver {
                 alert: self.rule.name.clone(),
                 manager: manager.clone(),
                 test: false,
- events,
- listed_max: None,
+                events,
+                listed_max: None,
             });
         } else if self.state.ended_notified != last_ended {
             // None of the outages up to this number needs to be reported.
@@ -434,7 +437,10 @@ impl Receiver {
         }
         for change in others {
             let thread = self.state.notified.get(&change.subject).and_then(|known| known.thread);
-            self.set_notified(&change.subject, Notified { thread, ..Notified::new(change.is, now) });
+            self.set_notified(
+                &change.subject,
+                Notified { thread, ..Notified::new(change.is, now) },
+            );
         }
         events
     }
@@ -476,7 +482,7 @@ impl Receiver {
         times.extend(&mut self.waiting_since);
         times.extend(&mut self.save_at);
         times.extend(&mut self.state.not_before);
- times.extend(self.state.recipients.iter_mut().flat_map(Recipients::times_mut));
+        times.extend(self.state.recipients.iter_mut().flat_map(Recipients::times_mut));
         for known in self.state.notified.values_mut() {
             times.extend([&mut known.since, &mut known.at]);
         }
@@ -607,7 +613,10 @@ impl Receiver {
         let present = message.events.iter().filter(|event| !event.is_past());
         for event in past.chain(present) {
             let thread = self.thread_after(message, &event.subject);
-            reported.insert(event.subject.clone(), Notified { thread, ..Notified::new(event.is, message.at) });
+            reported.insert(
+                event.subject.clone(),
+                Notified { thread, ..Notified::new(event.is, message.at) },
+            );
         }
         reported.into_iter().collect()
     }
@@ -615,7 +624,9 @@ impl Receiver {
     /// Returns the e-mail thread of `subject` once `message` has reported it.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
         // Every watchdog message would otherwise be part of one endless thread.
-        if !matches!(self.rule.way, DeliveryMethod::Mail(_)) || matches!(subject, Subject::Manager(_)) {
+        if !matches!(self.rule.way, DeliveryMethod::Mail(_))
+            || matches!(subject, Subject::Manager(_))
+        {
             return None;
         }
         // A message that may have been lost is no use as the start of a thread.

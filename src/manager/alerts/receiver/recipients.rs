@@ -79,7 +79,8 @@ impl Recipients {
         if age >= DEFERRED_LIFETIME {
             return;
         }
-        self.deferred.push(Deferred { attempt, try_at: now.after(age.clamp(RETRY_MIN, RETRY_MAX)) });
+        self.deferred
+            .push(Deferred { attempt, try_at: now.after(age.clamp(RETRY_MIN, RETRY_MAX)) });
         self.deferred.sort_by_key(|deferred| deferred.attempt.message.at);
         self.deferred.drain(..self.deferred.len().saturating_sub(DEFERRED_MAX));
     }

@@ -38,8 +38,8 @@ fn rule() -> AlertRule {
             body: PayloadFormat::Json,
         },
         headers: Vec::new(),
- proxy: None,
- timeout: Duration::from_secs(30),
+        proxy: None,
+        timeout: Duration::from_secs(30),
         repeat: None,
         group_wait: Duration::ZERO,
     }
@@ -718,9 +718,9 @@ fn what_is_refused_for_good_is_not_sent_again() {
     play.change("mail up");
     play.until(5600);
     assert_eq!(play.tries.len(), 3);
- play.until(9000);
- assert_eq!(play.tries[3].0, 2001 + 3600);
- assert_eq!(play.tries.len(), 4);
+    play.until(9000);
+    assert_eq!(play.tries[3].0, 2001 + 3600);
+    assert_eq!(play.tries.len(), 4);
     assert!(play.notices[2].contains("all messages are rejected"), "{:?}", play.notices);
     // With another URL, the state of then comes, and the end of what it may have heard of.
     play.line = Line::Works;

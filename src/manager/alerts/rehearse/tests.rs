@@ -21,7 +21,7 @@ fn message(at: u64, change: Change, text: &str) -> Notification {
         alert: name("phone"),
         manager: name("main"),
         test: false,
- listed_max: None,
+        listed_max: None,
         events: vec![event],
     }
 }

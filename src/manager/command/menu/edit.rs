@@ -99,7 +99,7 @@ enum FollowUp {
     /// Runs `command` with the user's answer appended.
     Value { prompt: String, command: String },
     /// Adds `receiver` with the user's answer as its password.
- Password { prompt: String, receiver: Box<NewMailReceiver> },
+    Password { prompt: String, receiver: Box<NewMailReceiver> },
 }
 
 /// The result of one line of input.
@@ -122,13 +122,16 @@ impl Menu<'_> {
         self.print_view(console, &mut editor)?;
         loop {
             let prompt = match &editor.pending {
-                Some(FollowUp::Confirm { prompt, .. } | FollowUp::Value { prompt, .. } | FollowUp::Password { prompt, .. }) => {
-                    prompt.clone()
-                }
+                Some(
+                    FollowUp::Confirm { prompt, .. }
+                    | FollowUp::Value { prompt, .. }
+                    | FollowUp::Password { prompt, .. },
+                ) => prompt.clone(),
                 None => "> ".to_string(),
             };
             console.hides_input = matches!(editor.pending, Some(FollowUp::Password { .. }));
-            let outcome = console.prompt(&prompt, HELP, |text| self.handle_input(text, &mut editor))?;
+            let outcome =
+                console.prompt(&prompt, HELP, |text| self.handle_input(text, &mut editor))?;
             console.hides_input = false;
             let was_question = editor.pending.take().is_some();
             match outcome.unwrap_or(EditOutcome::Back) {
@@ -188,7 +191,11 @@ impl Menu<'_> {
             (Some(FollowUp::Confirm { .. }), "n" | "no") | (_, "") => return Ok(EditOutcome::Back),
             (Some(FollowUp::Value { command, .. }), _) => format!("{command} {input}"),
             (Some(FollowUp::Password { receiver, .. }), _) => {
-                return self.add_mail_receiver(editor, NewMailReceiver::clone(receiver), Some(input));
+                return self.add_mail_receiver(
+                    editor,
+                    NewMailReceiver::clone(receiver),
+                    Some(input),
+                );
             }
             _ => input.to_string(),
         };
@@ -403,10 +410,10 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),
         ItemKind::Alert if value("smtp") != "-" => value("to").to_string(),
- _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
+        _ if !value("heartbeat").is_empty() => format!("heartbeat:{}", value("heartbeat")),
         _ => places[..2].concat(),
     };
-    
+
     let cells = [&number, item.kind.label(), item.name.as_str(), &address, value("interval")];
     cells.map(|cell| text::fit(cell, CELL_COLUMNS.min(text::width(cell))))
 }

@@ -67,7 +67,10 @@ impl NewMailReceiver {
     /// Returns the prompt for the password, or `None` if no password needs to be asked for.
     pub(super) fn password_prompt(&self) -> Option<String> {
         let login = self.login.as_ref().filter(|login| login.password == Secret::default())?;
-        Some(format!("Password of {} (visible as you type), or ${{VARIABLE}}: ", login.user.expose()))
+        Some(format!(
+            "Password of {} (visible as you type), or ${{VARIABLE}}: ",
+            login.user.expose()
+        ))
     }
 
     /// Fails if `fleet` already has a receiver with this name.
@@ -104,7 +107,11 @@ impl Menu<'_> {
                 _ => settings.password_file = Some(self.save_password(&name, password)?),
             }
         }
-        Ok(AlertRule { name, way: DeliveryMethod::Mail(Box::new(settings)), ..AlertRule::default() })
+        Ok(AlertRule {
+            name,
+            way: DeliveryMethod::Mail(Box::new(settings)),
+            ..AlertRule::default()
+        })
     }
 
     /// Writes a password to a new file, and returns the path to put into the fleet file.

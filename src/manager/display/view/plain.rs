@@ -46,7 +46,9 @@ pub(crate) fn short_tables(
     let mut targets = snapshot.targets_by_severity();
     targets.retain(|target| target.needs_attention());
     let mut receivers = receivers.to_vec();
-    receivers.retain(|receiver| receiver.failure().is_some() || !receiver.refused_recipients().is_empty());
+    receivers.retain(|receiver| {
+        receiver.failure().is_some() || !receiver.refused_recipients().is_empty()
+    });
     let mut exports = exports.to_vec();
     exports.retain(|(_, progress)| progress.failing.is_some());
 
@@ -140,7 +142,8 @@ fn receiver_note(receiver: &Receiver, now: Wall) -> String {
     if receiver.failure().is_some() {
         return failure_note(receiver.failure(), now);
     }
-    let refused: Vec<String> = receiver.refused_recipients().iter().map(ToString::to_string).collect();
+    let refused: Vec<String> =
+        receiver.refused_recipients().iter().map(ToString::to_string).collect();
     refused.join("; ")
 }
 

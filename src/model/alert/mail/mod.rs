@@ -42,7 +42,9 @@ impl MailSettings {
             (false, 0) | (true, 1) => return Ok(()),
             (false, _) => "the password needs a user name, as in smtps://alerts%40example.org@HOST",
             (true, 0) => "the user name needs a password: add \"password_file\" or \"password\"",
-            (true, _) => "give only one of \"password\", \"password_file\" and a password in the URL",
+            (true, _) => {
+                "give only one of \"password\", \"password_file\" and a password in the URL"
+            }
         };
         Err(problem.to_string())
     }

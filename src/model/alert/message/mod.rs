@@ -108,9 +108,9 @@ impl Field for Notification {
             alert: value.field("alert")?,
             manager: value.field("manager")?,
             test: value.field::<Option<bool>>("test")?.unwrap_or_default(),
- events,
- listed_max: None,
- })
+            events,
+            listed_max: None,
+        })
     }
 
     fn write(&self, out: &mut String) {

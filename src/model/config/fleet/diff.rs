@@ -10,7 +10,8 @@ use crate::model::maintenance::Pattern;
 /// Maximum number of changes listed. Any others are only counted.
 const LINES_MAX: usize = 10;
 /// Keys whose values may contain secrets and must not be logged.
-const SECRET_KEYS: [&str; 8] = ["run", "webhook", "headers", "smtp", "password", "proxy", "influx", "script"];
+const SECRET_KEYS: [&str; 8] =
+    ["run", "webhook", "headers", "smtp", "password", "proxy", "influx", "script"];
 
 /// The output of [`settings_with_secrets`] for each entry of a fleet, keyed by a label such as `agent attic`.
 type Entries = BTreeMap<String, Vec<[String; 3]>>;

@@ -8,7 +8,10 @@ use std::time::Duration;
 use crate::base::secret::Template;
 use crate::base::units::HttpUrl;
 use crate::model::Name;
-use crate::model::alert::{AlertRule, DeliveryMethod, EventKind, MailSettings, Mailbox, PayloadFormat, ProxyUrl, RECIPIENTS_MAX, SmtpUrl, UrlTemplate};
+use crate::model::alert::{
+    AlertRule, DeliveryMethod, EventKind, MailSettings, Mailbox, PayloadFormat, ProxyUrl,
+    RECIPIENTS_MAX, SmtpUrl, UrlTemplate,
+};
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
@@ -46,7 +49,9 @@ impl MethodKeys {
         let empty = MethodKeys::default();
         match method {
             DeliveryMethod::Run(command) => MethodKeys { run: Some(command), ..empty },
-            DeliveryMethod::Webhook { url, body } => MethodKeys { webhook: Some(url), body, ..empty },
+            DeliveryMethod::Webhook { url, body } => {
+                MethodKeys { webhook: Some(url), body, ..empty }
+            }
             DeliveryMethod::WebhookFile { file, body } => {
                 MethodKeys { webhook_file: Some(file), body, ..empty }
             }
@@ -80,7 +85,12 @@ impl MethodKeys {
         keys.describe("the sender of e-mails");
         keys.text::<Mailbox>("from", &mut self.from, "an e-mail address in quotes");
         keys.describe("the recipients of e-mails");
-        keys.string_list::<Mailbox>("to", &mut self.to, RECIPIENTS_MAX, "an e-mail address in quotes");
+        keys.string_list::<Mailbox>(
+            "to",
+            &mut self.to,
+            RECIPIENTS_MAX,
+            "an e-mail address in quotes",
+        );
         keys.describe("how to check the mail server's certificate: `warn` accepts any");
         keys.text::<CertRule>("cert", &mut self.cert, "\"warn\", \"required\" or \"trusted\"");
     }
@@ -117,8 +127,8 @@ impl Default for AlertRule {
                 .collect(),
             targets: vec![Pattern::any()],
             way: DeliveryMethod::Run(Vec::new()),
- headers: Vec::new(),
- proxy: None,
+            headers: Vec::new(),
+            proxy: None,
             timeout: Duration::from_secs(30),
             repeat: None,
             group_wait: Duration::from_secs(30),
@@ -157,7 +167,8 @@ impl Entry for AlertRule {
         check_method_keys(object);
         match &self.way {
             DeliveryMethod::Webhook { url, body } => {
-                if let Some(Err(message)) = url.literal().map(|endpoint| body.check(&endpoint.url)) {
+                if let Some(Err(message)) = url.literal().map(|endpoint| body.check(&endpoint.url))
+                {
                     object.problem_at_key("webhook", &message);
                 }
             }
@@ -265,7 +276,7 @@ impl Default for ExportRule {
             name: Name::default(),
             url: "http://blank/".parse().expect("the placeholder URL is valid"),
             proxy: None,
- token_file: None,
+            token_file: None,
             targets: vec![Pattern::any()],
             since: None,
             timeout: Duration::from_secs(10),
@@ -282,8 +293,8 @@ impl Entry for ExportRule {
         keys.url::<HttpUrl>("influx", &mut self.url);
         keys.describe("a file that contains the database's token");
         keys.path("token_file", &mut self.token_file);
- keys.describe(PROXY_DESCRIPTION);
- keys.url::<ProxyUrl>("proxy", &mut self.proxy);
+        keys.describe(PROXY_DESCRIPTION);
+        keys.url::<ProxyUrl>("proxy", &mut self.proxy);
         keys.describe("the targets to export: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
         keys.describe("how far back a new export begins; by default, now");

@@ -32,7 +32,8 @@ mail up from all 2 agents after 15m
 #[test]
 fn header_text_is_encoded_only_if_necessary() {
     assert_eq!(words("Night shift", is_atom_char), ["Night", "shift"]);
-    for text in ["Shift, night", "=?utf-8?Q?x?=", "a\r\nBcc: b", &"é€".repeat(40), &"x".repeat(128)] {
+    for text in ["Shift, night", "=?utf-8?Q?x?=", "a\r\nBcc: b", &"é€".repeat(40), &"x".repeat(128)]
+    {
         let words = words(text, is_atom_char);
         let mut decoded = String::new();
         for word in &words {
@@ -52,7 +53,8 @@ fn any_text_survives_and_changes_no_header() {
     let mut notification = message(&[HOSTILE]);
     let first = format(&notification, &mail, &[]);
     let (expected_head, _) = first.split_once("Content-Transfer-Encoding").unwrap();
-    let pieces = ["\r\n", "\n", ".", " ", "=", "é", "🦀", "\0", "Bcc: b@example.org", "=41", "word"];
+    let pieces =
+        ["\r\n", "\n", ".", " ", "=", "é", "🦀", "\0", "Bcc: b@example.org", "=41", "word"];
     let mut random = SeededRng::new(77);
     for _ in 0..300 {
         let mut text = "x".to_string();

@@ -73,9 +73,9 @@ impl Server<'_> {
         if matches!(outcome, Err(SessionError::OptionalTlsFailed(_))) {
             outcome = self.run_session(envelope, OptionalTls::Skip);
         }
-        outcome.map_err(|(SessionError::OptionalTlsFailed(failed) | SessionError::Failed(failed))| {
-            failed
-        })
+        outcome.map_err(
+            |(SessionError::OptionalTlsFailed(failed) | SessionError::Failed(failed))| failed,
+        )
     }
 
     fn run_session(
@@ -147,7 +147,9 @@ impl Server<'_> {
             return Ok(());
         }
         let reply = session.describe(&reply);
-        Err(temporary(format!("greeting: {reply}; check that the server accepts mail from this host")))
+        Err(temporary(format!(
+            "greeting: {reply}; check that the server accepts mail from this host"
+        )))
     }
 
     /// Switches to TLS with STARTTLS. Returns whether the certificate is trusted, or `None` if the
@@ -164,7 +166,9 @@ impl Server<'_> {
             if reply.is_success() {
                 return match self.start_tls(session) {
                     Ok(is_trusted) => Ok(Some(is_trusted)),
-                    Err(SessionError::OptionalTlsFailed(failed)) if is_required => Err(failed.into()),
+                    Err(SessionError::OptionalTlsFailed(failed)) if is_required => {
+                        Err(failed.into())
+                    }
                     Err(error) => Err(error),
                 };
             }
@@ -174,7 +178,8 @@ impl Server<'_> {
             return Ok(None);
         }
         let cause = if self.login.is_some() { "a password" } else { "\"cert\"" };
-        let text = format!("STARTTLS: {problem}, but {cause} requires TLS; try smtps:// or port 587");
+        let text =
+            format!("STARTTLS: {problem}, but {cause} requires TLS; try smtps:// or port 587");
         Err(temporary(text).into())
     }
 
@@ -275,7 +280,10 @@ impl Server<'_> {
             _ if reply.is_permanent_failure() => (Retry::SkipMessage, hint),
             _ => (Retry::After(Duration::ZERO), "the server asks to try again later"),
         };
-        DeliveryError { error: format!("{step}: {}; {hint}", session.describe(reply)).into(), retry }
+        DeliveryError {
+            error: format!("{step}: {}; {hint}", session.describe(reply)).into(),
+            retry,
+        }
     }
 }
 
@@ -297,7 +305,11 @@ fn hello(session: &mut Session) -> Result<Reply, DeliveryError> {
 
 /// Logs in with PLAIN or LOGIN. Only one mechanism is tried, since each failure may count towards
 /// locking the account.
-fn log_in(session: &mut Session, features: &Reply, login: &Credentials) -> Result<(), DeliveryError> {
+fn log_in(
+    session: &mut Session,
+    features: &Reply,
+    login: &Credentials,
+) -> Result<(), DeliveryError> {
     let Some(mechanisms) = features.extension("AUTH") else {
         let hint = "try port 587 or smtps://, or remove the user name and password";
         return Err(temporary(format!("login: the server offers none; {hint}")));

@@ -116,7 +116,8 @@ impl Session {
             text = text.replace(secret, HIDDEN);
         }
         let text = text::escape(&text);
-        let description = format!("{} {}", reply.code, text::truncate(&text, QUOTED_REPLY_BYTES_MAX));
+        let description =
+            format!("{} {}", reply.code, text::truncate(&text, QUOTED_REPLY_BYTES_MAX));
         description.trim_end().to_string()
     }
 

@@ -65,7 +65,11 @@ fn submit(client: &Client, scripts: &[&[&str]]) -> (Result<Receipt, DeliveryErro
                 Ok(Connection::new(TimedStream::new(stream, deadline)))
             },
         }
-        .submit(&Envelope { sender: "me@h", recipients: &["a@h", "b@h"], content: CONTENT });
+        .submit(&Envelope {
+            sender: "me@h",
+            recipients: &["a@h", "b@h"],
+            content: CONTENT,
+        });
         (outcome, server.join().unwrap())
     })
 }

@@ -8,7 +8,9 @@ use super::exchange::{self, ClientRequest, ExchangeError};
 use super::message::{Headers, MessageError};
 use super::reply::reason_phrase;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
-use crate::base::units::{HostPort, HttpUrl, format_duration, micros, parse_http_date, parse_seconds};
+use crate::base::units::{
+    HostPort, HttpUrl, format_duration, micros, parse_http_date, parse_seconds,
+};
 use crate::model::{Mono, Wall};
 use crate::net::connection::Connection;
 use crate::net::dial::dial_once;
@@ -36,7 +38,7 @@ pub enum Retry {
     /// The message was permanently rejected. A different one may be accepted.
     SkipMessage,
     /// The receiver rejects every message, and may penalize frequent attempts.
- Hourly,
+    Hourly,
 }
 
 /// A delivery that failed or could not be confirmed.
@@ -124,7 +126,8 @@ impl Post<'_> {
     ) -> Result<(), DeliveryError> {
         let host = self.url.authority();
         let body = Some(self.body);
-        let request = ClientRequest { method: "POST", target, host: &host, headers: self.headers, body };
+        let request =
+            ClientRequest { method: "POST", target, host: &host, headers: self.headers, body };
         let response = connection
             .and_then(|connection| deliver(connection, self.url, request, self.timeout))
             .context(|| operation.to_string())?;
@@ -162,12 +165,11 @@ struct Receipt {
 
 /// Starts TLS if `url` requires it, sends `request` and closes the connection.
 fn deliver(
- mut connection: Connection,
+    mut connection: Connection,
     url: &HttpUrl,
     request: ClientRequest<'_>,
     timeout: Duration,
 ) -> Result<Receipt, String> {
-    
     if url.is_secure {
         connection
             .start_trusted_tls(&url.address.host.to_string())

@@ -81,8 +81,6 @@ impl Proxy {
     }
 }
 
-
-
 /// Sends a CONNECT request and returns the status of the response.
 fn request_tunnel(
     connection: &mut Connection,

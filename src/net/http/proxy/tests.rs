@@ -26,7 +26,8 @@ fn proxy(answer: &'static str) -> (Proxy, JoinHandle<Vec<String>>) {
 
 fn post(proxy: &Proxy, url: &str) -> Result<(), DeliveryError> {
     let refusals = PermanentStatuses { content: &[], everything: &[410] };
-    let post = Post { url: &url.parse().unwrap(), headers: &[], body: b"", timeout: TIMEOUT, refusals };
+    let post =
+        Post { url: &url.parse().unwrap(), headers: &[], body: b"", timeout: TIMEOUT, refusals };
     proxy.post(&Resolver::default(), post)
 }
 
@@ -41,7 +42,8 @@ fn a_plain_request_has_an_absolute_url() {
 
 #[test]
 fn a_tunnel_keeps_the_bytes_that_follow_the_response() {
-    let (proxy, server) = proxy("HTTP/1.0 200 Connection established\r\nVia: x\r\n\r\n220 hello\r\n");
+    let (proxy, server) =
+        proxy("HTTP/1.0 200 Connection established\r\nVia: x\r\n\r\n220 hello\r\n");
     let address = "[::1]:25".parse().unwrap();
     let mut tunnel = proxy.open_tunnel(&Resolver::default(), &address, TIMEOUT).unwrap();
     let head = server.join().unwrap();
