@@ -224,7 +224,7 @@ fn target_details(
     columns: usize,
 ) -> String {
     let mut failures = Vec::new();
-    for row in target.rows.iter().filter(|row| row.why.is_some()) {
+    for row in target.rows.iter().filter(|row| row.why.is_some() && !target.is_waiting) {
         let duration = match row.since {
             Some(since) if row.state == State::Down => format_age(snapshot.now.since(since)),
             _ => "-".to_string(),

@@ -89,15 +89,18 @@ impl Core {
         let target = fleet.target(name)?;
         let mut agents = fleet.agents.iter().chain(&fleet.invited);
         let receiver = match agents.find(|agent| target.probed_by(&agent.name)) {
-            Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name),
+            Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name, name),
             _ => Receiver::Manager(self.http_address().map(listen::advertised_address)),
         };
         Some(describe_url(name, &secret, &receiver))
     }
 
-    fn agent_receiver(&self, agent: &Name) -> Receiver {
+    fn agent_receiver(&self, agent: &Name, target: &Name) -> Receiver {
         let state = self.link_named(agent).map(|link| link.shown()).unwrap_or_default();
         let name = agent.clone();
+        if state.limitations.is_some_and(|limitations| limitations.withholds(target)) {
+            return Receiver::OlderAgent(name);
+        }
         match state.http {
             Some(address) => Receiver::Agent(name, Some(address)),
             None if state.connected => Receiver::Agent(name, None),
@@ -110,6 +113,8 @@ impl Core {
 enum Receiver {
     Manager(Option<SocketAddr>),
     Agent(Name, Option<SocketAddr>),
+    /// An agent whose release does not know heartbeats.
+    OlderAgent(Name),
     /// An agent that has not told this manager process whether it serves HTTP.
     DisconnectedAgent(Name),
 }
@@ -122,9 +127,14 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
         Receiver::Manager(None) => {
             format!("{name} has no URL yet: restart the manager with --http IP:PORT")
         }
-        Receiver::Agent(agent, None) => format!(
-            "{name} has no URL yet: agent {agent} must run this release, with --http IP:PORT"
-        ),
+        Receiver::Agent(agent, None) => {
+            format!("{name} has no URL yet: restart agent {agent} with --http IP:PORT")
+        }
+        Receiver::OlderAgent(agent) => {
+            format!(
+                "{name} has no URL yet: upgrade agent {agent}, and start it with --http IP:PORT"
+            )
+        }
         Receiver::DisconnectedAgent(agent) => format!(
             "{name}: end the job with curl -fsS http://ADDRESS{PATH_PREFIX}{secret}/$? \
              (ADDRESS is the --http of agent {agent}, which is not connected)"

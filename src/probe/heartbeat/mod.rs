@@ -71,11 +71,9 @@ impl Table {
 impl Inbox {
     /// Creates an empty inbox for the agent whose data directory is `data`.
     pub fn new(data: &Path) -> Inbox {
-        Inbox {
-            dir: data.join("heartbeats"),
-            has_listener: AtomicBool::new(false),
-            table: Mutex::default(),
-        }
+        let dir = data.join("heartbeats");
+        files::remove_leftovers(&dir);
+        Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
     }
 
     /// Sets whether this process accepts HTTP requests. If not, a missing call is no outage.
