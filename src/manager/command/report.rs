@@ -25,6 +25,7 @@ The report covers every target, group and tag, or those that match a PATTERN
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
 FAILED PROBES lists targets that had failures but no outage.
+SITE shows how long each agent's line, LAN, host or process was down.
 --json adds the results of each agent.",
     free_max: PATTERNS_MAX,
 };

@@ -3,6 +3,7 @@
 mod clocks;
 mod list;
 mod live;
+mod sites;
 mod suppressed;
 
 use std::time::Duration;

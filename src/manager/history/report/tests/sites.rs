@@ -1,0 +1,148 @@
+//! Tests the sites in a report, also for periods whose records were summarised or deleted.
+
+use std::path::PathBuf;
+
+use super::*;
+use crate::manager::store::agent_state::AgentState;
+use crate::model::stats::charts::Charts;
+use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
+
+const DAY: u64 = 86_400;
+
+/// Starts the agent's run number `order`, `left` seconds ago, on a host that has just booted.
+fn boot(data: &Path, order: u64, left: u64, segment_bytes: u64) -> Writing {
+    called(data, Id(7), "attic");
+    let mut run = epoch(data, Id(7), order, Epoch(order), segment_bytes);
+    run.put(ago(left * S), start());
+    run.put(ago(left * S), Body::Clock { boot: format!("boot-{order}"), up_ms: 5 * S });
+    run.put(ago(left * S), goes_on("web", TEN));
+    run
+}
+
+/// Records, `left` seconds ago, since when the line has been down.
+fn line(run: &mut Writing, left: u64, since: Option<u64>) {
+    let line = since.map(|since| PathFault { since: ago(since * S), evidence: PathEvidence::Provider });
+    let path = PathState { line, ..PathState::default() };
+    run.put(ago(left * S), Body::Path { boot: String::new(), up_ms: 0, path });
+}
+
+/// Writes a line cut from 900 to 800 seconds ago, and a power cut from 600 to 450.
+fn troubled_history(data: &Path, segment_bytes: u64) -> PathBuf {
+    let mut first = boot(data, 1, 1_000, segment_bytes);
+    probe(&mut first, 1_000, 870, true);
+    line(&mut first, 870, Some(900));
+    probe(&mut first, 870, 800, true);
+    line(&mut first, 800, None);
+    probe(&mut first, 800, 600, true);
+    let mut second = boot(data, 2, 450, segment_bytes);
+    probe(&mut second, 450, 0, true);
+    second.put(NOW, result("web", NOW, true));
+    second.dir
+}
+
+/// Formats a site's outages in seconds before now, as in `line 900-800`.
+fn site_outages(report: &Report, site: &str) -> Vec<String> {
+    let site = report.sites.iter().find(|known| known.name.as_str() == site).unwrap();
+    let left = |at: Wall| ((NOW.0 - at.0) / S).to_string();
+    let mut texts = Vec::new();
+    for outage in &site.outages {
+        let until = site.end_of(outage).map(left).unwrap_or_default();
+        texts.push(format!("{} {}-{until}", outage.cause, left(outage.from)));
+    }
+    texts
+}
+
+#[test]
+fn every_agent_is_a_site_with_its_outages_and_availability() {
+    let data = tempfile::tempdir().unwrap();
+    troubled_history(data.path(), ONE_SEGMENT);
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    let [line_from, line_until, host_from, host_until] = [900, 800, 600, 450].map(|s| ago(s * S).0);
+    let expected = format!(
+        r#""sites":[{{"name":"attic","uptime":0.75,"outages":[{{"from":{line_from},"until":{line_until},"cause":"line"}},{{"from":{host_from},"until":{host_until},"cause":"host"}}],"loss":0}},{{"name":"cellar","uptime":null,"outages":[],"loss":null}}]"#
+    );
+    assert!(report.json().contains(&expected), "{}", report.json());
+    assert!(report.text().contains("2m30s  its host was off or rebooted"), "{}", report.text());
+    assert!(report.outages.is_empty());
+
+    let part = run(data.path(), &fleet(), ago(850 * S), ago(500 * S)).unwrap();
+    assert_eq!(site_outages(&part, "attic"), ["line 850-800", "host 600-"]);
+}
+
+#[test]
+fn a_report_for_a_group_has_no_other_site() {
+    let data = tempfile::tempdir().unwrap();
+    troubled_history(data.path(), ONE_SEGMENT);
+    let mut fleet = fleet();
+    fleet.add_to_group(&made::name("attic"), &made::name("home"));
+    fleet.add_to_group(&made::name("cellar"), &made::name("shop"));
+    let shop = fleet.select(&["group:shop".parse().unwrap()]);
+    let report = run(data.path(), &fleet, SINCE, NOW).unwrap().restrict_to(&shop);
+    assert!(report.json().contains("cellar") && !report.json().contains("attic"));
+}
+
+#[test]
+fn an_outage_that_began_days_before_the_period_is_found() {
+    let data = tempfile::tempdir().unwrap();
+    probe(&mut boot(data.path(), 1, 3 * DAY, ONE_SEGMENT), 3 * DAY, 3 * DAY - 100, true);
+    probe(&mut boot(data.path(), 2, 400, ONE_SEGMENT), 400, 0, true);
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert_eq!(site_outages(&report, "attic"), ["host 1000-400"]);
+}
+
+#[test]
+fn failures_that_an_older_agent_excused_are_an_outage_of_its_site() {
+    let data = tempfile::tempdir().unwrap();
+    let mut h = history(data.path(), 7, "attic");
+    probe(&mut h, 1_000, 500, true);
+    for left in [500, 490, 480, 470] {
+        let Body::Result(mut sample) = result("web", ago(left * S), false) else { unreachable!() };
+        sample.failure = Some(Failure { why: FailureKind::Local, text: "no network".into() });
+        sample.network = Some(false);
+        h.put(sample.at, Body::Result(sample));
+    }
+    probe(&mut h, 460, 0, true);
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert_eq!(site_outages(&report, "attic"), ["unknown 500-460"]);
+}
+
+#[test]
+fn an_agent_that_is_still_disconnected_has_an_ongoing_outage() {
+    let data = tempfile::tempdir().unwrap();
+    probe(&mut boot(data.path(), 1, 1_000, ONE_SEGMENT), 1_000, 300, true);
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert_eq!(site_outages(&report, "attic"), [""; 0], "the manager may have been stopped");
+
+    let attic = made::name("attic");
+    let mut state = AgentState::load(data.path(), &attic).unwrap();
+    state.record_disconnect(ago(305 * S), ago(275 * S), "silent for 30 s");
+    state.save(data.path(), &attic).unwrap();
+    let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+    assert_eq!(site_outages(&report, "attic"), ["unknown 305-"]);
+}
+
+#[test]
+fn outages_outlive_their_records() {
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    troubled_history(data, 4_096);
+    let expected = ["line 900-800", "host 600-450"];
+    assert_eq!(site_outages(&run(data, &fleet(), SINCE, NOW).unwrap(), "attic"), expected);
+
+    let fleet = Arc::new(fleet());
+    let scope = Scope::new(Span { from: SINCE, until: NOW }, &fleet, 100).unwrap();
+    let mut past: HistoryWindow<Charts> =
+        HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
+    past.update_timelines(NOW);
+    past.sites_to_save(NOW).save(data).unwrap();
+
+    let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
+    loop {
+        history.delete_oldest().unwrap();
+        let report = run(data, &fleet, SINCE, NOW).unwrap();
+        assert_eq!(site_outages(&report, "attic"), expected);
+        if report.deleted.iter().all(|(_, from)| *from >= ago(450 * S)) {
+            break;
+        }
+    }
+}
