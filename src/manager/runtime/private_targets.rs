@@ -113,3 +113,93 @@ impl Core {
         ))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::manager::shared::ManagerOptions;
+    use crate::manager::silences::Muted;
+    use crate::manager::store::invitations;
+    use crate::manager::store::replay::tests::made::{NOW, name, result};
+    use crate::model::Epoch;
+    use crate::model::config::Fleet;
+    use crate::model::record::Record;
+    use crate::sys::clock::simulated as time;
+
+    const FLEET: &str = r#"{"agents":[{"name":"attic","dials_in":true},{"name":"cottage","dials_in":true}],
+        "targets":["router 192.168.1.1:80","www 203.0.113.1:80"]}"#;
+
+    /// Starts a manager whose agent `attic` reaches both targets, and which has invited `cottage`.
+    fn manager(data: &Path, path: &Path) -> Arc<Core> {
+        time::set_wall_at_zero(NOW.0 as i64);
+        let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+        invitations::invite(data, &name("cottage"), false).unwrap();
+        std::fs::write(path, FLEET).unwrap();
+        core.load(path).unwrap();
+        let now = core.now();
+        for (seq, target) in [(1, "router"), (2, "www")] {
+            let record = Record { seq, at: now, body: result(target, now, true) };
+            core.board().record(&name("attic"), Epoch(1), &record, |at| at, now);
+        }
+        core.board().settle(now, &Muted::never());
+        core
+    }
+
+    fn join_from(core: &Arc<Core>, address: &str) -> Result<()> {
+        let origin = Origin::new(address.parse().unwrap(), [192, 168, 1, 5].into(), None);
+        core.pin_private_targets(&name("cottage"), origin)
+    }
+
+    fn probers(fleet: &Fleet) -> Vec<Option<String>> {
+        fleet.targets.iter().map(|target| Some(target.probers()?.join(" "))).collect()
+    }
+
+    #[test]
+    fn pins_are_written_to_the_fleet_file_and_announced() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("fleet.json");
+        let core = manager(dir.path(), &path);
+        join_from(&core, "192.168.1.6").unwrap();
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), FLEET);
+
+        join_from(&core, "198.51.100.2").unwrap();
+        let expected = [Some("attic".to_string()), None];
+        assert_eq!(probers(&fleet_file::read(&path).unwrap()), expected);
+        assert_eq!(probers(&core.fleet()), expected);
+        let notice = core.take_notices().pop().unwrap();
+        assert!(notice.starts_with("agent cottage is in another network"), "{notice}");
+        assert_eq!(core.private_address_warnings(), [""; 0]);
+    }
+
+    #[test]
+    fn pins_apply_even_if_the_fleet_file_cannot_be_replaced() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        // The name leaves no room for that of a temporary file, which stops even root.
+        let path = dir.path().join("f".repeat(255));
+        let core = manager(dir.path(), &path);
+        join_from(&core, "198.51.100.2").unwrap();
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), FLEET);
+
+        core.load(&path).unwrap();
+        let expected = [Some("attic".to_string()), None];
+        assert_eq!(probers(&core.fleet()), expected);
+        assert_eq!(probers(&invitations::load_active_fleet(dir.path(), &path).unwrap()), expected);
+        let warnings = core.private_address_warnings();
+        assert!(warnings[0].contains("router (attic)"), "{warnings:?}");
+    }
+
+    #[test]
+    fn an_agent_cannot_join_while_the_fleet_file_is_too_broken_for_its_pins() {
+        let _time = time::start(1);
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("fleet.json");
+        let core = manager(dir.path(), &path);
+        std::fs::write(&path, "{").unwrap();
+        let error = join_from(&core, "198.51.100.2").unwrap_err().to_string();
+        assert!(!error.contains("fleet.json") && error.ends_with("join again"), "{error}");
+    }
+}
