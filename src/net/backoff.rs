@@ -4,8 +4,8 @@ use std::time::Duration;
 
 /// Delay after the first failure, before jitter.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
-/// Maximum delay, before jitter.
-const DELAY_MAX: Duration = Duration::from_secs(30);
+/// Maximum delay, before jitter. It is short because it prolongs every outage that an alert reports.
+const DELAY_MAX: Duration = Duration::from_secs(15);
 
 /// Returns the delay before the next attempt, given the number of consecutive failures.
 ///
@@ -22,13 +22,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_up_to_30_seconds_and_vary_randomly() {
+    fn pauses_double_up_to_15_seconds_and_vary_randomly() {
         for (failures, least_ms, most_ms) in [
             (1, 375, 625),
             (2, 750, 1250),
             (3, 1500, 2500),
-            (7, 22_500, 37_500),
-            (40, 22_500, 37_500),
+            (7, 11_250, 18_750),
+            (40, 11_250, 18_750),
         ] {
             for random in [0, 500, 1000, 12_345_678_901] {
                 let ms = backoff_delay(failures, random).as_millis();
