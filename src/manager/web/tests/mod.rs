@@ -2,6 +2,7 @@
 
 mod agree;
 mod many;
+mod sites;
 
 use std::path::Path;
 

@@ -21,7 +21,8 @@ fn boot(data: &Path, order: u64, left: u64, segment_bytes: u64) -> Writing {
 
 /// Records, `left` seconds ago, since when the line has been down.
 fn line(run: &mut Writing, left: u64, since: Option<u64>) {
-    let line = since.map(|since| PathFault { since: ago(since * S), evidence: PathEvidence::Provider });
+    let line =
+        since.map(|since| PathFault { since: ago(since * S), evidence: PathEvidence::Provider });
     let path = PathState { line, ..PathState::default() };
     run.put(ago(left * S), Body::Path { boot: String::new(), up_ms: 0, path });
 }
