@@ -8,8 +8,12 @@ pub(crate) mod in_root {
     pub use crate::base::crc32;
     pub use crate::model::{influx as export, influx, invitation};
     pub use crate::net::{delivery as deliver, tls};
-    pub use crate::probe::network_state as network;
     pub use crate::sys::{log, terminal as term};
+
+    pub mod network {
+        pub use crate::manager::evaluate::unclassified::*;
+        pub use crate::probe::schedule::host_no;
+    }
 
     pub mod alert {
         pub use crate::model::alert::*;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::spool::Spool;
 
 use crate::model::record::Body;
-use crate::model::{Failure, Mono, Name, Sample, Target, TargetAddress, Tls, Wall, micros, millis};
+use crate::model::{Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros, millis};
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;
@@ -173,6 +173,16 @@ impl Recorder {
             let body = Body::Clock { boot, up_ms };
             self.spool.push(wall, &body);
         }
+    }
+
+    /// Records the state of the LAN and the line.
+    pub(crate) fn record_path(&self, path: PathState) {
+        let mut table = lock(&self.table);
+        let wall = clock::wall();
+        let mono = clock::mono();
+        self.record_clock_if_stepped(&mut table, wall, mono);
+        let HostUptime { boot, up_ms } = uptime_at(mono);
+        self.spool.push(wall, &Body::Path { boot, up_ms, path });
     }
 
     /// Writes a clock record unconditionally, as is needed at the start of an epoch.

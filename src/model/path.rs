@@ -10,7 +10,7 @@ use crate::base::keyword::words;
 words! {
     /// The evidence on which an agent concluded that its LAN or its line is down.
     pub enum PathEvidence {
-        /// The gateway does not respond, and neither does any other host.
+        /// The gateway does not respond. If other hosts on the LAN do, the fault is the line's.
         Gateway = "gateway",
         /// The provider's first router does not respond, and neither does any public address.
         Provider = "provider",
@@ -37,9 +37,11 @@ object_fields!(PathFault: since, evidence);
 pub struct PathState {
     pub lan: Option<PathFault>,
     pub line: Option<PathFault>,
-    /// Whether the agent talks to public addresses but has found no reference point beyond its
-    /// gateway, so that it can only guess whether its line is down.
+    /// Whether the agent has no reference points, and would have to guess the cause if its targets
+    /// stopped responding.
     pub guessing: bool,
+    /// Set in the one record that withdraws a guess about the line, because a manager overruled it.
+    pub overruled: bool,
 }
 
-object_fields!(PathState: lan, line, guessing or false);
+object_fields!(PathState: lan, line, guessing or false, overruled or false);

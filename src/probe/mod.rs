@@ -7,7 +7,7 @@
 mod datagram;
 mod dns;
 pub(crate) mod heartbeat;
-pub mod network_state;
+pub(crate) mod path;
 mod ping;
 pub mod schedule;
 pub mod tcp;

@@ -18,7 +18,8 @@ use crate::agent::simulated::{Finding, SimAgent};
 use crate::base::crypto::sha256;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
-use crate::model::{FailureKind, Mono, Name};
+use crate::model::{FailureKind, Mono, Name, Target};
+use crate::probe::path::HopReply;
 use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files;
@@ -283,7 +284,7 @@ impl Fleet {
             let (silent_until, nameless_until) = (host.silent_until, host.nameless_until);
             agent.is_exhausted = host.handicap == Some(Handicap::Exhausted);
             let is_forbidden = host.handicap == Some(Handicap::Forbidden);
-            let results = agent.step(|target| {
+            let probe = |target: &Target| {
                 times.probed(epoch, boot, &target.name);
                 let found = finding(&target.name, up, dice);
                 match target.address.literal() {
@@ -292,8 +293,11 @@ impl Fleet {
                         (Duration::from_secs(3), Some(FailureKind::Local))
                     }
                     _ if now < silent_until => (Duration::from_secs(3), Some(FailureKind::Timeout)),
-                    _ => found,
-                }
+                    _ => found, } };
+            let results = agent.step_with_pings(probe, |ping| match ping.ttl {
+                _ if now < silent_until => HopReply::Lost,
+                1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
+                _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
             self.truth.agent_records(a, agent.last());
             self.truth.records(a, results);

@@ -6,6 +6,7 @@
 //! none is idle. Workers that stay idle for a while exit.
 
 mod heartbeats;
+mod reference_pings;
 mod unresponsive;
 
 use std::collections::BTreeMap;
@@ -14,18 +15,21 @@ use std::time::Duration;
 
 use super::recorder::Recorder;
 use crate::base::error::Result;
-use crate::base::units::{AddressFilter, AddressScope, HostPort};
+use crate::base::units::{AddressFilter, HostPort};
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
 use crate::model::{Mono, Name, Sample, Target};
+use crate::net::listen;
 use crate::net::resolve::Resolver;
 use crate::probe::heartbeat::Inbox;
-use crate::probe::network_state::Network;
+use crate::probe::path::{PathMonitor, PathSummary};
 use crate::probe::schedule::{Job, Schedule};
 use crate::probe::{self, ProbeRequest};
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
+use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
+use reference_pings::RouteFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
 /// Maximum number of concurrent probes. Each uses a thread, and about 10 KiB while it waits.
@@ -53,21 +57,26 @@ pub struct Prober {
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
+route_file: Mutex<RouteFile>,
+/// Wakes the `path` thread.
+path_wake: Notifier,
 }
 
 /// The state that workers share under one lock.
 #[derive(Default)]
 struct PoolState {
     schedule: Schedule,
-    /// Results that got no response, by target index, held until it is known whether the network
-    /// works.
-    network: Network<usize, (Job, Sample)>,
-    /// The value of `network.changes` when the pending results were last saved.
+    /// Holds results that got no response until their cause is known.
+    path: PathMonitor<(Job, Sample)>,
+    /// The value of `path.held_changes` when the pending results were last saved.
     saved_changes: u64,
+    /// The state of the path that the senders were last woken for.
+    notified_path: PathSummary,
+    /// When the `path` thread wakes by itself.
+    path_wakes_at: Mono,
     /// The targets whose cached addresses the latest lookup has not confirmed.
     unconfirmed: BTreeMap<Name, HostPort>,
-    /// The number of connected managers at each [`AddressScope`].
-    managers: [usize; AddressScope::ALL.len()],
+    
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
@@ -151,25 +160,30 @@ impl Prober {
         recorder: Arc<Recorder>,
     ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
+        let route_file = RouteFile::load(&recorder.spool.data);
+        let path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
         let prober = Arc::new(Prober {
             resolver,
             reach,
             heartbeats: Inbox::new(&recorder.spool.data),
             recorder,
-            pool: Mutex::default(),
+            pool: Mutex::new(PoolState { path, ..PoolState::default() }),
             pending_file,
             wake: Condvar::new(),
+route_file: Mutex::new(route_file),
+path_wake: Notifier::default(),
         });
         prober.start_worker(&mut lock(&prober.pool))?;
-        Ok(prober)
-    }
+        let watcher = Arc::clone(&prober);
+threads::start("path", threads::STACK_BYTES, move || watcher.watch_path())?;
+Ok(prober) }
 
     /// Replaces the list of targets, and records which were added and removed. `resumed` is set if
     /// the list was loaded from disk at startup.
     pub fn replace_targets(&self, targets: Vec<Target>, resumed: bool) {
         self.heartbeats.replace_targets(&targets);
         let mut pool = lock(&self.pool);
-        let PoolState { schedule, network, unconfirmed, .. } = &mut *pool;
+        let PoolState { schedule, unconfirmed, .. } = &mut *pool;
         let earlier = std::mem::take(unconfirmed);
         for target in &targets {
             if earlier.get(&target.name) == Some(&target.address) {
@@ -177,11 +191,7 @@ impl Prober {
             }
         }
         schedule.replace(targets, resumed, clock::mono());
-        // Pending results of removed or changed targets can no longer be classified, so record them
-        // as they are.
-        for (job, sample) in network.forget(|index| schedule.is_new(*index)) {
-            self.recorder.record_result(&job.target, sample, job.started);
-        }
+        self.reset_changed_targets(&mut pool);
         self.record_events(&mut pool);
         self.wake.notify_all();
     }
@@ -342,7 +352,7 @@ impl Prober {
         if address.literal().is_some() {
             return;
         }
-        if pool.network.state().fails.is_some() {
+        if pool.path.summary().findings.down_since().is_some() {
             // A lost network is reported in its own right, and must not cause a second alert about
             // names when it comes back.
             self.resolver.excuse_failures(address);

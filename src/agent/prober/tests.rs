@@ -15,6 +15,11 @@ impl Prober {
         lock(&self.pool).schedule.next_at()
     }
 
+    /// When the path monitor next has work to do.
+    pub fn path_next_at(&self) -> Option<Mono> {
+        lock(&self.pool).path.next_at()
+    }
+
     pub fn skip_for_lack_of_resources(&self, job: &Job) {
         self.skip(job, "connect: too many open files");
     }
@@ -65,7 +70,7 @@ fn a_new_target_that_is_due_sooner_wakes_a_sleeping_worker() {
     prober.replace_targets(Vec::new(), false);
 }
 
-/// Of two hosts, one is silent, and the other may still answer. Then the agent is killed.
+/// Of three hosts, one is silent, and the others may still answer. Then the agent is killed.
 #[test]
 fn a_result_that_waits_outlives_the_agent() {
     let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
@@ -82,7 +87,8 @@ fn a_result_that_waits_outlives_the_agent() {
         Target { address: address.parse().unwrap(), ..target }
     };
     let (prober, recorder) = start();
-    prober.replace_targets(vec![target("db", "10.0.0.1:80"), target("nas", "10.0.0.2:80")], false);
+    let hosts = [("db", "10.0.0.1:80"), ("nas", "10.0.0.2:80"), ("web", "10.0.0.3:80")];
+prober.replace_targets(hosts.map(|(name, address)| target(name, address)).to_vec(), false);
     simulated::set_mono(prober.next_at().unwrap());
     let job = prober.take().unwrap();
     let silent = Some(FailureKind::Timeout);

@@ -1,20 +1,19 @@
-//! Defers results that got no response until the agent knows whether its own network works.
-//!
-//! [`crate::probe::network_state`] makes that decision. To gather evidence quickly, probes of other
-//! hosts are brought forward and managers are sent a request that they must reply to.
+//! Connects the prober to [`crate::probe::path`], which defers results that got no response until it
+//! knows whether the agent's own network caused them.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
 use super::{PoolState, Prober, Recorder, lock};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
-use crate::base::units::AddressScope;
+
 use crate::model::record::{Body, Record};
-use crate::model::{FailureKind, Mono, Sample, TEXT_LEN_MAX, Target, Wall};
+use crate::model::{FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Sample, TEXT_LEN_MAX, Target, Wall, Want};
 use crate::net::link::protocol::HostUptime;
-use crate::net::listen;
-use crate::probe::network_state::{NetworkState, Silence, host_no};
+
+use crate::probe::path::{Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response};
 use crate::probe::schedule::{ConnectOutcome, Job};
 use crate::sys::clock;
 use crate::sys::files;
@@ -56,11 +55,11 @@ impl Prober {
     /// Saves the pending results if they have changed. If another worker is already saving, this
     /// returns immediately and that worker picks up the change.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
-        while pool.network.changes != pool.saved_changes {
+        while pool.path.held_changes != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
-            pool.saved_changes = pool.network.changes;
+            pool.saved_changes = pool.path.held_changes;
             let mut lines = String::new();
-            for (seq, (_, sample)) in (2..).zip(pool.network.waiting()) {
+            for (seq, (_, sample)) in (2..).zip(pool.path.held()) {
                 if lines.is_empty() {
                     let HostUptime { boot, up_ms } = uptime_at(clock::mono());
                     let body = Body::Clock { boot, up_ms };
@@ -89,109 +88,141 @@ impl Prober {
         sample: Sample,
         now: Mono,
     ) {
-        let target = job.slot;
-        let is_unresponsive = sample.is_unresponsive();
-        let has_response = sample.has_response();
-        let distance = if is_unresponsive || has_response {
-            pool.schedule.record_response(job, has_response, || distance_of(&job.target, &sample))
+        let response = if sample.has_response() {
+            Response::Answered
+        } else if sample.is_unresponsive() {
+            Response::Unanswered
         } else {
-            None
+            Response::Inconclusive
         };
-        if has_response {
-            if let Some(distance) = distance {
-                pool.network.answered(distance, job.started, now);
-                pool.network.answers(&target);
-            }
-        }
-
-        // A result also waits behind earlier ones of its target, to keep them in order.
-        let must_wait =
-            (is_unresponsive && distance.is_some()) || pool.network.has_waiting(&target);
-        if !must_wait {
-            self.record_decided(pool, now);
-            self.recorder.record_result(&job.target, sample, job.started);
-            return;
-        }
-
-        let silence = Silence {
-            target,
-            host: host_no(&job.target.address.host),
-            distance: distance.unwrap_or(AddressScope::Public),
-            began: job.started,
-        };
-        pool.network.silent(silence, (job.clone(), sample));
-        self.record_decided(pool, now);
-        if pool.network.is_open() {
-            pool.schedule.probe_other_hosts(job, now);
-        }
+        let addr = sample.addr.as_deref().copied().or_else(|| job.target.address.literal());
+        let ip = addr.map(|addr| addr.ip());
+        let observation = Observation { target: job.slot, ip, response, started: job.started };
+        pool.path.record_result(observation, (job.clone(), sample), now);
+        self.carry_out_actions(pool, now);
     }
 
-    /// Records the pending results for which it is now known whether the network worked.
-    fn record_decided(&self, pool: &mut PoolState, now: Mono) {
-        let before = pool.network.state();
-        let PoolState { schedule, network, managers, .. } = pool;
-        network.settle(
-            |distance| {
-                let has_manager = managers[distance as usize..].iter().any(|count| *count > 0);
-                schedule.has_responsive_target(distance) || has_manager
-            },
-            now,
-        );
-
-        for ((job, mut sample), network_worked) in network.decided() {
-            let is_unresponsive = sample.is_unresponsive();
-            sample.network = is_unresponsive.then_some(network_worked);
-            if is_unresponsive && !network_worked {
-                if let Some(failure) = &mut sample.failure {
-                    // Older managers ignore `network`, but don't blame the target for a local
-                    // failure.
-                    failure.why = FailureKind::Local;
-                    let text = format!("no network: {}", failure.text);
-                    failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
-                }
+    /// Updates the path monitor after the schedule's targets were replaced.
+    pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
+        let mut shortest_interval = INTERVAL_MAX;
+        for (index, target) in pool.schedule.targets().enumerate() {
+            if let Some(target) = target {
+                shortest_interval = shortest_interval.min(target.interval);
             }
-            self.recorder.record_result(&job.target, sample, job.started);
+            if !pool.schedule.is_new(index) {
+                continue;
+            }
+            // Held results of a removed or changed target can no longer be classified.
+            for (job, sample) in pool.path.reset_target(index, target.is_some_and(is_evidence)) {
+                self.recorder.record_result(&job.target, sample, job.started);
+            }
         }
-        for index in network.to_probe_again() {
-            schedule.bring_forward(index, now);
+        pool.path.set_shortest_interval(shortest_interval);
+        self.path_wake.notify();
+    }
+
+    /// Passes new evidence to the path monitor, and acts on its conclusions.
+    pub(super) fn update_path(&self, update: impl FnOnce(&mut PathMonitor<(Job, Sample)>, Mono)) {
+        let mut pool = lock(&self.pool);
+        let now = clock::mono();
+        update(&mut pool.path, now);
+        self.carry_out_actions(&mut pool, now);
+    }
+
+    pub(super) fn carry_out_actions(&self, pool: &mut PoolState, now: Mono) {
+        let first_due = pool.schedule.next_at();
+        while let Some(action) = pool.path.next_action() {
+            match action {
+                Action::Record { result: (job, mut sample), is_excused } => {
+                    mark_cause(&mut sample, is_excused);
+                    self.recorder.record_result(&job.target, sample, job.started);
+                }
+                Action::ProbeWitness(index) => pool.schedule.probe_witness(index, now),
+                Action::Recheck(index) => pool.schedule.bring_forward(index, now),
+                Action::Report(findings) => self.recorder.record_path(path_state(findings)),
+            }
         }
-        if before != network.state() {
+
+        if pool.schedule.next_at() != first_due {
+            self.wake.notify_one();
+        }
+        if pool.path.summary() != pool.notified_path {
+            pool.notified_path = pool.path.summary();
             // Wake the senders, so that they query their managers or report the new state.
             self.recorder.spool.bell.notify();
         }
+        let has_unsaved = pool.path.held_changes != pool.saved_changes;
+        if has_unsaved || pool.path.next_at().is_some_and(|due| due < pool.path_wakes_at) {
+            self.path_wake.notify();
+        }
     }
 
-    /// Records that a manager at `distance` has connected or disconnected.
-    pub fn set_manager_connected(&self, distance: AddressScope, is_connected: bool) {
-        let mut pool = lock(&self.pool);
-        let count = &mut pool.managers[distance as usize];
-        *count = if is_connected { *count + 1 } else { *count - 1 };
-        self.record_decided(&mut pool, clock::mono());
+    /// Records an exchange with a manager or a remote agent, which is evidence about the path.
+    pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
+        self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
-    /// Records a message from a manager, which proves that the network works up to `distance`.
-    pub fn record_manager_message(&self, distance: AddressScope) {
-        let mut pool = lock(&self.pool);
-        let now = clock::mono();
-        pool.network.answered(distance, now, now);
-        self.record_decided(&mut pool, now);
+    /// Withdraws the guess that the line is down, because a manager has evidence against it.
+    pub(crate) fn overrule_guess(&self) {
+        self.update_path(PathMonitor::overrule_guess);
     }
 
     /// Returns when the network failed, in the form that is sent to managers: `Wall(0)` if it
     /// works, and `None` if that is unknown.
     pub fn offline_since(&self) -> Option<Wall> {
-        let network = self.network();
-        match network.fails {
-            Some(failed_at) => Some(clock::wall().before(clock::mono().since(failed_at))),
-            None if network.has_worked => Some(Wall(0)),
+        let summary = self.path_summary();
+        match summary.findings.down_since() {
+            Some(since) => Some(wall_at(since)),
+            None if summary.is_known => Some(Wall(0)),
             None => None,
         }
     }
 
-    /// Returns the current state of this host's network.
-    pub fn network(&self) -> NetworkState {
-        lock(&self.pool).network.state()
+    /// Returns the state of the LAN and the line, in the form that is sent to managers.
+    pub(crate) fn path_state(&self) -> PathState {
+        path_state(self.path_summary().findings)
     }
+
+    pub(crate) fn path_summary(&self) -> PathSummary {
+        lock(&self.pool).path.summary()
+    }
+}
+
+/// Returns whether the results of a target reveal anything about the network.
+fn is_evidence(target: &Target) -> bool {
+    target.want != Want::Closed && !target.address.is_loopback()
+}
+
+/// Notes in an unanswered result whether the agent's own network caused it.
+fn mark_cause(sample: &mut Sample, is_excused: bool) {
+    if !sample.is_unresponsive() {
+        return;
+    }
+    sample.network = Some(!is_excused);
+    if let Some(failure) = sample.failure.as_mut().filter(|_| is_excused) {
+        // Older managers ignore `network`, but don't blame the target for a local failure.
+        failure.why = FailureKind::Local;
+        let text = format!("no network: {}", failure.text);
+        failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
+    }
+}
+
+fn path_state(findings: Findings) -> PathState {
+    PathState {
+        lan: findings.lan.map(path_fault),
+        line: findings.line.map(path_fault),
+        guessing: findings.is_guessing,
+        overruled: findings.is_overruled,
+    }
+}
+
+fn path_fault(fault: Fault) -> PathFault {
+    PathFault { since: wall_at(fault.since), evidence: fault.evidence }
+}
+
+/// Converts a past time to the wall clock as it is set now.
+fn wall_at(at: Mono) -> Wall {
+    clock::wall().before(clock::mono().since(at))
 }
 
 /// Reports the outcome of the connect to the schedule. If that reveals a connection rate limit, a
@@ -218,10 +249,4 @@ pub(super) fn record_connect_outcome(
     }
 }
 
-/// Returns the network distance to the address that was probed.
-fn distance_of(target: &Target, sample: &Sample) -> AddressScope {
-    let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
-    addr.map_or(AddressScope::Public, |addr| {
-        AddressScope::classify(addr.ip(), listen::is_local_address)
-    })
-}
+

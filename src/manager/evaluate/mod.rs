@@ -24,3 +24,4 @@ pub mod row;
 pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;
+pub mod unclassified;

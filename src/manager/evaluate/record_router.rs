@@ -14,12 +14,13 @@ use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
 
 use super::row::RowRecord;
+use super::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
-use crate::probe::network_state::{self, Network, Silence};
+use crate::probe::schedule::host_no;
 
 /// The maximum number of summaries buffered per row.
 const BUFFERED_SUMMARIES_MAX: usize = 16;
@@ -32,7 +33,7 @@ pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 /// the agent's network.
 pub fn host_id(target: &FleetTarget) -> u64 {
     let is_irrelevant = target.want == Want::Closed || target.address.is_loopback();
-    if is_irrelevant { 0 } else { network_state::host_no(&target.address.host) }
+    if is_irrelevant { 0 } else { host_no(&target.address.host) }
 }
 
 /// The buffers for routing one agent's records.
@@ -43,8 +44,7 @@ pub struct RecordRouter {
     anchored: Spans,
     /// The results from summaries that have not been emitted yet, by target.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
-    /// Unanswered probes from older agents, held back while the manager diagnoses the network in
-    /// the same way as current agents do.
+    /// Unanswered probes from older agents, held back until their cause is known.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
 }
 

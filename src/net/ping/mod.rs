@@ -47,7 +47,10 @@ pub(crate) enum EchoOutcome {
     /// This router discarded the request because its TTL ran out. BusyBox reports these as lost.
     TimeExceeded(IpAddr),
     /// This host or a router could not deliver the request, for the given reason.
-    Unreachable(String),
+    Unreachable {
+ reason: String,
+ /// The sender of the ICMP error, if there was one.
+ router: Option<IpAddr> },
     Lost,
 }
 

@@ -42,7 +42,7 @@ pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<Ech
         if is_local {
             return Err(format!("this host could not send it ({cause}); check its firewall"));
         }
-        return Ok(EchoOutcome::Unreachable(cause.to_lowercase()));
+        return Ok(EchoOutcome::Unreachable { reason: cause.to_lowercase(), router: None });
     }
 
     let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
@@ -73,9 +73,14 @@ fn parse_icmp_error(sender: IpAddr, message: &str) -> Option<EchoOutcome> {
         return Some(EchoOutcome::TimeExceeded(sender));
     }
     if UNREACHABLE.iter().any(|word| message.contains(word)) {
-        return Some(EchoOutcome::Unreachable(format!("{message}, reported by {sender}")));
+        return Some(reported_by(sender, &message));
     }
     None
+}
+
+fn reported_by(router: IpAddr, message: &str) -> EchoOutcome {
+    let reason = format!("{message}, reported by {router}");
+    EchoOutcome::Unreachable { reason, router: Some(router) }
 }
 
 /// Returns the cause from a line such as `ping: sendto: Network is unreachable`.
@@ -107,7 +112,7 @@ pub(super) fn parse_windows(
     Ok(match round_trip {
         Some(round_trip) if sender == destination => EchoOutcome::Reply(round_trip),
         None if line.contains("TTL") => EchoOutcome::TimeExceeded(sender),
-        _ => EchoOutcome::Unreachable(format!("unreachable, reported by {sender}")),
+        _ => reported_by(sender, "unreachable"),
     })
 }
 

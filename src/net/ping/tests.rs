@@ -22,7 +22,8 @@ fn reply(us: u64) -> EchoOutcome {
 }
 
 fn unreachable(reason: &str) -> EchoOutcome {
-    EchoOutcome::Unreachable(reason.to_string())
+    let router = reason.split_once("reported by ").map(|(_, router)| router.parse().unwrap());
+EchoOutcome::Unreachable { reason: reason.to_string(), router }
 }
 
 fn exceeded(router: &str) -> EchoOutcome {

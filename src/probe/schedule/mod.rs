@@ -16,15 +16,16 @@ mod rate_limit;
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::crypto::sha256;
-use crate::base::units::AddressScope;
+
 use crate::model::key::first_64_bits;
 use crate::model::record::{Body, SkipReason};
-use crate::model::{INTERVAL_MAX, Mono, Name, Target, Want, micros};
-use crate::probe::network_state::host_no;
+use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros};
+
 pub(crate) use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
 
@@ -65,11 +66,7 @@ struct Slot {
     is_first: bool,
     /// Whether the last probe succeeded.
     was_ok: bool,
-    /// The network distance to the target, or `None` if a response is no evidence that the network
-    /// works.
-    distance: Option<AddressScope>,
-    /// Whether the last probe got any response. True before the first probe.
-    is_responsive: bool,
+    
     /// The number of rechecks still to be made.
     rechecks: u32,
     /// `None` if no connection rate limit can apply to this target.
@@ -93,8 +90,7 @@ pub struct Schedule {
     due: BinaryHeap<Reverse<(Mono, usize)>>,
     /// The earliest time for the next probe that is brought forward for an unresponsive target.
     others_at: Mono,
-    /// The number of responsive targets, by distance.
-    responsive: [usize; AddressScope::ALL.len()],
+    
     ports: Ports,
     /// Events waiting to be recorded: started and ended targets, skipped ticks and interval changes.
     events: Vec<Body>,
@@ -144,7 +140,7 @@ impl Schedule {
     fn rebuild_indices(&mut self) {
         let mut due = Vec::with_capacity(self.slots.len());
         let mut loads: HashMap<u64, PortLoad> = HashMap::new();
-        self.responsive = Default::default();
+        
         for (index, slot) in self.slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
             if let Some(at) = slot.due {
@@ -154,9 +150,7 @@ impl Schedule {
                 let load = loads.entry(id).or_insert(PortLoad { id, ..PortLoad::default() });
                 load.add_target(slot.target.interval);
             }
-            if let Some(distance) = slot.distance {
-                self.responsive[distance as usize] += usize::from(slot.is_responsive);
-            }
+            
         }
         self.due = due.into();
         for slot in self.slots.iter_mut().flatten() {
@@ -175,6 +169,11 @@ impl Schedule {
         self.slots
             .iter()
             .position(|slot| slot.as_ref().is_some_and(|slot| slot.target.name == *name))
+    }
+
+    /// Returns the target at each index, or `None` for an empty slot.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = Option<&Target>> {
+        self.slots.iter().map(|slot| slot.as_ref().map(|slot| &*slot.target))
     }
 
     /// Returns whether the slot is empty, or holds a target that has not been probed yet.
@@ -338,7 +337,7 @@ impl Slot {
     /// Schedules a new target, with its first probe at most `spread` from now.
     fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
         let is_loopback = target.address.is_loopback();
-        let proves_network = target.want != Want::Closed && !is_loopback;
+        
         // A host does not limit connections from itself.
         let port = if target.kind.uses_tcp() && !is_loopback {
             Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
@@ -350,9 +349,7 @@ impl Slot {
             due: Some(now.after(offset(&target.name, target.interval.min(spread)))),
             is_first: true,
             was_ok: true,
-            // The first result corrects this.
-            distance: proves_network.then_some(AddressScope::Public),
-            is_responsive: true,
+            
             rechecks: 0,
             port,
             refusals: 0,
@@ -444,6 +441,13 @@ impl Slot {
         }
         interval
     }
+}
+
+/// Returns a number that identifies a host, or one of its ports.
+pub fn host_no(host: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    host.hash(&mut hasher);
+    hasher.finish()
 }
 
 fn ended_event(target: &Target) -> Body {

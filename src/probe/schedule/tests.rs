@@ -229,13 +229,12 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     };
     let names = ["0", "1", "l", "2", "3"].map(|host| ["a", "b"].map(|port| on(host, port)));
     let mut schedule = on_grid(names.concat());
-    let (at, place) = (Mono(100 * S), 0);
-    let slot = schedule.slots[place].as_ref().unwrap();
-    let (target, phase) = (Arc::clone(&slot.target), slot.phase);
-    let job = Job { target, due: at, started: at, is_first: false, retries: 0, slot: place, phase };
+    let at = Mono(100 * S);
     // However many targets fail, there is a pause between two such probes.
     for (asked, expected) in [(1, &["1a", "1b", "2a"][..]), (2, &["1a", "1b", "2a"])] {
-        schedule.probe_other_hosts(&job, at);
+        for index in [2, 3, 6] {
+schedule.probe_witness(index, at);
+}
         let mut soon: Vec<_> = schedule.slots.iter().flatten().collect();
         soon.retain(|slot| slot.due < Some(at.after(WITNESSES_WITHIN)));
         let soon: Vec<_> = soon.iter().map(|slot| slot.target.name.as_str()).collect();

@@ -1,6 +1,7 @@
 //! A simulated agent without threads or sockets. It uses the real schedule, recorder, spool,
 //! manager list and sessions, which the fleet simulation advances one step at a time.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,17 +13,23 @@ use crate::base::error::Result;
 use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros};
 use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
-use crate::probe::schedule::Job;
+use crate::probe::path::{Contact, HopPing, HopReply};
+use crate::probe::schedule::{Job, host_no};
 use crate::sys::clock;
 use crate::sys::journal::Follower;
 
 pub use super::spool::FLUSH_DEFAULT;
+
+/// The round-trip time of a reference ping.
+const PING_TAKES: Duration = Duration::from_millis(10);
 
 /// A running agent.
 pub struct SimAgent {
     agent: Arc<Agent>,
     /// Probes in flight, with their completion times and results.
     probes: Vec<(Mono, Job, Sample)>,
+/// Reference pings in flight, with their completion times and outcomes.
+pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
 }
@@ -39,7 +46,7 @@ impl SimAgent {
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
-        Ok(SimAgent { agent, probes, is_exhausted: false })
+        Ok(SimAgent { agent, probes, pings: Vec::new(), is_exhausted: false })
     }
 
     /// Returns the epochs that the agent holds, with the current one last.
@@ -101,12 +108,27 @@ impl SimAgent {
         let ends = self.probes.iter().map(|probe| probe.0).min();
         let due = self.agent.prober.next_at();
         let spool = self.agent.recorder.spool.due();
-        [ends, due, spool].into_iter().flatten().min()
+        let replies = self.pings.iter().map(|ping| ping.0).min();
+[ends, due, spool, replies, self.agent.prober.path_next_at()].into_iter().flatten().min()
     }
 
-    /// Runs the work that is due, using `probe` to simulate each probe. Returns the recorded
-    /// results.
-    pub fn step(&mut self, mut probe: impl FnMut(&Target) -> Finding) -> Vec<Sample> {
+    /// Records an exchange with the manager at `ip` that is not part of a session.
+    pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
+        self.agent.prober.record_contact(ip, contact);
+    }
+
+    /// Like [`SimAgent::step_with_pings`], on a host that has no `ping` program.
+    pub fn step(&mut self, probe: impl FnMut(&Target) -> Finding) -> Vec<Sample> {
+        self.step_with_pings(probe, |_| HopReply::Unusable)
+    }
+
+    /// Runs the work that is due, using `probe` to simulate each probe and `ping` for each reference
+    /// ping. Returns the recorded results.
+    pub(crate) fn step_with_pings(
+        &mut self,
+        mut probe: impl FnMut(&Target) -> Finding,
+        mut ping: impl FnMut(&HopPing) -> HopReply,
+    ) -> Vec<Sample> {
         let (now, mut recorded) = (clock::mono(), Vec::new());
         self.probes.sort_by_key(|probe| probe.0);
         while self.probes.first().is_some_and(|probe| probe.0 <= now) {
@@ -117,14 +139,18 @@ impl SimAgent {
                 self.agent.recorder.states(std::slice::from_ref(&sample.target), u64::MAX).1;
             recorded.extend(Some(sample).filter(|s| states.iter().any(|now| now.at == s.at)));
         }
-        while let Some(job) = self.agent.prober.take() {
+        self.exchange_pings(&mut ping);
+while let Some(job) = self.agent.prober.take() {
             if self.is_exhausted {
                 self.agent.prober.skip_for_lack_of_resources(&job);
                 continue;
             }
             let (takes, why) = probe(&job.target);
             let late = job.started.since(job.due);
-            let sample = sample(&job.target.name, takes, why, late);
+            let mut sample = sample(&job.target.name, takes, why, late);
+            if job.target.address.literal().is_none() && !sample.is_unknown() {
+                sample.addr = Some(Box::new(resolve(&job.target)));
+            }
             self.probes.push((now.after(takes), job, sample));
         }
         let spool = &self.agent.recorder.spool;
@@ -134,15 +160,46 @@ impl SimAgent {
         recorded
     }
 
+    /// Delivers the outcomes of reference pings, and sends those that are due.
+    fn exchange_pings(&mut self, ping: &mut dyn FnMut(&HopPing) -> HopReply) {
+        let now = clock::mono();
+        let prober = &self.agent.prober;
+        let mut is_due = prober.path_next_at().is_some_and(|at| at <= now);
+        while let Some(index) = self.pings.iter().position(|ping| ping.0 <= now) {
+            let (_, sent, reply) = self.pings.remove(index);
+            prober.handle_ping(&sent, reply);
+            is_due = true;
+        }
+        if !is_due {
+            return;
+        }
+        for sent in prober.advance_path() {
+            let reply = if self.is_exhausted { HopReply::NotSent } else { ping(&sent) };
+            let takes = if reply == HopReply::Lost { sent.timeout } else { PING_TAKES };
+            self.pings.push((now.after(takes), sent, reply));
+        }
+    }
+
     /// Responds to a manager's `hello`, or returns the reason for rejecting it.
     pub fn accept(&self, hello: &Hello) -> Result<(Hello, SimSession), String> {
+        self.accept_from(hello, None)
+    }
+
+    /// Like [`SimAgent::accept`], for a manager whose address is evidence about the path.
+    pub fn accept_from(&self, hello: &Hello, peer: Option<IpAddr>) -> Result<(Hello, SimSession), String> {
         let ours = self.hello();
-        let admitted = session::admit(&self.agent, hello, None, None);
+        let admitted = session::admit(&self.agent, hello, None, peer);
         let session = admitted.map_err(|refusal| refusal.text)?;
         let sender = Sender::new(Arc::clone(&session));
         let session = SimSession { session, sender, bell: 0 };
         Ok((ours, session))
     }
+}
+
+/// Returns the public address that a target's host name resolves to.
+fn resolve(target: &Target) -> SocketAddr {
+    let [high, low, ..] = host_no(&target.address.host).to_be_bytes();
+    SocketAddr::from(([198, 18, high, low], 80))
 }
 
 /// The result of a probe that starts now, `late` after its tick.

@@ -56,7 +56,7 @@ const RESTRICTIONS: [Restriction; 3] = [
             "net::tls",
             "net::graceful_close",
             "net::link::protocol",
-            "probe::network_state",
+            "probe::path",
             "probe::schedule",
             "probe::tcp::script_runner",
             "manager::evaluate",

@@ -17,7 +17,7 @@ use crate::agent::spool::FLUSH_DEFAULT;
 use crate::model::record::GapReason;
 use crate::model::{Epoch, Mono};
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
-use crate::probe::network_state::NetworkState;
+use crate::probe::path::PathSummary;
 use crate::sys::clock;
 use crate::sys::journal::Follower;
 use crate::sys::log;
@@ -43,8 +43,8 @@ pub struct Sender {
     last_polled: Mono,
     /// Whether the last keepalive reported a disk problem.
     reported_trouble: bool,
-    /// The network state at the time of the last keepalive.
-    reported_network: NetworkState,
+    /// The state of the path at the time of the last keepalive.
+reported_path: PathSummary,
     /// Whether the last status listed stale targets.
     reported_stale: bool,
     states: StateQueue,
@@ -67,7 +67,7 @@ impl Sender {
             next_keepalive: Mono(0),
             last_polled: Mono(0),
             reported_trouble: false,
-            reported_network: NetworkState::default(),
+            reported_path: PathSummary::default(),
             reported_stale: false,
             states: StateQueue::default(),
             follower: None,
@@ -86,9 +86,9 @@ impl Sender {
             push(out, &message);
         }
         let in_trouble = agent.recorder.spool.disk_error().is_some();
-        let network = agent.prober.network();
+        let path = agent.prober.path_summary();
         let queued = lock(&self.session.shared).compare_requests.pop_front();
-        let compare = queued.or_else(|| self.network_probe(network.is_open));
+        let compare = queued.or_else(|| self.network_probe(path));
         let compare = compare.or_else(|| self.window_probe(now));
         if now >= self.next_keepalive {
             agent.prober.recheck_names();
@@ -96,11 +96,11 @@ impl Sender {
         let has_stale = agent.recorder.has_stale_targets();
         // Report a change of status immediately, instead of waiting for the next keepalive.
         let status_changed = in_trouble != self.reported_trouble
-            || network != self.reported_network
+            || path != self.reported_path
             || has_stale != self.reported_stale;
         if now >= self.next_keepalive || status_changed || compare.is_some() {
             self.reported_trouble = in_trouble;
-            self.reported_network = network;
+            self.reported_path = path;
             self.reported_stale = has_stale;
             self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
             let status = Status { compare, ..agent.status(self.session.serial) };
@@ -125,8 +125,8 @@ impl Sender {
 
     /// Returns a `compare` request if the state of the network has just become uncertain. Any reply
     /// from the manager proves that the network works.
-    fn network_probe(&self, is_uncertain: bool) -> Option<Cursor> {
-        if !is_uncertain || self.reported_network.is_open {
+    fn network_probe(&self, path: PathSummary) -> Option<Cursor> {
+        if path.queries == self.reported_path.queries {
             return None;
         }
         let epoch = self.session.epoch();

@@ -11,7 +11,7 @@ use crate::agent::rollbacks::{self, ForkSearch};
 use crate::agent::spool::RunPart;
 use crate::agent::{Agent, lock};
 use crate::base::text::truncate;
-use crate::base::units::{AddressScope, pluralize};
+use crate::base::units::pluralize;
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::key::{Key, Rights};
 use crate::model::{Epoch, Mono, Revision, TEXT_LEN_MAX};
@@ -21,7 +21,7 @@ use crate::net::link::protocol::handshake::Refusal;
 use crate::net::link::protocol::{
     self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
 };
-use crate::net::listen;
+use crate::probe::path::Contact;
 use crate::sys::clock;
 use crate::sys::log;
 
@@ -56,18 +56,15 @@ pub struct Session {
     pub(crate) serial: u64,
     pub(crate) manager: Hello,
     rights: Rights,
-    /// The network distance to the manager, or `None` if it is on this host. Messages from a remote
-    /// manager prove that the network works.
-    distance: Option<AddressScope>,
+    /// The manager's address, or `None` for an in-process connection.
+peer: Option<IpAddr>,
     pub(crate) shared: Mutex<SessionState>,
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
         lock(&self.agent.managers).end_session(self.serial);
-        if let Some(distance) = self.distance {
-            self.agent.prober.set_manager_connected(distance, false);
-        }
+        
     }
 }
 
@@ -83,18 +80,14 @@ pub fn admit(
     let serial = admitted.map_err(Refusal::with_reply)?;
     // Wake the sender of any session that this one replaces, so that it exits.
     agent.notifier.notify();
-    let distance = peer.map(|ip| AddressScope::classify(ip, listen::is_local_address));
-    let distance = distance.filter(|distance| *distance != AddressScope::Own);
-    if let Some(distance) = distance {
-        agent.prober.set_manager_connected(distance, true);
-    }
+    
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,
         manager: manager.clone(),
         rights: key.map_or(Rights::Own, |key| key.rights),
-        distance,
-        shared: Mutex::default(),
+        peer,
+shared: Mutex::default(),
     }))
 }
 
@@ -120,9 +113,9 @@ impl Session {
         if !lock(&self.agent.managers).record_contact(self.serial, clock::mono()) {
             return Err(self.end_reason("ended"));
         }
-        if let Some(distance) = self.distance {
-            self.agent.prober.record_manager_message(distance);
-        }
+        if let Some(ip) = self.peer {
+self.agent.prober.record_contact(ip, Contact::ManagerMessage);
+}
         self.handle_message(Message::parse(line)?)
     }
 
@@ -368,7 +361,7 @@ impl Agent {
             revision: lock(&self.config).revision.clone(),
             trouble: spool.disk_error().map(|text| truncate(&text, TEXT_LEN_MAX).to_string()),
             offline: self.prober.offline_since(),
-            path: None,
+            path: Some(self.prober.path_state()),
             unresolved: self.recorder.unresolved(clock::mono()),
             stale: self.recorder.stale_targets(),
             up: Some(recorder::uptime_at(clock::mono())),

@@ -1,12 +1,14 @@
-//! Tells whether a target is silent, or the network between it and whoever probes it.
+//! Classifies unanswered probes from early agents, whose records don't state whether their network
+//! worked. Current agents decide that themselves, in `probe::path`. The rule here is frozen, so that
+//! old records keep their verdicts.
 //!
-//! Pure. A result without any answer waits here until something answers a later probe: then the target is
-//! silent. When nobody is left who could answer, and three hosts or more fell silent together, it is the
-//! network. What was silent just before the network works again is probed once more, and that result
-//! tells: whoever answers then had not failed.
+//! An unanswered result is held until a later probe gets a response, and then counts against its
+//! target. If no host is left that could respond, and at least three stopped responding together, the
+//! network has failed. A target that failed just before the network recovered is judged by its next
+//! result.
 
 use std::collections::{HashMap, HashSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::Hash;
 use std::time::Duration;
 
 use crate::base::units::AddressScope;
@@ -19,18 +21,13 @@ const DOUBT_MAX: Duration = Duration::from_secs(15);
 /// Most results that wait. So many do not fall silent by chance either.
 const WAITING_MAX: usize = 4096;
 
-/// A number for a host, or for a port of it, as a target's address names it.
-pub fn host_no(host: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    host.hash(&mut hasher);
-    hasher.finish()
-}
+
 
 /// A probe that nothing answered, not even with a refusal.
 #[derive(Debug, Clone)]
 pub struct Silence<K> {
     pub target: K,
-    /// See [`host_no`].
+    /// See [`crate::probe::schedule::host_no`].
     pub host: u64,
     pub distance: AddressScope,
     pub began: Mono,

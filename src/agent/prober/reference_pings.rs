@@ -1,0 +1,100 @@
+//! The `path` thread, which sends the reference pings and runs the timers of [`crate::probe::path`].
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::{Prober, SLEEP_MAX, lock};
+use crate::net::listen;
+use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
+use crate::probe::path::{HopPing, HopReply, Route};
+use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, files};
+
+/// The file that keeps the position of the reference points across restarts.
+pub(super) struct RouteFile {
+    path: PathBuf,
+    pub saved: Option<Route>,
+}
+
+impl RouteFile {
+    pub fn load(dir: &Path) -> RouteFile {
+        let path = dir.join("route.json");
+        // Without the file, the agent searches for its reference points again.
+        let saved = files::load_state(&path, "a route").unwrap_or_default();
+        RouteFile { path, saved }
+    }
+
+    /// Saves `route` if it has changed. After a failure, the next call tries again.
+    fn update(&mut self, route: Option<Route>) {
+        if route == self.saved {
+            return;
+        }
+        let outcome = match &route {
+            Some(route) => files::save_json(&self.path, route),
+            None => files::remove(&self.path),
+        };
+        if outcome.is_ok() {
+            self.saved = route;
+        }
+    }
+}
+
+impl Prober {
+    pub(super) fn watch_path(self: &Arc<Prober>) {
+        loop {
+            let generation = self.path_wake.generation();
+            for ping in self.advance_path() {
+                let prober = Arc::clone(self);
+                let work = move || prober.handle_ping(&ping, send(&ping));
+                if threads::start("ping", STACK_BYTES, work).is_err() {
+                    self.handle_ping(&ping, HopReply::NotSent);
+                }
+            }
+
+            let mut pool = lock(&self.pool);
+            let wakes_at = pool.path.next_at().unwrap_or(clock::mono().after(SLEEP_MAX));
+            pool.path_wakes_at = wakes_at;
+            drop(pool);
+            self.path_wake.wait(generation, wakes_at);
+        }
+    }
+
+    /// Runs the work that is due, and returns the pings to send. The outcome of each must be passed
+    /// to [`Prober::handle_ping`].
+    pub(crate) fn advance_path(&self) -> Vec<HopPing> {
+        let route = lock(&self.pool).path.route();
+        lock(&self.route_file).update(route);
+
+        let mut pool = lock(&self.pool);
+        let now = clock::mono();
+        pool.path.advance(now);
+        let pings = pool.path.take_pings(now);
+        self.carry_out_actions(&mut pool, now);
+        self.save_pending(pool);
+        pings
+    }
+
+    pub(crate) fn handle_ping(&self, ping: &HopPing, reply: HopReply) {
+        self.update_path(|path, now| path.record_ping(ping, reply, now));
+        // The route may have changed.
+        self.path_wake.notify();
+    }
+}
+
+/// Runs the system's `ping`, and waits for its outcome.
+fn send(ping: &HopPing) -> HopReply {
+    let request = EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
+    match ping::echo(request) {
+        Ok(EchoOutcome::TimeExceeded(router)) => HopReply::TimeExceeded(router),
+        // This host reports an error itself if the gateway doesn't answer ARP requests.
+        Ok(EchoOutcome::Unreachable { router: Some(router), .. })
+            if !listen::is_local_address(router) =>
+        {
+            HopReply::Unreachable(router)
+        }
+        Ok(EchoOutcome::Unreachable { .. } | EchoOutcome::Lost) => HopReply::Lost,
+        Ok(EchoOutcome::Reply(_)) => HopReply::Echo,
+        Err(PingError::Exhausted(_)) => HopReply::NotSent,
+        Err(PingError::Unusable(_)) => HopReply::Unusable,
+    }
+}

@@ -1,0 +1,124 @@
+//! Decides whether an unanswered probe is due to the target, the LAN or the line.
+
+use crate::model::PathEvidence;
+
+/// The number of addresses or networks that are not expected to fail together by chance.
+pub(super) const WIDESPREAD_MIN: usize = 3;
+
+/// The state of a reference point since the probe started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reference {
+    /// The agent has no such reference point.
+    Missing,
+    /// The router has not replied yet, but has missed fewer than three pings.
+    Awaited,
+    Answers,
+    /// The router has missed three pings in a row.
+    Silent,
+}
+
+/// A number of distinct addresses or networks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Tally {
+    /// Those that have stopped responding since the last response from any of them.
+    pub silent: usize,
+    /// Those from which a response may still arrive.
+    pub awaited: usize,
+}
+
+/// Everything that the agent has observed since an unanswered probe started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Evidence {
+    /// Whether the probe went to a public address.
+    pub is_public: bool,
+    /// Whether a public address has responded.
+    pub has_public_answer: bool,
+    /// Whether any other host has responded, including the reference points.
+    pub has_lan_answer: bool,
+    pub gateway: Reference,
+    /// The first router beyond the gateway that has a public or carrier-NAT address.
+    pub outer: Reference,
+    /// Private and public addresses together. None counts as silent unless a private one is.
+    pub addresses: Tally,
+    pub public_addresses: Tally,
+    /// The /16 networks of the public addresses, or the /32 networks for IPv6.
+    pub public_networks: Tally,
+}
+
+/// The cause of an unanswered probe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Target,
+    Lan(PathEvidence),
+    Line(PathEvidence),
+    /// More evidence is about to arrive.
+    Wait,
+}
+
+/// Returns the cause of an unanswered probe. The first row that matches applies.
+///
+/// | probed | response from | gateway | outer | silent | verdict |
+/// |---|---|---|---|---|---|
+/// | any | a public address | | | | target |
+/// | private | any host | | | | target |
+/// | any | no host | silent | | | LAN |
+/// | any | no host | missing | | three addresses, at least one private | LAN, as a guess |
+/// | private | | | | | target |
+/// | public | | | silent | | line |
+/// | public | | | answers | three networks | line |
+/// | public | | | missing | three public addresses | line, as a guess |
+/// | public | | | | | target |
+///
+/// The verdict is [`Verdict::Wait`] while an awaited reference point or address could still change
+/// which row applies. Anchors take precedence over this table, but the manager applies those.
+pub(super) fn decide(evidence: &Evidence) -> Verdict {
+    if evidence.has_public_answer {
+        return Verdict::Target;
+    }
+
+    if !evidence.has_lan_answer {
+        let is_awaiting = evidence.addresses.awaited > 0;
+        match evidence.gateway {
+            Reference::Awaited => return Verdict::Wait,
+            Reference::Silent if is_awaiting => return Verdict::Wait,
+            Reference::Silent => return Verdict::Lan(PathEvidence::Gateway),
+            Reference::Missing => match is_widespread(evidence.addresses) {
+                None => return Verdict::Wait,
+                Some(true) => return Verdict::Lan(PathEvidence::Guess),
+                Some(false) => {}
+            },
+            Reference::Answers => {}
+        }
+    }
+    if !evidence.is_public {
+        return Verdict::Target;
+    }
+
+    let (tally, basis) = match evidence.outer {
+        Reference::Awaited => return Verdict::Wait,
+        Reference::Silent if evidence.public_addresses.awaited > 0 => return Verdict::Wait,
+        Reference::Silent => {
+            return match evidence.gateway {
+                Reference::Answers | Reference::Missing => Verdict::Line(PathEvidence::Provider),
+                Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
+            };
+        }
+        // The outer router may stand on the premises, with the cut behind it.
+        Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
+        Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
+    };
+    match is_widespread(tally) {
+        None => Verdict::Wait,
+        Some(true) => Verdict::Line(basis),
+        Some(false) => Verdict::Target,
+    }
+}
+
+/// Returns whether too many are silent for a coincidence, or `None` if that depends on those that
+/// are still awaited.
+fn is_widespread(tally: Tally) -> Option<bool> {
+    if tally.silent + tally.awaited < WIDESPREAD_MIN {
+        return Some(false);
+    }
+    if tally.awaited > 0 { None } else { Some(true) }
+}

@@ -1,0 +1,233 @@
+//! Holds unanswered results back until their cause is known.
+//!
+//! The LAN or the line can also fail too briefly for a verdict, and recover before a result has one.
+//! The target is then probed again. If it responds, the interruption explains the failure and is
+//! reported as a short fault. Otherwise the failure counts against the target.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::decision::{Reference, Verdict, decide};
+use super::{
+    Action, Censuses, Fault, Findings, Interruption, PathMonitor, Response, without_awaited_hosts,
+};
+use crate::base::units::AddressScope;
+use crate::model::Mono;
+
+/// The longest time for which a result is held. Three missed pings take about half as long.
+const HOLD_MAX: Duration = Duration::from_secs(60);
+/// The number of held results at which the monitor stops waiting for more evidence.
+const HELD_MAX: usize = 4096;
+/// After this many failures in a row were found to be a target's own, further ones are not held.
+const CONFIRMED_AFTER: u32 = 2;
+
+/// A result that has no verdict yet, or that waits behind an earlier result of its target.
+#[derive(Debug)]
+pub(super) struct Held<T> {
+    result: T,
+    response: Response,
+    scope: AddressScope,
+    started: Mono,
+    /// The interruption during which the probe started, if any.
+    interruption: Option<Interruption>,
+    /// The number of later results that the target had when it was last rechecked.
+rechecked_at: Option<usize>,
+}
+
+impl<T> Held<T> {
+    pub fn new(result: T, response: Response, scope: AddressScope, started: Mono) -> Held<T> {
+        Held { result, response, scope, started, interruption: None, rechecked_at: None }
+    }
+}
+
+impl<T> PathMonitor<T> {
+    /// Returns the held results.
+    pub fn held(&self) -> impl Iterator<Item = &T> {
+        self.held.values().flatten().map(|held| &held.result)
+    }
+
+    pub(super) fn take_held(&mut self, target: usize) -> Vec<T> {
+        let Some(queue) = self.held.remove(&target) else {
+            return Vec::new();
+        };
+        self.held_count -= queue.len();
+        self.held_changes += 1;
+        queue.into_iter().map(|held| held.result).collect()
+    }
+
+    /// Returns the start of the first held failure at or beyond `scope` that is later than `after`.
+    pub(super) fn first_held_after(&self, scope: AddressScope, after: Option<Mono>) -> Option<Mono> {
+        let failures = self.held.values().flatten().filter(|held| {
+            held.response == Response::Unanswered
+                && held.scope >= scope
+                && Some(held.started) > after
+        });
+        failures.map(|held| held.started).min()
+    }
+
+    /// Records a new result at once if its cause is obvious, and otherwise holds it.
+    pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>, now: Mono) {
+        if !self.held.contains_key(&target) {
+            if let Some(is_excused) = self.obvious_verdict(target, &held) {
+                self.release(target, held, is_excused);
+                return;
+            }
+        }
+        if held.response == Response::Unanswered {
+            self.last_failed = target;
+        }
+        self.held.entry(target).or_default().push_back(held);
+        self.held_count += 1;
+        self.held_changes += 1;
+        self.evaluate_at = Some(now);
+        self.newly_held.push(target);
+    }
+
+    /// Returns whether a result is excused, or `None` if that takes more evidence.
+    fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
+        if held.response != Response::Unanswered || held.scope == AddressScope::Own {
+            return Some(false);
+        }
+        if self.is_cut_off(held.scope) || held.started < self.recovered(held.scope) {
+            return Some(true);
+        }
+        if self.counted(target) >= CONFIRMED_AFTER { Some(false) } else { None }
+    }
+
+    /// Returns the number of consecutive failures that were counted against a target.
+    fn counted(&self, target: usize) -> u32 {
+        self.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
+    }
+
+    fn release(&mut self, target: usize, held: Held<T>, is_excused: bool) {
+        if let Some(peer) = self.peers.target(target) {
+            let is_counted = held.response == Response::Unanswered && !is_excused;
+            peer.counted = if is_counted { peer.counted.saturating_add(1) } else { 0 };
+        }
+        self.actions.push_back(Action::Record { result: held.result, is_excused });
+    }
+
+    /// Releases the held results that now have a verdict, and asks for evidence about new ones.
+    pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
+        let is_full = self.held_count >= HELD_MAX;
+        for (target, mut queue) in std::mem::take(&mut self.held) {
+            while let Some(mut held) = queue.pop_front() {
+                let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
+                let mut verdict = self.obvious_verdict(target, &held);
+                if verdict.is_none() && is_overdue {
+                    verdict = Some(self.force_verdict(&held, censuses, now));
+                } else if verdict.is_none() {
+                    verdict = self.judge(target, &mut held, &queue, censuses, now);
+                }
+                let Some(is_excused) = verdict else {
+                    queue.push_front(held);
+                    self.held.insert(target, queue);
+                    break;
+                };
+                self.held_count -= 1;
+                self.held_changes += 1;
+                self.release(target, held, is_excused);
+            }
+        }
+
+        for target in std::mem::take(&mut self.newly_held) {
+            let Some(held) = self.held.get(&target).and_then(VecDeque::back) else { continue };
+            if held.response == Response::Unanswered {
+                self.lan.wants_witnesses |= self.lan.answered < Some(held.started);
+                self.line.wants_witnesses |=
+                    held.scope == AddressScope::Public && self.line.answered < Some(held.started);
+            }
+        }
+    }
+
+    /// Returns whether a failure is excused, or `None` if it must be held further. `later` has the
+    /// target's subsequent results.
+    fn judge(
+        &mut self,
+        target: usize,
+        held: &mut Held<T>,
+        later: &VecDeque<Held<T>>,
+        censuses: &Censuses,
+        now: Mono,
+    ) -> Option<bool> {
+        if held.interruption.is_none() && self.counted(target) == 0 {
+            held.interruption = self.interruption_at(held.scope, held.started);
+        }
+        let Some(interruption) = held.interruption else {
+            return self.is_counted(held, censuses, now).then_some(false);
+        };
+
+        let next = later.iter().find(|next| match next.response {
+            Response::Answered => true,
+            Response::Unanswered => next.started >= interruption.until,
+            Response::Inconclusive => false,
+        });
+        match next {
+            Some(next) if next.response == Response::Answered => {
+                self.report_interruption(interruption);
+                Some(true)
+            }
+            Some(next) => self.is_counted(next, censuses, now).then_some(false),
+            None => {
+                // A probe that was still running during the interruption needs its own recheck.
+                if held.rechecked_at != Some(later.len()) {
+held.rechecked_at = Some(later.len());
+                    self.actions.push_back(Action::Recheck(target));
+                }
+                None
+            }
+        }
+    }
+
+    /// Returns whether the evidence shows that a failure is the target's own.
+    fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
+        decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
+    }
+
+    /// Returns whether a failure is excused, without waiting for any more evidence.
+    fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
+        let mut evidence =
+            without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));
+        for reference in [&mut evidence.gateway, &mut evidence.outer] {
+            if *reference == Reference::Awaited {
+                *reference = Reference::Missing;
+            }
+        }
+        let verdict = decide(&evidence);
+        for scope in [AddressScope::Private, AddressScope::Public] {
+            if let Some(fault) = self.fault_of(scope, verdict, censuses) {
+                self.part_mut(scope).fault = Some(fault);
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Returns the interruption that may have caused the failure of a probe, if there is one.
+    fn interruption_at(&self, scope: AddressScope, started: Mono) -> Option<Interruption> {
+        let candidates = self.lan.interruption.into_iter().chain(self.part(scope).interruption);
+        candidates
+            .filter(|candidate| (candidate.fault.since..candidate.until).contains(&started))
+            .max_by_key(|candidate| candidate.until)
+    }
+
+    /// Reports an interruption as a fault that has already ended, unless that was done before.
+    fn report_interruption(&mut self, interruption: Interruption) {
+        let part = if interruption.is_lan { &mut self.lan } else { &mut self.line };
+        if interruption.until <= part.reported_until {
+            return;
+        }
+        let since = interruption.fault.since.max(part.reported_until);
+        part.reported_until = interruption.until;
+
+        let fault = Some(Fault { since, ..interruption.fault });
+        let current = self.summary.findings;
+        let during = if interruption.is_lan {
+            Findings { lan: fault, ..current }
+        } else {
+            Findings { line: fault, ..current }
+        };
+        self.actions.push_back(Action::Report(during));
+        self.actions.push_back(Action::Report(current));
+    }
+}

@@ -1,0 +1,623 @@
+//! Determines whether unanswered probes are due to their targets, the agent's LAN or its line.
+//!
+//! Excusing a failure takes evidence about the path itself. [`PathMonitor`] collects responses from
+//! [`peers`] and from two [`reference`] points, and [`decision::decide`] turns that evidence into a
+//! verdict. [`held`] keeps unanswered results back until there is one. The LAN and the line have
+//! separate states, and each recovers only when something beyond it responds.
+//!
+//! This module does no I/O and takes the time as an argument.
+
+mod decision;
+mod held;
+mod peers;
+mod reference;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::base::units::{AddressFilter, AddressScope};
+use crate::model::{Mono, PathEvidence};
+use decision::{Evidence, Reference, Tally, Verdict, decide};
+use held::Held;
+use peers::{Address, Census, Peers, Period, TargetPeer};
+pub(crate) use peers::{Contact, Response};
+pub(crate) use reference::{HopPing, HopReply, Route};
+use reference::{Purpose, ReferencePoints};
+
+/// How long to wait for a response from other hosts.
+const PATIENCE: Duration = Duration::from_secs(15);
+/// Minimum time between evaluations, each of which takes time in proportion to the targets.
+const EVALUATION_SPACING: Duration = Duration::from_millis(100);
+/// The time between evaluations while results are held, and the minimum between manager queries.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the agent refrains from guessing after a manager has overruled it.
+const OVERRULED_FOR: Duration = Duration::from_secs(30);
+/// The interval at which an ongoing fault is recorded again. It must be less than the one hour of
+/// history that a manager reads before a report's window.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
+/// The number of missed pings after which other hosts are asked whether the path works.
+const MISSES_BEFORE_WITNESSES: u32 = 2;
+
+/// A failure of the LAN or the line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Fault {
+    pub since: Mono,
+    pub evidence: PathEvidence,
+}
+
+/// The conclusions about the path. This is [`crate::model::PathState`] on the monotonic clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Findings {
+    pub lan: Option<Fault>,
+    pub line: Option<Fault>,
+    pub is_guessing: bool,
+/// Whether these findings withdraw a guess that a manager has overruled.
+pub is_overruled: bool,
+}
+
+impl Findings {
+    /// Returns since when the LAN or the line has been down.
+    pub fn down_since(&self) -> Option<Mono> {
+        self.lan.into_iter().chain(self.line).map(|fault| fault.since).min()
+    }
+}
+
+/// The state that managers must be told about as soon as it changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct PathSummary {
+    pub findings: Findings,
+    /// Whether the state of the path has been established since the agent started.
+    pub is_known: bool,
+    /// Counts the occasions on which a response from a manager would have been useful evidence.
+    pub queries: u64,
+}
+
+/// Work that the monitor's owner must carry out, in order.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Action<T> {
+    /// Store a result. It is excused if the LAN or the line caused its failure.
+    Record { result: T, is_excused: bool },
+    /// Probe this target soon, because its response would show that the path works.
+    ProbeWitness(usize),
+    /// Probe this target again now.
+    Recheck(usize),
+    /// Store the changed findings.
+    Report(Findings),
+}
+
+/// What the monitor needs to know about a finished probe.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Observation {
+    /// The target's index in the schedule.
+    pub target: usize,
+    /// The address that was probed, if there was one.
+    pub ip: Option<IpAddr>,
+    pub response: Response,
+    pub started: Mono,
+}
+
+/// A period in which the LAN or the line appeared to be down, but too briefly for a verdict.
+#[derive(Debug, Clone, Copy)]
+struct Interruption {
+    fault: Fault,
+    until: Mono,
+    is_lan: bool,
+}
+
+/// The state of the LAN or of the line.
+#[derive(Debug, Default)]
+struct Part {
+    /// When the latest request started whose response proves that this part works.
+    answered: Option<Mono>,
+    fault: Option<Fault>,
+    /// The fault that will be declared unless something responds.
+    suspected: Option<Fault>,
+    /// When the latest fault ended.
+    recovered: Mono,
+    interruption: Option<Interruption>,
+    /// When the latest interruption ended that has been reported.
+    reported_until: Mono,
+    /// Whether other hosts should be asked at the next evaluation.
+    wants_witnesses: bool,
+}
+
+/// The censuses of all peers and of the public ones.
+struct Censuses {
+    all: Census,
+    public: Census,
+}
+
+/// Watches the path from an agent to its targets. `T` is a probe result.
+#[derive(Debug)]
+pub(crate) struct PathMonitor<T> {
+    /// The addresses that may be pinged.
+    reach: AddressFilter,
+    is_own_address: fn(IpAddr) -> bool,
+    peers: Peers,
+    references: ReferencePoints,
+    lan: Part,
+    line: Part,
+    /// The results that have not been recorded yet, by target, oldest first.
+    held: BTreeMap<usize, VecDeque<Held<T>>>,
+    held_count: usize,
+    /// Counts the changes to the held results.
+    pub held_changes: u64,
+    /// The targets that have had a result held since the last evaluation.
+    newly_held: Vec<usize>,
+    /// The index of the target that failed last.
+    last_failed: usize,
+    actions: VecDeque<Action<T>>,
+    summary: PathSummary,
+/// When to report an ongoing fault again.
+repeat_at: Option<Mono>,
+overruled_until: Mono,
+/// When the next manager query may be made, and whether one is waiting for that time.
+    query_at: Mono,
+    wants_query: bool,
+    /// When the next evaluation is due, and the earliest time at which it may run.
+    evaluate_at: Option<Mono>,
+    evaluate_not_before: Mono,
+}
+
+impl<T> Default for PathMonitor<T> {
+    fn default() -> PathMonitor<T> {
+        PathMonitor::new(AddressFilter::default(), |_| false, None)
+    }
+}
+
+impl<T> PathMonitor<T> {
+    /// Creates a monitor without targets. `saved` is the route of the previous run.
+    pub fn new(
+        reach: AddressFilter,
+        is_own_address: fn(IpAddr) -> bool,
+        saved: Option<Route>,
+    ) -> PathMonitor<T> {
+        PathMonitor {
+            reach,
+            is_own_address,
+            peers: Peers::default(),
+            references: ReferencePoints::new(saved),
+            lan: Part::default(),
+            line: Part::default(),
+            held: BTreeMap::new(),
+            held_count: 0,
+            held_changes: 0,
+            newly_held: Vec::new(),
+last_failed: 0,
+            actions: VecDeque::new(),
+            summary: PathSummary::default(),
+            repeat_at: None,
+overruled_until: Mono(0),
+query_at: Mono(0),
+            wants_query: false,
+            evaluate_at: None,
+            evaluate_not_before: Mono(0),
+        }
+    }
+
+    pub fn summary(&self) -> PathSummary {
+        self.summary
+    }
+
+    /// Returns the route that should be saved for the next run.
+    pub fn route(&self) -> Option<Route> {
+        self.references.route
+    }
+
+    pub fn next_action(&mut self) -> Option<Action<T>> {
+        self.actions.pop_front()
+    }
+
+    /// Forgets the target at `index`, and returns its held results. `is_evidence` tells whether the
+    /// index now has a target whose results reveal anything about the network.
+    pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
+        if self.peers.targets.len() <= index {
+            self.peers.targets.resize_with(index + 1, || None);
+        }
+        self.peers.targets[index] = is_evidence.then(TargetPeer::default);
+        self.evaluate_at = Some(Mono(0));
+        self.take_held(index)
+    }
+
+    /// Adapts the rate of reference pings to the shortest interval of any target.
+    pub fn set_shortest_interval(&mut self, interval: Duration) {
+        self.references.set_shortest_interval(interval);
+    }
+
+    /// Takes the result of a probe, which comes back as an [`Action::Record`].
+    pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
+        let Observation { target, response, started, .. } = observation;
+        let address = self.update_peer(observation);
+        if let (Some(address), Response::Answered) = (address, response) {
+            self.record_answer(address.scope, started, now);
+            self.search_if_due(address, now);
+        }
+        let response = if address.is_some() { response } else { Response::Inconclusive };
+        let scope = address.map_or(AddressScope::Own, |address| address.scope);
+        self.hold_or_record(target, Held::new(result, response, scope, started), now);
+        self.advance(now);
+    }
+
+    /// Updates a target's state, and returns the probed address if the probe is evidence.
+    fn update_peer(&mut self, observation: Observation) -> Option<Address> {
+        let Observation { target, ip, response, started } = observation;
+        let peer = self.peers.target(target)?;
+        let previous = peer.latest.replace(response);
+        let ip = ip.map(|ip| ip.to_canonical()).filter(|_| response != Response::Inconclusive);
+        let is_unchanged = previous == Some(response)
+            && ip.is_none_or(|ip| peer.address.is_some_and(|address| address.ip == ip));
+        if !is_unchanged {
+            self.evaluate_at = Some(Mono(0));
+        }
+        let Some(ip) = ip else {
+            peer.latest = Some(Response::Inconclusive);
+            return None;
+        };
+
+        // A failure may mean that this host has lost the address, so classify it again.
+        let address = match peer.address {
+            Some(address) if is_unchanged && response == Response::Answered => address,
+            _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
+        };
+        peer.address = Some(address);
+        if response == Response::Answered {
+            peer.counted = 0;
+            return Some(address);
+        }
+
+        let part = if address.scope == AddressScope::Public { &self.line } else { &self.lan };
+        let is_outdated = peer.counted == 0 && Some(peer.silent_since) <= part.answered;
+        if previous != Some(Response::Unanswered) || is_outdated {
+            peer.silent_since = started;
+        }
+        peer.failed_at = started;
+        Some(address)
+    }
+
+    /// Records an exchange with the manager or remote agent at `ip`.
+    pub fn record_contact(&mut self, ip: IpAddr, contact: Contact, now: Mono) {
+        let ip = ip.to_canonical();
+        let known_scope = self.peers.contact_scope(ip);
+        let scope = known_scope.unwrap_or_else(|| AddressScope::classify(ip, self.is_own_address));
+        let address = Address { ip, scope };
+        self.peers.record_contact(address, contact, now);
+        if scope == AddressScope::Own {
+            return;
+        }
+        if known_scope.is_none() || contact == Contact::ManagerUnanswered {
+            self.evaluate_at = Some(Mono(0));
+        }
+        if contact != Contact::ManagerUnanswered {
+            self.record_answer(scope, now, now);
+        }
+        if matches!(contact, Contact::ManagerMessage | Contact::ManagerReached) {
+            self.search_if_due(address, now);
+        }
+        self.advance(now);
+    }
+
+    /// Withdraws a guess that the line is down, and makes no such guess for a while. A manager asks
+    /// for this when other agents have lost the same targets.
+    pub fn overrule_guess(&mut self, now: Mono) {
+        self.overruled_until = now.after(OVERRULED_FOR);
+        if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
+            self.summary.findings.line = None;
+            let findings = Findings { is_overruled: true, ..self.summary.findings };
+            self.actions.push_back(Action::Report(findings));
+        }
+        if self.held_count > 0 {
+            self.evaluate_at = Some(now);
+        }
+        self.advance(now);
+    }
+
+    /// Takes the reference pings that are due. Each needs a call of [`PathMonitor::record_ping`].
+    pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
+        if self.references.next_at().is_none_or(|due| due > now) {
+            return Vec::new();
+        }
+        self.choose_destination();
+        self.references.take_due(now)
+    }
+
+    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let has_replied = self.references.record_outcome(ping, reply, now);
+        if has_replied {
+            self.record_answer(AddressScope::Private, ping.sent, now);
+        }
+        match ping.purpose {
+            Purpose::Outer if has_replied => {
+                // A fault that was inferred from the peers lies beyond this router.
+                let fault = self.line.fault.or(self.line.suspected);
+                if fault.is_some_and(|fault| is_measured(fault.evidence)) {
+                    self.end_fault(AddressScope::Public, ping.sent, now);
+                }
+                self.summary.is_known = true;
+            }
+            Purpose::Outer if self.references.outer.misses == MISSES_BEFORE_WITNESSES => {
+                self.line.wants_witnesses = true;
+            }
+            Purpose::Gateway if self.references.gateway.misses == MISSES_BEFORE_WITNESSES => {
+                self.lan.wants_witnesses = true;
+            }
+            _ => {}
+        }
+        if !has_replied || self.line.suspected.is_some() {
+            self.evaluate_at = Some(Mono(0));
+        }
+        self.advance(now);
+    }
+
+    /// Returns when [`PathMonitor::advance`] or [`PathMonitor::take_pings`] has work to do.
+    pub fn next_at(&self) -> Option<Mono> {
+        let evaluation = self.evaluate_at.map(|at| at.max(self.evaluate_not_before));
+        let query = self.wants_query.then_some(self.query_at);
+        [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
+    }
+
+    /// Evaluates the evidence if that is due.
+    pub fn advance(&mut self, now: Mono) {
+        if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
+            self.evaluate(now);
+            self.evaluate_not_before = now.after(EVALUATION_SPACING);
+            self.evaluate_at = (self.held_count > 0).then(|| now.after(POLL_INTERVAL));
+        }
+        if self.summary.findings.down_since().is_none() {
+            self.repeat_at = None;
+        } else if now >= *self.repeat_at.get_or_insert(now.after(REPEAT_INTERVAL)) {
+            self.repeat_at = Some(now.after(REPEAT_INTERVAL));
+            self.actions.push_back(Action::Report(self.summary.findings));
+        }
+        if self.wants_query && now >= self.query_at {
+            self.wants_query = false;
+            self.query_at = now.after(POLL_INTERVAL);
+            self.summary.queries += 1;
+        }
+    }
+
+    /// Records a response from an address in `scope`, to a request that was sent at `sent`.
+    fn record_answer(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
+        if scope == AddressScope::Own {
+            return;
+        }
+        self.lan.answered = self.lan.answered.max(Some(sent));
+        self.end_fault(AddressScope::Private, sent, now);
+        if scope == AddressScope::Public {
+            self.line.answered = self.line.answered.max(Some(sent));
+            self.references.record_public_answer(sent, now);
+            self.end_fault(AddressScope::Public, sent, now);
+            self.summary.is_known = true;
+        } else {
+            self.references.gateway.count_from(Mono(sent.0 + 1));
+        }
+        if self.held_count > 0 {
+            self.evaluate_at = Some(Mono(0));
+        }
+    }
+
+    /// Ends the actual or suspected fault of the part that leads to `scope`, unless the request
+    /// that was answered had been sent before that fault.
+    fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
+        let is_lan = scope != AddressScope::Public;
+        let part = if is_lan { &mut self.lan } else { &mut self.line };
+        if let Some(fault) = part.suspected.take_if(|fault| fault.since <= sent) {
+            part.interruption = Some(Interruption { fault, until: now, is_lan });
+        }
+        if part.fault.take_if(|fault| fault.since <= sent).is_none() {
+            return;
+        }
+        part.recovered = now;
+        if is_lan {
+            // Pings that were lost on the LAN say nothing about the line.
+            self.references.outer.count_from(now);
+            self.line.suspected = None;
+        }
+        // This also prompts the agent to reconnect to its managers.
+        self.wants_query = true;
+        self.report_findings(self.summary.findings.is_guessing);
+    }
+
+    fn search_if_due(&mut self, address: Address, now: Mono) {
+        if self.references.wants_search(address.ip, now) && self.may_ping(address) {
+            self.references.start_search(address.ip, now);
+        }
+    }
+
+    fn may_ping(&self, address: Address) -> bool {
+        address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
+    }
+
+    /// Ensures that pings only go towards an address that the agent still talks to.
+    fn choose_destination(&mut self) {
+        self.peers.expire_contacts(self.line.answered.unwrap_or_default());
+        let peers = &self.peers;
+        self.references.retain_search(|ip| peers.addresses().any(|address| address.ip == ip));
+        let Some(route) = self.references.route else {
+            return;
+        };
+        let current = self.references.destination;
+        if peers.addresses().any(|address| Some(address.ip) == current) {
+            return;
+        }
+        let mut addresses = peers.addresses().filter(|address| self.may_ping(*address));
+        let replacement = addresses.find(|address| address.ip.is_ipv6() == route.is_ipv6);
+        self.references.set_destination(replacement.map(|address| address.ip));
+    }
+
+    fn evaluate(&mut self, now: Mono) {
+        self.choose_destination();
+        for scope in [AddressScope::Private, AddressScope::Public] {
+            // Nothing can end a fault once all targets behind it have been removed.
+            if self.part(scope).fault.is_some()
+                && !self.references.is_in_use()
+                && !self.peers.has_unresponsive(scope, now)
+            {
+                self.end_fault(scope, now, now);
+            }
+        }
+
+        let censuses = Censuses {
+            all: self.census(AddressScope::Private, now),
+            public: self.census(AddressScope::Public, now),
+        };
+        self.judge_part(AddressScope::Private, &censuses, now);
+        self.judge_part(AddressScope::Public, &censuses, now);
+        self.release_held(&censuses, now);
+        self.ask_witnesses(AddressScope::Private, now);
+        self.ask_witnesses(AddressScope::Public, now);
+
+        let mut is_guessing = self.summary.findings.is_guessing;
+        if self.references.is_in_use() {
+            is_guessing = false;
+        } else if self.peers.are_all_probed() && !self.references.is_learning() {
+            is_guessing = self.peers.allow_guess();
+        }
+        self.report_findings(is_guessing);
+        if self.held_count == 0 && self.lan.answered.is_some() && self.peers.are_all_probed() {
+            self.summary.is_known = true;
+        }
+    }
+
+    fn part(&self, scope: AddressScope) -> &Part {
+        if scope == AddressScope::Public { &self.line } else { &self.lan }
+    }
+
+    fn part_mut(&mut self, scope: AddressScope) -> &mut Part {
+        if scope == AddressScope::Public { &mut self.line } else { &mut self.lan }
+    }
+
+    /// Returns when the latest fault ended that made addresses in `scope` unreachable.
+    fn recovered(&self, scope: AddressScope) -> Mono {
+        self.lan.recovered.max(self.part(scope).recovered)
+    }
+
+    fn is_cut_off(&self, scope: AddressScope) -> bool {
+        self.lan.fault.is_some() || self.part(scope).fault.is_some()
+    }
+
+    fn census(&self, scope: AddressScope, now: Mono) -> Census {
+        let answered = self.part(scope).answered;
+        self.peers.census(scope, Period { answered, recovered: self.recovered(scope), now })
+    }
+
+    /// Collects the evidence about a request to `scope` that was sent at `started`.
+    fn evidence(
+        &self,
+        scope: AddressScope,
+        started: Mono,
+        censuses: &Censuses,
+        now: Mono,
+    ) -> Evidence {
+        let is_public = scope == AddressScope::Public;
+        let has_public_answer = self.line.answered >= Some(started);
+        // Responses from before the path itself appeared to fail don't locate that failure.
+        let mut since = started;
+        if is_public && self.references.outer_state(started) == Reference::Silent {
+            since = since.max(self.references.outer.first_miss);
+        } else if is_public {
+            since = since.max(censuses.public.widespread_at.unwrap_or(since));
+        }
+
+        let mut evidence = Evidence { is_public,
+            has_public_answer,
+            has_lan_answer: self.lan.answered >= Some(since),
+            gateway: self.references.gateway_state(since),
+            outer: self.references.outer_state(since),
+            addresses: censuses.all.addresses,
+            public_addresses: censuses.public.addresses,
+            public_networks: censuses.public.networks,
+        };
+        if now < self.overruled_until && evidence.outer == Reference::Missing {
+            evidence.public_addresses = Tally::default();
+        }
+        if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
+    }
+
+    /// Declares or suspects a fault of the part that leads to `scope`, if the evidence shows one.
+    fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
+        let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
+        self.part_mut(scope).suspected = None;
+        let Some(started) = census.first_failure.filter(|_| !self.is_cut_off(scope)) else {
+            return;
+        };
+        let evidence = self.evidence(scope, started, censuses, now);
+        if let Some(fault) = self.fault_of(scope, decide(&evidence), censuses) {
+            self.part_mut(scope).fault = Some(fault);
+            return;
+        }
+
+        let mut worst_case = without_awaited_hosts(evidence);
+        worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
+        worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
+        self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);
+    }
+
+    /// Returns the fault that `verdict` attributes to the part that leads to `scope`, if any.
+    fn fault_of(&self, scope: AddressScope, verdict: Verdict, censuses: &Censuses) -> Option<Fault> {
+        let (evidence, point, census) = match (verdict, scope == AddressScope::Public) {
+            (Verdict::Lan(evidence), false) => (evidence, &self.references.gateway, &censuses.all),
+            (Verdict::Line(evidence), true) => (evidence, &self.references.outer, &censuses.public),
+            _ => return None,
+        };
+        let since = if is_measured(evidence) {
+            let last_proof = point.replied.max(self.part(scope).answered);
+            let first_held = self.first_held_after(scope, last_proof);
+            first_held.map_or(point.first_miss, |started| started.min(point.first_miss))
+        } else {
+            census.first_silent?
+        };
+        Some(Fault { since: since.max(self.recovered(scope)), evidence })
+    }
+
+    /// Seeks responses that would show whether the part that leads to `scope` works.
+    fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
+        if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
+            return;
+        }
+        let start = self.last_failed + 1;
+        let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
+        self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
+        self.wants_query = true;
+        // Once pings are being missed, faster ones could exceed the router's rate limit, and so
+        // produce the three misses by themselves.
+        let references = &mut self.references;
+        let point = if scope == AddressScope::Public { &references.outer } else { &references.gateway };
+        if point.misses == 0 {
+            references.bring_forward(now);
+        }
+    }
+
+    fn report_findings(&mut self, is_guessing: bool) {
+        let findings = Findings { lan: self.lan.fault, line: self.line.fault, is_guessing, is_overruled: false };
+        if findings != self.summary.findings {
+            self.summary.findings = findings;
+            self.actions.push_back(Action::Report(findings));
+        }
+    }
+}
+
+/// Returns whether a fault was established by a reference point, rather than inferred from peers.
+fn is_measured(evidence: PathEvidence) -> bool {
+    matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
+}
+
+/// Returns the evidence as it stands if no other host responds.
+fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
+    evidence.addresses.awaited = 0;
+    evidence.public_addresses.awaited = 0;
+    evidence.public_networks.awaited = 0;
+    evidence
+}
+
+/// Returns the state of a reference point if it continues as it did for its latest ping.
+fn assume_worst(state: Reference, misses: u32) -> Reference {
+    match state {
+        Reference::Missing => state,
+        _ if misses > 0 => Reference::Silent,
+        _ => Reference::Answers,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,336 @@
+//! Tracks which of the hosts that an agent talks to are responding.
+//!
+//! A *peer* is the address of a target, or a *contact*: a manager or, for a manager's own agent, a
+//! remote agent. Contacts are not probed, but send a message at least every ten seconds.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::decision::{Tally, WIDESPREAD_MIN};
+use crate::base::units::AddressScope;
+use crate::model::Mono;
+
+/// A contact that has sent nothing for this long is unresponsive.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
+/// A contact is forgotten when others have kept responding for this long after its last activity.
+const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
+/// Maximum number of contacts. A few are enough to tell a failure of the line from a coincidence.
+const CONTACTS_MAX: usize = 32;
+/// The number of targets that are probed early when another does not respond.
+const WITNESSES_MAX: usize = 3;
+
+/// What a probe reveals about the network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Response {
+    /// The host responded, even if only with a refusal.
+    Answered,
+    Unanswered,
+    /// No packet was sent, for example because the name did not resolve.
+    Inconclusive,
+}
+
+/// An exchange with a manager or a remote agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Contact {
+    ManagerMessage,
+    /// A manager's host accepted or refused a connection.
+    ManagerReached,
+    ManagerUnanswered,
+    AgentMessage,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Address {
+    pub ip: IpAddr,
+    pub scope: AddressScope,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct TargetPeer {
+    pub address: Option<Address>,
+    /// The outcome of the latest probe, or `None` before the first one.
+    pub latest: Option<Response>,
+    /// When the first and the latest of the consecutive unanswered probes started.
+    pub silent_since: Mono,
+    pub failed_at: Mono,
+    /// The number of consecutive unanswered probes that were counted against the target.
+    pub counted: u32,
+}
+
+#[derive(Debug)]
+struct ContactPeer {
+    address: Address,
+    is_manager: bool,
+    /// The time from which the contact is unresponsive, unless it is heard from again.
+    silent_since: Mono,
+    active_at: Mono,
+}
+
+/// The period that a [`Census`] covers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Period {
+    /// When the latest answered request to any peer in the census started.
+    pub answered: Option<Mono>,
+    /// When the LAN or the line last recovered. Earlier failures are outdated.
+    pub recovered: Mono,
+    pub now: Mono,
+}
+
+/// The responsiveness of all peers at or beyond some scope.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Census {
+    pub addresses: Tally,
+    pub networks: Tally,
+    /// When the first failure since the last response began, even if that peer had failed before.
+    pub first_failure: Option<Mono>,
+    /// When the first peer stopped responding that counts as silent.
+    pub first_silent: Option<Mono>,
+    /// When the third network stopped responding.
+    pub widespread_at: Option<Mono>,
+}
+
+/// All peers of an agent.
+#[derive(Debug, Default)]
+pub(super) struct Peers {
+    /// The targets by their index in the schedule. `None` is a target that is no evidence.
+    pub targets: Vec<Option<TargetPeer>>,
+    contacts: Vec<ContactPeer>,
+}
+
+impl Peers {
+    pub fn target(&mut self, index: usize) -> Option<&mut TargetPeer> {
+        self.targets.get_mut(index)?.as_mut()
+    }
+
+    /// Returns the scope of `ip` if it belongs to a known contact.
+    pub fn contact_scope(&self, ip: IpAddr) -> Option<AddressScope> {
+        let contact = self.contacts.iter().find(|contact| contact.address.ip == ip)?;
+        Some(contact.address.scope)
+    }
+
+    pub fn record_contact(&mut self, address: Address, contact: Contact, now: Mono) {
+        let known = self.contacts.iter().position(|known| known.address.ip == address.ip);
+        let previous = known.map(|index| self.contacts.swap_remove(index));
+        let silent_since = match contact {
+            Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
+            // The agent can ask this host at any time, by connecting again.
+            Contact::ManagerReached => now.after(CONTACT_LIFETIME),
+            Contact::ManagerUnanswered => {
+                previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
+            }
+        };
+        let was_manager = previous.is_some_and(|previous| previous.is_manager);
+        let is_manager = was_manager || contact != Contact::AgentMessage;
+        if self.contacts.len() >= CONTACTS_MAX {
+            let indices = 0..self.contacts.len();
+            let oldest = indices.min_by_key(|index| self.contacts[*index].active_at);
+            self.contacts.swap_remove(oldest.unwrap_or(0));
+        }
+        self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
+    }
+
+    /// Forgets the contacts that are gone for good, given the latest public response.
+    pub fn expire_contacts(&mut self, answered: Mono) {
+        self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
+    }
+
+    /// Returns the addresses of all targets and managers.
+    pub fn addresses(&self) -> impl Iterator<Item = Address> {
+        let targets = self.targets.iter().flatten().filter_map(|target| target.address);
+        let managers = self.contacts.iter().filter(|contact| contact.is_manager);
+        targets.chain(managers.map(|contact| contact.address))
+    }
+
+    pub fn are_all_probed(&self) -> bool {
+        self.targets.iter().flatten().all(|target| target.latest.is_some())
+    }
+
+    /// Returns whether the peers are such that the agent would guess if they stopped responding.
+    pub fn allow_guess(&self) -> bool {
+        let mut private = Distinct::default();
+        for address in self.addresses() {
+            match address.scope {
+                AddressScope::Public => return true,
+                AddressScope::Private => private.insert(address.ip),
+                AddressScope::Own => {}
+            }
+        }
+        private.0.len() >= WIDESPREAD_MIN
+    }
+
+    /// Returns whether any peer at or beyond `scope` was unresponsive when it was last tried.
+    pub fn has_unresponsive(&self, scope: AddressScope, now: Mono) -> bool {
+        let has_target = self.targets.iter().flatten().any(|target| {
+            target.latest != Some(Response::Answered)
+                && target.address.is_none_or(|address| address.scope >= scope)
+        });
+        let mut contacts = self.contacts.iter().filter(|contact| contact.address.scope >= scope);
+        has_target || contacts.any(|contact| contact.silent_since <= now)
+    }
+
+    /// Counts the peers at or beyond `scope`.
+    pub fn census(&self, scope: AddressScope, period: Period) -> Census {
+        let mut count = Count::default();
+        let mut has_silent_target = false;
+        for target in self.targets.iter().flatten() {
+            let (Some(latest), Some(address)) = (target.latest, target.address) else {
+                count.unprobed += usize::from(target.latest.is_none());
+                continue;
+            };
+            if address.scope < scope || latest == Response::Inconclusive {
+                continue;
+            }
+            if latest == Response::Answered || target.failed_at < period.recovered {
+                count.awaited.push(address.ip);
+            } else if Some(target.failed_at) > period.answered {
+                let is_new = count.add_failure(address.ip, target.silent_since, period);
+                has_silent_target |= is_new && address.scope == scope;
+            }
+        }
+
+        for contact in self.contacts.iter().filter(|contact| contact.address.scope >= scope) {
+            let is_new = Some(contact.silent_since) > period.answered;
+            let may_reconnect = is_new
+                && period.recovered > Mono(0)
+                && period.now < period.recovered.after(CONTACT_TIMEOUT);
+            if contact.silent_since > period.now || may_reconnect {
+                count.awaited.push(contact.address.ip);
+            } else {
+                count.add_failure(contact.address.ip, contact.silent_since, period);
+            }
+        }
+
+        let mut census = count.finish();
+        if !has_silent_target {
+            // Contacts may have been stopped on purpose, and public addresses alone don't implicate
+            // the LAN.
+            census.addresses.silent = 0;
+            census.networks.silent = 0;
+        }
+        census
+    }
+
+    /// Chooses targets at or beyond `scope` whose response would show that the network works,
+    /// starting at the index `start`. Targets in other networks than the failed ones come first.
+    pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
+        let mut candidates = Vec::new();
+        let mut failed = Vec::new();
+        for offset in 0..self.targets.len() {
+            let index = (start + offset) % self.targets.len();
+            let Some(target) = &self.targets[index] else { continue };
+            let Some(address) = target.address.filter(|address| address.scope >= scope) else {
+                continue;
+            };
+            match target.latest {
+                Some(Response::Unanswered) if target.failed_at >= recovered => {
+                    failed.push(address.ip);
+                }
+                Some(Response::Inconclusive) => {}
+                _ => candidates.push((index, address.ip)),
+            }
+        }
+
+        let mut chosen = Vec::new();
+        for group_of in [network_of, std::convert::identity] {
+            let mut covered: Vec<IpAddr> = failed.iter().map(|ip| group_of(*ip)).collect();
+            covered.sort_unstable();
+            for (index, ip) in &candidates {
+                if chosen.len() == WITNESSES_MAX {
+                    return chosen;
+                }
+                if let Err(position) = covered.binary_search(&group_of(*ip)) {
+                    covered.insert(position, group_of(*ip));
+                    failed.push(*ip);
+                    chosen.push(*index);
+                }
+            }
+        }
+        chosen
+    }
+}
+
+/// The intermediate state of a [`Census`].
+#[derive(Default)]
+struct Count {
+    /// The peers that have stopped responding since the last response, and when.
+    silent: Vec<(Mono, IpAddr)>,
+    awaited: Vec<IpAddr>,
+    /// The number of targets whose address is not known yet.
+    unprobed: usize,
+    first_failure: Option<Mono>,
+}
+
+impl Count {
+    /// Adds a peer that has failed since the last response. Returns whether it was responsive until
+    /// then.
+    fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
+        let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
+        let from = silent_since.max(after_answer).max(period.recovered);
+        self.first_failure = Some(self.first_failure.map_or(from, |first| first.min(from)));
+        let is_new = silent_since >= after_answer;
+        if is_new {
+            self.silent.push((from, ip));
+        }
+        is_new
+    }
+
+    fn finish(mut self) -> Census {
+        self.silent.sort_unstable();
+        let mut addresses = Distinct::default();
+        let mut networks = Distinct::default();
+        let mut widespread_at = None;
+        for (since, ip) in &self.silent {
+            addresses.insert(*ip);
+            networks.insert(network_of(*ip));
+            if networks.0.len() >= WIDESPREAD_MIN {
+                widespread_at.get_or_insert(*since);
+            }
+        }
+        let silent_addresses = addresses.0.len();
+        let silent_networks = networks.0.len();
+
+        let mut is_any_awaited = false;
+        for ip in &self.awaited {
+            // Another port of a silent host is unlikely to respond.
+            is_any_awaited = is_any_awaited || self.silent.iter().all(|(_, silent)| silent != ip);
+            addresses.insert(*ip);
+            networks.insert(network_of(*ip));
+        }
+        let at_least = usize::from(is_any_awaited);
+        let mut awaited_networks = networks.0.len() - silent_networks;
+        if silent_networks >= WIDESPREAD_MIN {
+            awaited_networks = at_least;
+        }
+        let awaited_addresses = (addresses.0.len() - silent_addresses).max(at_least);
+        Census {
+            addresses: Tally {
+                silent: silent_addresses,
+                awaited: awaited_addresses + self.unprobed,
+            },
+            networks: Tally { silent: silent_networks, awaited: awaited_networks + self.unprobed },
+            first_failure: self.first_failure,
+            first_silent: self.silent.first().map(|(since, _)| *since),
+            widespread_at,
+        }
+    }
+}
+
+/// A set that stops growing at [`WIDESPREAD_MIN`] addresses, because more make no difference.
+#[derive(Default)]
+struct Distinct(Vec<IpAddr>);
+
+impl Distinct {
+    fn insert(&mut self, ip: IpAddr) {
+        if self.0.len() < WIDESPREAD_MIN && !self.0.contains(&ip) {
+            self.0.push(ip);
+        }
+    }
+}
+
+/// Returns the /16 network of an IPv4 address, or the /32 network of an IPv6 address.
+fn network_of(ip: IpAddr) -> IpAddr {
+    match ip {
+        IpAddr::V4(v4) => IpAddr::V4((u32::from(v4) >> 16 << 16).into()),
+        IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 96 << 96).into()),
+    }
+}

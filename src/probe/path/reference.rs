@@ -1,0 +1,440 @@
+//! Finds the two reference points on the way to a public address, and schedules pings to them.
+//!
+//! A ping with a small TTL expires at a router, which replies "time exceeded". The *gateway* is at
+//! TTL 1. The *outer* point is at the first greater TTL where a router with a public or carrier-NAT
+//! address replies. A reference point is a distance, so any router that replies there counts.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::decision::Reference;
+use crate::base::json::object_fields;
+use crate::base::units::AddressScope;
+use crate::model::Mono;
+
+/// The shortest time between two pings to one router, because routers rate-limit their replies.
+const PERIOD_MIN: Duration = Duration::from_secs(1);
+const PERIOD_MAX: Duration = Duration::from_secs(10);
+/// How long to wait for a reply, unless the next ping is due sooner.
+const TIMEOUT_MAX: Duration = Duration::from_secs(2);
+/// The number of consecutive misses after which a reference point is silent.
+const MISSES_MIN: u32 = 3;
+/// A router that misses this many pings in a row, although traffic passes through it, is no longer
+/// a reference point. Otherwise its silence would excuse the next real outage.
+const CONTRADICTIONS_MAX: u32 = 3;
+/// The greatest TTL at which the outer reference point is searched for.
+const TTL_MAX: u64 = 8;
+/// The delay after a failed search doubles from the first of these to the second.
+const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
+const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
+
+/// The position of the reference points. It is saved, so that an agent that restarts during an
+/// outage still has them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Route {
+    pub outer_ttl: u64,
+    /// Whether the gateway replies to pings.
+    pub has_gateway: bool,
+    pub is_ipv6: bool,
+}
+
+object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Gateway,
+    Outer,
+    Search,
+}
+
+/// A TTL-limited ping that is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct HopPing {
+    pub destination: IpAddr,
+    pub ttl: u8,
+    pub timeout: Duration,
+    pub sent: Mono,
+    pub(super) purpose: Purpose,
+}
+
+/// The outcome of a [`HopPing`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HopReply {
+    TimeExceeded(IpAddr),
+    /// This router has no route to the destination.
+    Unreachable(IpAddr),
+    /// The destination itself replied.
+    Echo,
+    Lost,
+    /// The host lacked the resources to send the ping.
+    NotSent,
+    /// The host has no working `ping` program.
+    Unusable,
+}
+
+/// The recent replies and misses at one distance.
+#[derive(Debug, Default)]
+pub(super) struct Point {
+    /// The router that replied last.
+    router: Option<IpAddr>,
+    /// When the latest answered ping was sent.
+    pub replied: Option<Mono>,
+    /// The number of consecutive misses, and when the first of them was sent.
+    pub misses: u32,
+    pub first_miss: Mono,
+    /// Misses of pings that were sent before this time don't count.
+    counts_from: Mono,
+    /// When the latest packet was sent that is known to have passed the router.
+    passed: Option<Mono>,
+    contradictions: u32,
+    is_in_flight: bool,
+}
+
+impl Point {
+    fn record_reply(&mut self, router: IpAddr, sent: Mono) {
+        self.router = Some(router);
+        self.replied = Some(sent);
+        self.misses = 0;
+        self.contradictions = 0;
+    }
+
+    fn record_miss(&mut self, sent: Mono) {
+        if self.passed >= Some(sent) {
+            self.contradictions = self.contradictions.saturating_add(1);
+        } else if sent >= self.counts_from {
+            if self.misses == 0 {
+                self.first_miss = sent;
+            }
+            self.misses = self.misses.saturating_add(1);
+        }
+    }
+
+    /// Records that a packet that was sent at `sent` has passed this router.
+    fn record_passage(&mut self, sent: Mono) {
+        self.passed = self.passed.max(Some(sent));
+        if self.misses > 0 && self.first_miss <= sent {
+            self.misses = 0;
+            self.contradictions = self.contradictions.saturating_add(1);
+        }
+    }
+
+    /// Discards the misses of pings that were sent before `from`.
+    pub fn count_from(&mut self, from: Mono) {
+        self.counts_from = self.counts_from.max(from);
+        if self.first_miss < from {
+            self.misses = 0;
+        }
+    }
+
+    fn state(&self, since: Mono) -> Reference {
+        if self.misses >= MISSES_MIN {
+            Reference::Silent
+        } else if self.replied >= Some(since) {
+            Reference::Answers
+        } else {
+            Reference::Awaited
+        }
+    }
+}
+
+/// A search for the outer reference point, which tries each TTL up to twice.
+#[derive(Debug)]
+struct Search {
+    destination: IpAddr,
+    ttl: u64,
+    is_retry: bool,
+    gateway: Option<IpAddr>,
+    /// When the next ping is due, or `None` while one is in flight.
+    due: Option<Mono>,
+}
+
+/// The reference points and the schedule of pings to them.
+#[derive(Debug)]
+pub(super) struct ReferencePoints {
+    pub route: Option<Route>,
+    /// The address that pings are sent towards. Without one, the route is not used.
+    pub destination: Option<IpAddr>,
+    pub gateway: Point,
+    pub outer: Point,
+    period: Duration,
+    last_round: Mono,
+    next_round: Mono,
+    /// The earliest time at which another round may be brought forward.
+    early_round_at: Mono,
+    search: Option<Search>,
+    /// From when the next public response starts a search, or `None` if the route is current.
+    search_at: Option<Mono>,
+    search_delay: Duration,
+    /// The destination of the last search, if that search failed.
+    failed_destination: Option<IpAddr>,
+}
+
+impl ReferencePoints {
+    pub fn new(saved: Option<Route>) -> ReferencePoints {
+        ReferencePoints {
+            route: saved.filter(|route| route.outer_ttl > 1),
+            destination: None,
+            gateway: Point::default(),
+            outer: Point::default(),
+            period: PERIOD_MAX,
+            last_round: Mono(0),
+            next_round: Mono(0),
+            early_round_at: Mono(0),
+            search: None,
+            search_at: Some(Mono(0)),
+            search_delay: Duration::ZERO,
+            failed_destination: None,
+        }
+    }
+
+    /// Adapts the time between pings to the shortest interval of any target.
+    pub fn set_shortest_interval(&mut self, interval: Duration) {
+        self.period = interval.clamp(PERIOD_MIN, PERIOD_MAX);
+        self.next_round = self.next_round.min(self.last_round.after(self.period));
+    }
+
+    pub fn is_in_use(&self) -> bool {
+        self.route.is_some() && self.destination.is_some()
+    }
+
+    /// Returns whether the first search is still running.
+    pub fn is_learning(&self) -> bool {
+        self.search.is_some() && self.failed_destination.is_none()
+    }
+
+    pub fn gateway_state(&self, since: Mono) -> Reference {
+        let is_usable = self.is_in_use() && self.route.is_some_and(|route| route.has_gateway);
+        if is_usable { self.gateway.state(since) } else { Reference::Missing }
+    }
+
+    pub fn outer_state(&self, since: Mono) -> Reference {
+        if self.is_in_use() { self.outer.state(since) } else { Reference::Missing }
+    }
+
+    /// Replaces the destination. The route stays in use until a search has checked it.
+    pub fn set_destination(&mut self, destination: Option<IpAddr>) {
+        self.destination = destination;
+        self.search_at.get_or_insert(Mono(0));
+    }
+
+    /// Records a response from a public address to a request that was sent at `sent`.
+    pub fn record_public_answer(&mut self, sent: Mono, now: Mono) {
+        if self.outer.misses > 0 {
+            // A prompt reply keeps a line that flaps from discrediting the router.
+            self.bring_forward(now);
+        }
+        self.gateway.record_passage(sent);
+        self.outer.record_passage(sent);
+    }
+
+    /// Returns whether a search is due, and should use `address`, which has just responded.
+    pub fn wants_search(&self, address: IpAddr, now: Mono) -> bool {
+        let Some(mut due) = self.search_at else {
+            return false;
+        };
+        if self.failed_destination == Some(address) {
+            // Give other addresses the first chance, since this one may be on the local network.
+            due = due.after(SEARCH_DELAY_MIN);
+        }
+        self.search.is_none() && now >= due
+    }
+
+    pub fn start_search(&mut self, destination: IpAddr, now: Mono) {
+        let due = Some(now.max(self.earliest_ping()));
+        self.search = Some(Search { destination, ttl: 1, is_retry: false, gateway: None, due });
+        self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
+    }
+
+    /// Abandons the search if the agent no longer talks to its destination.
+    pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
+        self.search.take_if(|search| !is_peer(search.destination));
+    }
+
+    /// Makes the next pings due now. This happens at most once per period.
+    pub fn bring_forward(&mut self, now: Mono) {
+        let at = now.max(self.earliest_ping());
+        if now >= self.early_round_at && at < self.next_round {
+            self.next_round = at;
+            self.early_round_at = now.after(self.period);
+        }
+    }
+
+    fn earliest_ping(&self) -> Mono {
+        if self.last_round == Mono(0) { Mono(0) } else { self.last_round.after(PERIOD_MIN) }
+    }
+
+    /// Returns when the next ping is due.
+    pub fn next_at(&self) -> Option<Mono> {
+        let search = self.search.as_ref().and_then(|search| search.due);
+        search.into_iter().chain(self.round_at()).min()
+    }
+
+    fn round_at(&self) -> Option<Mono> {
+        let is_busy = self.gateway.is_in_flight || self.outer.is_in_flight;
+        (self.is_in_use() && !is_busy).then_some(self.next_round)
+    }
+
+    /// Takes the pings that are due. The caller must report the outcome of each.
+    pub fn take_due(&mut self, now: Mono) -> Vec<HopPing> {
+        let mut pings = Vec::new();
+        if let Some(search) = &mut self.search {
+            if search.due.take_if(|due| *due <= now).is_some() {
+                pings.push(HopPing {
+                    destination: search.destination,
+                    ttl: search.ttl as u8,
+                    timeout: if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN },
+                    sent: now,
+                    purpose: Purpose::Search,
+                });
+            }
+        }
+
+        let (Some(route), Some(destination)) = (self.route, self.destination) else {
+            return pings;
+        };
+        if self.round_at().is_some_and(|due| due <= now) {
+            self.last_round = now;
+            self.next_round = now.after(self.period);
+            self.gateway.is_in_flight = true;
+            self.outer.is_in_flight = true;
+            let timeout = self.period.min(TIMEOUT_MAX);
+            for (purpose, ttl) in [(Purpose::Gateway, 1), (Purpose::Outer, route.outer_ttl as u8)] {
+                pings.push(HopPing { destination, ttl, timeout, sent: now, purpose });
+            }
+        }
+        pings
+    }
+
+    /// Records the outcome of a ping, and returns whether a reference point replied.
+    pub fn record_outcome(&mut self, ping: &HopPing, reply: HopReply, now: Mono) -> bool {
+        match ping.purpose {
+            Purpose::Gateway => self.record_gateway(ping, reply),
+            Purpose::Outer => self.record_outer(ping, reply),
+            Purpose::Search => {
+                self.continue_search(ping, reply, now);
+                false
+            }
+        }
+    }
+
+    fn record_gateway(&mut self, ping: &HopPing, reply: HopReply) -> bool {
+        self.gateway.is_in_flight = false;
+        let Some(route) = &mut self.route else {
+            return false;
+        };
+        match reply {
+            HopReply::TimeExceeded(router) => {
+                route.has_gateway = true;
+                self.gateway.record_reply(router, ping.sent);
+                return true;
+            }
+            // Many routers delete their default route while the line is down.
+            HopReply::Unreachable(router) if route.has_gateway => {
+                self.gateway.record_reply(router, ping.sent);
+                return true;
+            }
+            HopReply::Lost => self.gateway.record_miss(ping.sent),
+            _ => {}
+        }
+        if self.gateway.contradictions >= CONTRADICTIONS_MAX {
+            route.has_gateway = false;
+        }
+        false
+    }
+
+    fn record_outer(&mut self, ping: &HopPing, reply: HopReply) -> bool {
+        self.outer.is_in_flight = false;
+        let router = match reply {
+            HopReply::TimeExceeded(router) => router,
+            // The provider has no route to this destination, which is not a fault of the line.
+            HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
+            HopReply::Unreachable(_) | HopReply::Lost => {
+                self.outer.record_miss(ping.sent);
+                if self.outer.contradictions >= CONTRADICTIONS_MAX {
+                    self.forget_route();
+                }
+                return false;
+            }
+            HopReply::Echo | HopReply::Unusable => {
+                self.forget_route();
+                return false;
+            }
+            HopReply::NotSent => return false,
+        };
+        self.outer.record_reply(router, ping.sent);
+        self.gateway.record_passage(ping.sent);
+        if !is_provider_address(router) {
+            // The path has changed, and the provider is now farther away.
+            self.search_at.get_or_insert(Mono(0));
+        }
+        true
+    }
+
+    fn forget_route(&mut self) {
+        self.route = None;
+        self.set_destination(None);
+    }
+
+    fn continue_search(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let Some(search) = &mut self.search else {
+            return;
+        };
+        if search.due.is_some() || search.destination != ping.destination {
+            // The ping belongs to a search that was abandoned.
+            return;
+        }
+        match reply {
+            HopReply::TimeExceeded(router) if search.ttl == 1 => search.gateway = Some(router),
+            HopReply::TimeExceeded(router) if is_provider_address(router) => {
+                let gateway = search.gateway;
+                self.adopt_route(ping, gateway, router);
+                return;
+            }
+            HopReply::TimeExceeded(_) => {}
+            HopReply::Lost | HopReply::Unreachable(_) if !search.is_retry => {
+                search.is_retry = true;
+                search.due = Some(now.max(ping.sent.after(PERIOD_MIN)));
+                return;
+            }
+            HopReply::Lost | HopReply::Unreachable(_) => {}
+            HopReply::Echo | HopReply::NotSent | HopReply::Unusable => search.ttl = TTL_MAX,
+        }
+
+        if search.ttl < TTL_MAX {
+            search.ttl += 1;
+            search.is_retry = false;
+            search.due = Some(now);
+            return;
+        }
+        self.search = None;
+        self.failed_destination = Some(ping.destination);
+        self.search_at = Some(now.after(self.search_delay));
+        self.search_delay = (2 * self.search_delay).clamp(SEARCH_DELAY_MIN, SEARCH_DELAY_MAX);
+    }
+
+    /// Ends a search in which `ping` has found the outer reference point.
+    fn adopt_route(&mut self, ping: &HopPing, gateway: Option<IpAddr>, outer: IpAddr) {
+        self.route = Some(Route {
+            outer_ttl: ping.ttl.into(),
+            has_gateway: gateway.is_some(),
+            is_ipv6: ping.destination.is_ipv6(),
+        });
+        self.destination = Some(ping.destination);
+        if let Some(router) = gateway {
+            self.gateway.record_reply(router, ping.sent);
+        }
+        self.outer.record_reply(outer, ping.sent);
+        self.last_round = ping.sent;
+        self.next_round = ping.sent.after(self.period);
+        self.search = None;
+        self.search_at = None;
+        self.search_delay = Duration::ZERO;
+        self.failed_destination = None;
+    }
+}
+
+/// Returns whether `router` has a public or carrier-NAT (RFC 6598) address.
+fn is_provider_address(router: IpAddr) -> bool {
+    let is_shared = matches!(router, IpAddr::V4(v4) if matches!(v4.octets(), [100, 64..=127, ..]));
+    is_shared || AddressScope::classify(router, |_| false) == AddressScope::Public
+}
