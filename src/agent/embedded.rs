@@ -3,7 +3,7 @@
 //! It uses the same code and files as a standalone agent. It doesn't listen on any socket, so only
 //! its own manager can reach it and no key is needed.
 
-use std::net::TcpStream;
+use std::net::{IpAddr, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use crate::model::Name;
 use crate::net::link::channel;
 use crate::net::listen;
 use crate::net::resolve::Resolver;
+use crate::probe::path::Contact;
 use crate::sys::files::{self, DirLock};
 use crate::sys::threads::{self, STACK_BYTES};
 
@@ -47,6 +48,12 @@ impl EmbeddedAgent {
 
     pub(crate) fn heartbeat_route(&self) -> HeartbeatRoute {
         HeartbeatRoute(Arc::clone(&self.agent.prober))
+    }
+
+    /// Records that the manager has heard from a remote agent at `ip`, which shows that the network
+    /// of this host works.
+    pub(crate) fn record_delivery(&self, ip: IpAddr) {
+        self.agent.prober.record_contact(ip, Contact::AgentMessage);
     }
 
     /// Opens an in-process connection, which the agent serves like any other link.

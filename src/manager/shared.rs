@@ -2,7 +2,7 @@
 //! active fleet, the board and the event log. [`crate::manager::runtime`] starts the threads.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -156,6 +156,13 @@ impl Shared {
             role: Role::Manager,
             name: &self.options.name,
             instance: self.instance,
+        }
+    }
+
+    /// Tells the embedded agent, if it is running, that a remote agent has delivered from `ip`.
+    pub(crate) fn record_delivery(&self, ip: IpAddr) {
+        if let Some(agent) = &*self.built_in.lock().expect("the built-in agent") {
+            agent.record_delivery(ip);
         }
     }
 

@@ -22,6 +22,7 @@ mod operator;
 mod rehearsal;
 mod resolver;
 mod rollback;
+mod topology;
 mod wire;
 
 use std::time::Duration;

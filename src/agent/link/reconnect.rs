@@ -4,6 +4,7 @@
 //! handshake, the session is the same as for an incoming connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::accept;
 use super::session::{self, Session};
@@ -11,11 +12,17 @@ use crate::agent::{Agent, JOIN_HINT};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::units::HostPort;
 use crate::net::backoff::backoff_delay;
+use crate::net::dial::DialResult;
+use crate::probe::path::Contact;
+use crate::model::FailureKind;
 use crate::net::link::channel::{self, Channel};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
+
+/// The minimum time between connection attempts that are made to test the agent's own network.
+const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Result<()> {
@@ -30,7 +37,9 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     // The index of the key to try. The last key that worked is reused; otherwise they are rotated.
     let mut key_index = 0usize;
     loop {
-        match connect(agent, resolver, address, &mut key_index) {
+let outcome = connect(agent, resolver, address, &mut key_index);
+let is_unconnected = outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
+match outcome {
             Ok((channel, session)) => {
                 last_logged.clear();
                 if accept::run_session(session, channel, &format!("at {address}")) {
@@ -53,7 +62,34 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
             }
         }
         failures = failures.saturating_add(1);
-        clock::sleep(backoff_delay(failures, clock::random()));
+        let delay = backoff_delay(failures, clock::random());
+        if is_unconnected {
+            sleep_until_queried(agent, delay);
+        } else {
+            clock::sleep(delay);
+        }
+    }
+}
+
+/// Sleeps for `delay`, or until the agent needs to know whether its network works or finds that it
+/// works again. Even a refused connection is evidence.
+fn sleep_until_queried(agent: &Agent, delay: Duration) {
+    let until = clock::mono().after(delay);
+    let queries = agent.prober.path_summary().queries;
+    while clock::mono() < until && agent.prober.path_summary().queries == queries {
+        clock::sleep(until.since(clock::mono()).min(EARLY_RETRY_DELAY));
+    }
+}
+
+/// Passes the outcome of a connection attempt to the prober, as evidence about the network.
+fn record_attempt(agent: &Agent, dialled: &DialResult) {
+    let contact = match dialled.outcome.as_ref().err().map(|failure| failure.why) {
+        None | Some(FailureKind::Refused) => Contact::ManagerReached,
+        Some(FailureKind::Timeout | FailureKind::Unreachable) => Contact::ManagerUnanswered,
+        Some(_) => return,
+    };
+    if let Some(addr) = dialled.addr {
+        agent.prober.record_contact(addr.ip(), contact);
     }
 }
 
@@ -64,7 +100,8 @@ fn connect(
     address: &HostPort,
     key_index: &mut usize,
 ) -> Result<(Channel, Arc<Session>)> {
-    let mut channel = channel::dial(resolver, address, agent.keys.clone(), key_index, &agent.me())?;
+    let keys = agent.keys.clone();
+let mut channel = channel::dial_observed(resolver, address, keys, key_index, &agent.me(), &mut |dialled| record_attempt(agent, dialled))?;
     let peer = channel.reader.stream().peer();
     match session::admit(agent, &channel.peer, channel.key.as_ref(), peer) {
         Ok(session) => Ok((channel, session)),

@@ -106,7 +106,7 @@ impl Prober {
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
         for (index, target) in pool.schedule.targets().enumerate() {
-            if let Some(target) = target {
+            if let Some(target) = target.filter(|target| !target.kind.is_heartbeat()) {
                 shortest_interval = shortest_interval.min(target.interval);
             }
             if !pool.schedule.is_new(index) {
@@ -190,7 +190,7 @@ impl Prober {
 
 /// Returns whether the results of a target reveal anything about the network.
 fn is_evidence(target: &Target) -> bool {
-    target.want != Want::Closed && !target.address.is_loopback()
+    !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
 /// Notes in an unanswered result whether the agent's own network caused it.

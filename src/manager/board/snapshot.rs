@@ -91,6 +91,8 @@ pub struct AgentStatus {
     pub(crate) loss: Ratio,
     /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
+    /// Whether the agent has neither anchors nor reference points to tell if its own network works.
+    pub is_guessing: bool,
 }
 
 /// A point-in-time copy of the board, with the number of targets in each state.
@@ -238,12 +240,14 @@ impl Board {
     pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
         let mut blindness = self.blindness_notes(now);
         let mut agents = Vec::with_capacity(self.agents.len());
+
         let mut losses = vec![Ratio::default(); self.agents.len()];
         for (agent, row) in self.plan.agents.iter().zip(&self.rows) {
             losses[*agent] = [losses[*agent], row.current().loss().share()].into_iter().sum();
         }
-        for (agent, loss) in self.agents.iter().zip(losses) {
+        for ((agent, loss), anchors) in self.agents.iter().zip(losses).zip(self.plan.anchors.iter()) {
             let link = agent.link.as_ref();
+            let path = link.filter(|link| link.connected).and_then(|link| link.path);
             let is_away = link.is_some_and(|link| {
                 !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME
             });
@@ -255,6 +259,7 @@ impl Board {
                 is_lost: agent.uplink_down.is_some() || is_away,
                 loss,
                 blindness: blindness.remove(&agent.name).unwrap_or_default(),
+is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
             });
         }
         (agents, self.events.iter().cloned().collect())

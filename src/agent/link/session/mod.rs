@@ -21,6 +21,7 @@ use crate::net::link::protocol::handshake::Refusal;
 use crate::net::link::protocol::{
     self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
 };
+use crate::net::listen;
 use crate::probe::path::Contact;
 use crate::sys::clock;
 use crate::sys::log;

@@ -22,7 +22,8 @@ use crate::net::link::protocol::{
     ProvenHello, Role,
 };
 use crate::net::stream::{TimedStream, normalize_timeout};
-use crate::net::{dial::dial_once, resolve::Resolver};
+use crate::net::dial::{DialResult, dial_once};
+use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::line_reader::{LineEnd, LineReader};
@@ -199,6 +200,18 @@ pub fn dial(
     key_index: &mut usize,
     me: &LocalEndpoint<'_>,
 ) -> Result<Channel, Error> {
+    dial_observed(resolver, address, keys, key_index, me, &mut |_| {})
+}
+
+/// Like [`dial`], and passes the outcome of the TCP connection attempt to `observe`.
+pub(crate) fn dial_observed(
+    resolver: &Resolver,
+    address: &HostPort,
+    keys: Option<Vec<Key>>,
+    key_index: &mut usize,
+    me: &LocalEndpoint<'_>,
+    observe: &mut dyn FnMut(&DialResult),
+) -> Result<Channel, Error> {
     let key = match keys {
         None => None,
         Some(keys) if keys.is_empty() => {
@@ -208,6 +221,7 @@ pub fn dial(
     };
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     let dialled = dial_once(resolver, address, deadline);
+observe(&dialled);
     let stream = dialled
         .outcome
         .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;

@@ -34,6 +34,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
 /// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
+/// Minimum time between reports of an agent's deliveries to the embedded agent.
+const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 
 pub(super) struct Intake {
     link: Arc<Link>,
@@ -72,9 +74,15 @@ impl Intake {
 
     /// Processes incoming lines until the session ends, and returns the reason as an error.
     pub(super) fn read(&mut self, reader: &mut ChannelReader) -> Result<Infallible> {
+        let peer = reader.stream().peer().filter(|ip| !ip.is_loopback());
+        let mut record_delivery_at = Mono(0);
         loop {
             if reader.wait(self.next_at(), "agent")? {
                 self.line(reader.line())?;
+                if let Some(ip) = peer.filter(|_| clock::mono() >= record_delivery_at) {
+                    record_delivery_at = clock::mono().after(DELIVERY_SPACING);
+                    self.link.manager.record_delivery(ip);
+                }
             }
             if !reader.ready() {
                 self.flush();

@@ -1,0 +1,268 @@
+//! Runs a real agent and a real manager in a [`World`].
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::world::{END_S, MANAGER, Object, World, second};
+use crate::agent::simulated::{SimAgent, SimSession};
+use crate::manager::history::report::Report;
+use crate::manager::simulated::{SimLink, SimManager};
+use crate::model::{Mono, Target};
+use crate::net::backoff::backoff_delay;
+use crate::probe::path::Contact;
+use crate::sim::fleet::fleet_path;
+use crate::sim::host::Host;
+use crate::sim::setting;
+use crate::sim::wire::Side;
+use crate::sys::clock;
+use crate::sys::clock::simulated::{self as time, SeededRng};
+use crate::sys::files;
+
+const SPOOL_BYTES: u64 = 64 << 20;
+/// How long a connection attempt to an unreachable manager takes.
+const DIAL_TAKES: Duration = Duration::from_secs(5);
+
+/// The programs of a simulated site, and the connection between them.
+pub struct Site<'w> {
+    world: &'w World,
+    dice: SeededRng,
+    agent: Host<SimAgent>,
+    manager: Host<SimManager>,
+    agent_side: Option<Side<SimSession>>,
+    manager_side: Option<Side<SimLink>>,
+    /// The bytes that each side has sent. As with TCP, they arrive once the path works again.
+    to_manager: Vec<u8>,
+    to_agent: Vec<u8>,
+    dial_at: Mono,
+    failed_dials: u32,
+    /// Whether to print the programs' logs.
+    is_loud: bool,
+}
+
+impl<'w> Site<'w> {
+    pub fn new(world: &'w World, seed: u64) -> Site<'w> {
+        time::set_mono(second(1));
+        let targets: Vec<String> = world
+            .servers
+            .iter()
+            .map(|server| format!(r#"{{"name":"{}","address":"{}:80"}}"#, server.name, server.ip))
+            .collect();
+        let fleet = format!(
+            r#"{{"agents":[{{"name":"site","address":"127.0.0.1:1000"}}],"defaults":{{"interval":"{}s","timeout":"3s"}},"targets":[{}]}}"#,
+            world.interval_s,
+            targets.join(",")
+        );
+        let path = fleet_path(0);
+        files::ensure_dir(path.parent().unwrap()).unwrap();
+        files::replace(&path, fleet.as_bytes()).unwrap();
+        Site {
+            world,
+            dice: SeededRng::new(!seed),
+            agent: Host::new("site"),
+            manager: Host::new("manager"),
+            agent_side: None,
+            manager_side: None,
+            to_manager: Vec::new(),
+            to_agent: Vec::new(),
+            dial_at: Mono(0),
+            failed_dials: 0,
+            is_loud: setting("TCPMON_TELL", 0) > 0,
+        }
+    }
+
+    /// Runs to the end, and returns the manager's report.
+    pub fn run(mut self) -> Report {
+        let mut now = clock::mono();
+        while now < second(END_S) {
+            time::set_mono(now);
+            self.switch_programs(now);
+            self.step_programs(now);
+            self.step_agent_side(now);
+            self.step_manager_side(now);
+            for line in time::logged().iter().filter(|_| self.is_loud) {
+                eprintln!("{:.1} {line}", now.0 as f64 / 1e6);
+            }
+            now = self.next_at(now).max(now);
+        }
+        self.manager.enter();
+        let manager = self.manager.program.as_ref().unwrap();
+        manager.save().unwrap();
+        manager.report(manager.now())
+    }
+
+    fn is_link_usable(&self, now: Mono) -> bool {
+        let obstacle = self.world.obstacle(Object::Manager, now);
+        !self.world.is_manager_remote || obstacle.is_none_or(|object| object == Object::Manager)
+    }
+
+    fn next_at(&self, now: Mono) -> Mono {
+        let mut times = vec![second(END_S)];
+        times.extend(self.world.next_change(now));
+        times.extend(self.agent.program.as_ref().and_then(SimAgent::next_at));
+        times.extend(self.manager.program.as_ref().map(SimManager::next_at));
+        match &self.agent_side {
+            Some(side) => times.extend([side.session.next_at(), side.silent_at()]),
+            None if self.agent.program.is_some() => times.push(self.dial_at),
+            None => {}
+        }
+        if let Some(side) = &self.manager_side {
+            times.extend([side.session.next_at(), side.silent_at()]);
+        }
+        if self.is_link_usable(now) && !self.to_agent.is_empty() && self.agent_side.is_some() {
+            times.push(now);
+        }
+        times.into_iter().min().unwrap()
+    }
+
+    /// Starts and stops the programs as the world demands.
+    fn switch_programs(&mut self, now: Mono) {
+        let is_dark = self.world.is_down(Object::Power, now);
+        if is_dark && self.agent.program.is_some() {
+            self.agent_side = None;
+            self.to_manager.clear();
+            self.agent.cut_power(now, &mut self.dice);
+        } else if !is_dark && self.agent.program.is_none() {
+            self.agent.boot.1 = now;
+            self.agent.enter();
+            let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
+            self.agent.program = Some(agent.unwrap());
+            self.dial_at = now;
+            self.failed_dials = 0;
+        }
+
+        let loses_power = is_dark && !self.world.is_manager_remote;
+        let is_stopped = loses_power || self.world.is_down(Object::Manager, now);
+        if is_stopped && self.manager.program.is_some() {
+            self.manager_side = None;
+            if loses_power {
+                self.manager.cut_power(now, &mut self.dice);
+            } else {
+                self.manager.kill(now);
+            }
+        } else if !is_stopped && self.manager.program.is_none() {
+            self.manager.enter();
+            let Host { dir, name, .. } = &self.manager;
+            let manager = SimManager::start(dir, name, &fleet_path(0), false, u64::MAX);
+            self.manager.program = Some(manager.unwrap());
+        }
+    }
+
+    fn step_programs(&mut self, now: Mono) {
+        let world = self.world;
+        self.agent.enter();
+        if let Some(agent) = &mut self.agent.program {
+            agent.step_with_pings(
+                |target| world.connect(object_of(world, target), now),
+                |ping| world.ping(ping),
+            );
+        }
+        self.manager.enter();
+        if let Some(manager) = &mut self.manager.program {
+            manager.turn(|_| Ok(()));
+            for notice in manager.notices().iter().filter(|_| self.is_loud) {
+                eprintln!("{:.1} manager: {notice}", now.0 as f64 / 1e6);
+            }
+        }
+    }
+
+    fn step_agent_side(&mut self, now: Mono) {
+        let is_usable = self.is_link_usable(now);
+        self.agent.enter();
+        let Some(side) = &mut self.agent_side else {
+            if self.agent.program.is_some() && self.dial_at <= now {
+                self.dial(now);
+            }
+            return;
+        };
+        let is_reset = is_usable && self.manager_side.is_none();
+        if is_reset || side.silent_at() <= now {
+            self.agent_side = None;
+            self.to_manager.clear();
+            self.failed_dials = 0;
+            self.wait_before_dialling(now);
+            return;
+        }
+
+        if is_usable {
+            for line in lines(&std::mem::take(&mut self.to_agent)) {
+                side.heard_at = now;
+                side.session.receive(line).unwrap();
+            }
+        }
+        while side.session.next_at() <= now {
+            let output = side.session.next_output();
+            if output.is_empty() {
+                break;
+            }
+            self.to_manager.extend(output);
+        }
+    }
+
+    fn step_manager_side(&mut self, now: Mono) {
+        let is_usable = self.is_link_usable(now);
+        self.manager.enter();
+        if let Some(side) = self.manager_side.take_if(|side| side.silent_at() <= now) {
+            side.session.end("silent");
+        }
+        let Some(side) = &mut self.manager_side else {
+            return;
+        };
+
+        let arrived = if is_usable { std::mem::take(&mut self.to_manager) } else { Vec::new() };
+        for line in lines(&arrived) {
+            side.heard_at = now;
+            side.session.hear(line).unwrap();
+        }
+        if !arrived.is_empty() || side.session.next_at() <= now {
+            side.session.settle().unwrap();
+        }
+        while side.session.next_at() <= now {
+            let output = side.session.say();
+            if output.is_empty() {
+                break;
+            }
+            self.to_agent.extend(output.into_bytes());
+        }
+    }
+
+    fn dial(&mut self, now: Mono) {
+        let peer = self.world.is_manager_remote.then_some(IpAddr::from(MANAGER));
+        let is_usable = self.is_link_usable(now);
+        let agent = self.agent.program.as_ref().unwrap();
+        if let Some(ip) = peer {
+            let contact = if is_usable { Contact::ManagerReached } else { Contact::ManagerUnanswered };
+            agent.record_contact(ip, contact);
+        }
+        let Some(manager) = self.manager.program.as_ref().filter(|_| is_usable) else {
+            self.wait_before_dialling(if is_usable { now } else { now.after(DIAL_TAKES) });
+            return;
+        };
+
+        self.manager.enter();
+        if let Some(side) = self.manager_side.take() {
+            side.session.end("replaced by a newer connection");
+        }
+        let hello = manager.hello();
+        self.agent.enter();
+        let (hello, session) = agent.accept_from(&hello, peer).unwrap();
+        self.manager.enter();
+        let link = manager.begin(&self.agent.name, &hello).unwrap();
+        self.agent_side = Some(Side { session, heard_at: now });
+        self.manager_side = Some(Side { session: link, heard_at: now });
+        self.to_agent.clear();
+        self.to_manager.clear();
+    }
+
+    fn wait_before_dialling(&mut self, from: Mono) {
+        self.failed_dials += 1;
+        self.dial_at = from.after(backoff_delay(self.failed_dials, self.dice.next_u64()));
+    }
+}
+
+fn object_of(world: &World, target: &Target) -> Object {
+    world.servers.iter().find(|server| server.name == target.name.as_str()).unwrap().object
+}
+
+fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+}
