@@ -10,7 +10,9 @@ use std::time::Duration;
 use super::spool::Spool;
 
 use crate::model::record::Body;
-use crate::model::{Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros, millis};
+use crate::model::{
+    Failure, Mono, Name, PathState, Sample, Target, TargetAddress, Tls, Wall, micros, millis,
+};
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;

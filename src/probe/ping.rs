@@ -102,7 +102,9 @@ fn to_finding(
             None
         }
         Ok(EchoOutcome::Lost) => Some(datagram::timed_out(target)),
-        Ok(EchoOutcome::Unreachable { reason: text, .. }) => Some(Failure { why: FailureKind::Unreachable, text }),
+        Ok(EchoOutcome::Unreachable { reason: text, .. }) => {
+            Some(Failure { why: FailureKind::Unreachable, text })
+        }
         Ok(EchoOutcome::TimeExceeded(router)) => {
             let text = format!("time to live exceeded, reported by {router}");
             Some(Failure { why: FailureKind::Unreachable, text })

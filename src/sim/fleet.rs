@@ -293,7 +293,9 @@ impl Fleet {
                         (Duration::from_secs(3), Some(FailureKind::Local))
                     }
                     _ if now < silent_until => (Duration::from_secs(3), Some(FailureKind::Timeout)),
-                    _ => found, } };
+                    _ => found,
+                }
+            };
             let results = agent.step_with_pings(probe, |ping| match ping.ttl {
                 _ if now < silent_until => HopReply::Lost,
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),

@@ -9,6 +9,7 @@ cd "$(dirname "$0")/../.."
 export TCPMON_LONG=1 TCPMON_SEED="${SEED:-1}" TCPMON_SEEDS="${SEEDS:-10000}" TCPMON_MINUTES="${MINUTES:-60}" \
     TCPMON_CASES="${CASES:-5000000}" TCPMON_KILLS="${KILLS:-300}" TCPMON_SPOOL_MIB=64 \
     TCPMON_HOURS=720 TCPMON_STRIDE=1 TCPMON_LINKS=64 TCPMON_SLOW_TARGETS=20000 TCPMON_CROWD=50000 \
-    TCPMON_CROWD_S=120 TCPMON_AGENTS=500 TCPMON_SESSIONS=100 TCPMON_ROUNDS=1000 TCPMON_THINNED=20000
+    TCPMON_CROWD_S=120 TCPMON_AGENTS=500 TCPMON_SESSIONS=100 TCPMON_ROUNDS=1000 TCPMON_THINNED=20000 \
+    TCPMON_TOPOLOGIES=1000
 cargo test --profile torture --lib -- --nocapture sim:: tls::tests near_its_limit tests::live whatever_
 cargo test --profile torture --test it -- --nocapture account:: alerts:: torture::kills torture::links torture::load torture::segments trust::

@@ -11,12 +11,12 @@ use super::session::{self, Session};
 use crate::agent::{Agent, JOIN_HINT};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::units::HostPort;
+use crate::model::FailureKind;
 use crate::net::backoff::backoff_delay;
 use crate::net::dial::DialResult;
-use crate::probe::path::Contact;
-use crate::model::FailureKind;
 use crate::net::link::channel::{self, Channel};
 use crate::net::resolve::Resolver;
+use crate::probe::path::Contact;
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
@@ -37,9 +37,10 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     // The index of the key to try. The last key that worked is reused; otherwise they are rotated.
     let mut key_index = 0usize;
     loop {
-let outcome = connect(agent, resolver, address, &mut key_index);
-let is_unconnected = outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
-match outcome {
+        let outcome = connect(agent, resolver, address, &mut key_index);
+        let is_unconnected =
+            outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
+        match outcome {
             Ok((channel, session)) => {
                 last_logged.clear();
                 if accept::run_session(session, channel, &format!("at {address}")) {
@@ -101,7 +102,10 @@ fn connect(
     key_index: &mut usize,
 ) -> Result<(Channel, Arc<Session>)> {
     let keys = agent.keys.clone();
-let mut channel = channel::dial_observed(resolver, address, keys, key_index, &agent.me(), &mut |dialled| record_attempt(agent, dialled))?;
+    let mut channel =
+        channel::dial_observed(resolver, address, keys, key_index, &agent.me(), &mut |dialled| {
+            record_attempt(agent, dialled)
+        })?;
     let peer = channel.reader.stream().peer();
     match session::admit(agent, &channel.peer, channel.key.as_ref(), peer) {
         Ok(session) => Ok((channel, session)),

@@ -57,9 +57,9 @@ pub struct Prober {
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
-route_file: Mutex<RouteFile>,
-/// Wakes the `path` thread.
-path_wake: Notifier,
+    route_file: Mutex<RouteFile>,
+    /// Wakes the `path` thread.
+    path_wake: Notifier,
 }
 
 /// The state that workers share under one lock.
@@ -76,7 +76,7 @@ struct PoolState {
     path_wakes_at: Mono,
     /// The targets whose cached addresses the latest lookup has not confirmed.
     unconfirmed: BTreeMap<Name, HostPort>,
-    
+
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
@@ -170,13 +170,14 @@ impl Prober {
             pool: Mutex::new(PoolState { path, ..PoolState::default() }),
             pending_file,
             wake: Condvar::new(),
-route_file: Mutex::new(route_file),
-path_wake: Notifier::default(),
+            route_file: Mutex::new(route_file),
+            path_wake: Notifier::default(),
         });
         prober.start_worker(&mut lock(&prober.pool))?;
         let watcher = Arc::clone(&prober);
-threads::start("path", threads::STACK_BYTES, move || watcher.watch_path())?;
-Ok(prober) }
+        threads::start("path", threads::STACK_BYTES, move || watcher.watch_path())?;
+        Ok(prober)
+    }
 
     /// Replaces the list of targets, and records which were added and removed. `resumed` is set if
     /// the list was loaded from disk at startup.

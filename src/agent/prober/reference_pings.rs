@@ -83,7 +83,8 @@ impl Prober {
 
 /// Runs the system's `ping`, and waits for its outcome.
 fn send(ping: &HopPing) -> HopReply {
-    let request = EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
+    let request =
+        EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
     match ping::echo(request) {
         Ok(EchoOutcome::TimeExceeded(router)) => HopReply::TimeExceeded(router),
         // This host reports an error itself if the gateway doesn't answer ARP requests.

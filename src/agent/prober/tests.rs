@@ -88,7 +88,7 @@ fn a_result_that_waits_outlives_the_agent() {
     };
     let (prober, recorder) = start();
     let hosts = [("db", "10.0.0.1:80"), ("nas", "10.0.0.2:80"), ("web", "10.0.0.3:80")];
-prober.replace_targets(hosts.map(|(name, address)| target(name, address)).to_vec(), false);
+    prober.replace_targets(hosts.map(|(name, address)| target(name, address)).to_vec(), false);
     simulated::set_mono(prober.next_at().unwrap());
     let job = prober.take().unwrap();
     let silent = Some(FailureKind::Timeout);

@@ -10,10 +10,14 @@ use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
 
 use crate::model::record::{Body, Record};
-use crate::model::{FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Sample, TEXT_LEN_MAX, Target, Wall, Want};
+use crate::model::{
+    FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Sample, TEXT_LEN_MAX, Target, Wall, Want,
+};
 use crate::net::link::protocol::HostUptime;
 
-use crate::probe::path::{Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response};
+use crate::probe::path::{
+    Action, Contact, Fault, Findings, Observation, PathMonitor, PathSummary, Response,
+};
 use crate::probe::schedule::{ConnectOutcome, Job};
 use crate::sys::clock;
 use crate::sys::files;
@@ -248,5 +252,3 @@ pub(super) fn record_connect_outcome(
         failure.text.push_str("; the server may be rate limiting connections");
     }
 }
-
-

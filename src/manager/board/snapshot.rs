@@ -245,7 +245,8 @@ impl Board {
         for (agent, row) in self.plan.agents.iter().zip(&self.rows) {
             losses[*agent] = [losses[*agent], row.current().loss().share()].into_iter().sum();
         }
-        for ((agent, loss), anchors) in self.agents.iter().zip(losses).zip(self.plan.anchors.iter()) {
+        for ((agent, loss), anchors) in self.agents.iter().zip(losses).zip(self.plan.anchors.iter())
+        {
             let link = agent.link.as_ref();
             let path = link.filter(|link| link.connected).and_then(|link| link.path);
             let is_away = link.is_some_and(|link| {
@@ -259,7 +260,7 @@ impl Board {
                 is_lost: agent.uplink_down.is_some() || is_away,
                 loss,
                 blindness: blindness.remove(&agent.name).unwrap_or_default(),
-is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
+                is_guessing: anchors.is_empty() && path.is_some_and(|path| path.guessing),
             });
         }
         (agents, self.events.iter().cloned().collect())

@@ -69,6 +69,7 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
         .or_null("clock_offset_ms", link.clock_offset_ms)
         .or_null("rejected", link.rejected)
         .or_null("trouble", trouble)
+        .field("guessing", &agent.is_guessing.then_some(true))
         .or_null("uplink_down", agent.uplink_down)
         .f64("loss", agent.loss.fraction());
 }

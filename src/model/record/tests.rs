@@ -81,7 +81,7 @@ fn every_body() -> Vec<Body> {
                 lan: Some(PathFault { since: Wall(5), evidence: PathEvidence::Gateway }),
                 line: Some(PathFault { since: Wall(3), evidence: PathEvidence::Guess }),
                 guessing: true,
-overruled: true,
+                overruled: true,
             },
         },
         Body::Began {

@@ -34,6 +34,11 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
 
 /// Returns whether `ip` is assigned to this host.
 pub fn is_local_address(ip: IpAddr) -> bool {
+    // A simulation must not depend on the addresses of the machine that runs it.
+    #[cfg(test)]
+    if crate::sys::clock::simulated::is_on() {
+        return ip.is_loopback();
+    }
     UdpSocket::bind((ip, 0)).is_ok()
 }
 

@@ -48,9 +48,10 @@ pub(crate) enum EchoOutcome {
     TimeExceeded(IpAddr),
     /// This host or a router could not deliver the request, for the given reason.
     Unreachable {
- reason: String,
- /// The sender of the ICMP error, if there was one.
- router: Option<IpAddr> },
+        reason: String,
+        /// The sender of the ICMP error, if there was one.
+        router: Option<IpAddr>,
+    },
     Lost,
 }
 

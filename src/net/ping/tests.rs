@@ -23,7 +23,7 @@ fn reply(us: u64) -> EchoOutcome {
 
 fn unreachable(reason: &str) -> EchoOutcome {
     let router = reason.split_once("reported by ").map(|(_, router)| router.parse().unwrap());
-EchoOutcome::Unreachable { reason: reason.to_string(), router }
+    EchoOutcome::Unreachable { reason: reason.to_string(), router }
 }
 
 fn exceeded(router: &str) -> EchoOutcome {

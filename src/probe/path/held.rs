@@ -31,7 +31,7 @@ pub(super) struct Held<T> {
     /// The interruption during which the probe started, if any.
     interruption: Option<Interruption>,
     /// The number of later results that the target had when it was last rechecked.
-rechecked_at: Option<usize>,
+    rechecked_at: Option<usize>,
 }
 
 impl<T> Held<T> {
@@ -56,7 +56,11 @@ impl<T> PathMonitor<T> {
     }
 
     /// Returns the start of the first held failure at or beyond `scope` that is later than `after`.
-    pub(super) fn first_held_after(&self, scope: AddressScope, after: Option<Mono>) -> Option<Mono> {
+    pub(super) fn first_held_after(
+        &self,
+        scope: AddressScope,
+        after: Option<Mono>,
+    ) -> Option<Mono> {
         let failures = self.held.values().flatten().filter(|held| {
             held.response == Response::Unanswered
                 && held.scope >= scope
@@ -171,7 +175,7 @@ impl<T> PathMonitor<T> {
             None => {
                 // A probe that was still running during the interruption needs its own recheck.
                 if held.rechecked_at != Some(later.len()) {
-held.rechecked_at = Some(later.len());
+                    held.rechecked_at = Some(later.len());
                     self.actions.push_back(Action::Recheck(target));
                 }
                 None

@@ -52,8 +52,8 @@ pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub is_guessing: bool,
-/// Whether these findings withdraw a guess that a manager has overruled.
-pub is_overruled: bool,
+    /// Whether these findings withdraw a guess that a manager has overruled.
+    pub is_overruled: bool,
 }
 
 impl Findings {
@@ -149,10 +149,10 @@ pub(crate) struct PathMonitor<T> {
     last_failed: usize,
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
-/// When to report an ongoing fault again.
-repeat_at: Option<Mono>,
-overruled_until: Mono,
-/// When the next manager query may be made, and whether one is waiting for that time.
+    /// When to report an ongoing fault again.
+    repeat_at: Option<Mono>,
+    overruled_until: Mono,
+    /// When the next manager query may be made, and whether one is waiting for that time.
     query_at: Mono,
     wants_query: bool,
     /// When the next evaluation is due, and the earliest time at which it may run.
@@ -184,12 +184,12 @@ impl<T> PathMonitor<T> {
             held_count: 0,
             held_changes: 0,
             newly_held: Vec::new(),
-last_failed: 0,
+            last_failed: 0,
             actions: VecDeque::new(),
             summary: PathSummary::default(),
             repeat_at: None,
-overruled_until: Mono(0),
-query_at: Mono(0),
+            overruled_until: Mono(0),
+            query_at: Mono(0),
             wants_query: false,
             evaluate_at: None,
             evaluate_not_before: Mono(0),
@@ -519,7 +519,8 @@ query_at: Mono(0),
             since = since.max(censuses.public.widespread_at.unwrap_or(since));
         }
 
-        let mut evidence = Evidence { is_public,
+        let mut evidence = Evidence {
+            is_public,
             has_public_answer,
             has_lan_answer: self.lan.answered >= Some(since),
             gateway: self.references.gateway_state(since),
@@ -554,7 +555,12 @@ query_at: Mono(0),
     }
 
     /// Returns the fault that `verdict` attributes to the part that leads to `scope`, if any.
-    fn fault_of(&self, scope: AddressScope, verdict: Verdict, censuses: &Censuses) -> Option<Fault> {
+    fn fault_of(
+        &self,
+        scope: AddressScope,
+        verdict: Verdict,
+        censuses: &Censuses,
+    ) -> Option<Fault> {
         let (evidence, point, census) = match (verdict, scope == AddressScope::Public) {
             (Verdict::Lan(evidence), false) => (evidence, &self.references.gateway, &censuses.all),
             (Verdict::Line(evidence), true) => (evidence, &self.references.outer, &censuses.public),
@@ -582,14 +588,20 @@ query_at: Mono(0),
         // Once pings are being missed, faster ones could exceed the router's rate limit, and so
         // produce the three misses by themselves.
         let references = &mut self.references;
-        let point = if scope == AddressScope::Public { &references.outer } else { &references.gateway };
+        let point =
+            if scope == AddressScope::Public { &references.outer } else { &references.gateway };
         if point.misses == 0 {
             references.bring_forward(now);
         }
     }
 
     fn report_findings(&mut self, is_guessing: bool) {
-        let findings = Findings { lan: self.lan.fault, line: self.line.fault, is_guessing, is_overruled: false };
+        let findings = Findings {
+            lan: self.lan.fault,
+            line: self.line.fault,
+            is_guessing,
+            is_overruled: false,
+        };
         if findings != self.summary.findings {
             self.summary.findings = findings;
             self.actions.push_back(Action::Report(findings));

@@ -236,8 +236,8 @@ impl Outcome {
         for (found, expected) in [(lan_faults, lan), (line_faults, line)] {
             assert_eq!(found.len(), expected.iter().len(), "{:?}", self.reports);
             for ((evidence, seconds), (expected, truth)) in found.into_iter().zip(expected) {
-                let is_close =
-                    seconds.start.abs_diff(truth.start) <= 12 && seconds.end.abs_diff(truth.end) <= 12;
+                let is_close = seconds.start.abs_diff(truth.start) <= 12
+                    && seconds.end.abs_diff(truth.end) <= 12;
                 assert!(evidence == expected && is_close, "{evidence} {seconds:?}");
             }
         }
@@ -276,12 +276,12 @@ fn a_cut_line_excuses_even_a_single_public_target() {
 #[test]
 fn a_short_cut_counts_against_no_target_and_is_reported() {
     // A shorter cut can fall between two pings.
-for length in 13..45 {
+    for length in 13..45 {
         for start in [100, 103, 108] {
             let cut = start..start + length;
             let line = Scenario { line_down: cut.clone(), ..Scenario::new(&[NAS, WEB]) };
             let lan = Scenario { lan_down: cut.clone(), ..Scenario::new(&[NAS, WEB]) };
-            
+
             for outcome in [line.run(), lan.run()] {
                 assert_eq!(outcome.counted, [0, 0], "{cut:?}");
                 assert!(!outcome.reports.is_empty(), "{cut:?}");
@@ -377,7 +377,11 @@ fn only_a_public_contact_proves_the_line() {
     ] {
         let contact = Some((ip(address), contact));
         let scenario = Scenario { routers: busybox, contact, ..Scenario::new(&[]) };
-        assert_eq!(scenario.with_dead(&ONE_HOSTER, 100..200).run().blame(), expected, "{contact:?}");
+        assert_eq!(
+            scenario.with_dead(&ONE_HOSTER, 100..200).run().blame(),
+            expected,
+            "{contact:?}"
+        );
     }
 }
 
@@ -390,7 +394,8 @@ fn a_public_manager_is_enough_to_measure_the_line() {
 
 #[test]
 fn a_manager_can_overrule_a_guess_but_not_a_measurement() {
-    let scenario = Scenario { overruled: 150..200, line_down: 100..200, ..Scenario::new(&ONE_HOSTER) };
+    let scenario =
+        Scenario { overruled: 150..200, line_down: 100..200, ..Scenario::new(&ONE_HOSTER) };
     assert_eq!(scenario.run().blame(), "ooo");
     let outcome = Scenario { routers: busybox, ..scenario }.run();
     assert_eq!(outcome.blame(), "xxx");
@@ -448,7 +453,10 @@ fn the_outer_point_is_the_first_provider_address_beyond_the_gateway() {
     let cases: [(Routers, Option<u64>); 7] = [
         (|_| exceeded("198.51.100.1"), Some(2)),
         (|ping| exceeded(if ping.ttl < 4 { "10.0.0.1" } else { "100.64.0.1" }), Some(4)),
-        (|ping| if (2..5).contains(&ping.ttl) { HopReply::Lost } else { home_routers(ping) }, Some(5)),
+        (
+            |ping| if (2..5).contains(&ping.ttl) { HopReply::Lost } else { home_routers(ping) },
+            Some(5),
+        ),
         (|ping| if ping.ttl > 1 { HopReply::Echo } else { home_routers(ping) }, None),
         (|_| HopReply::Unreachable(ip("198.51.100.1")), None),
         (|_| exceeded("10.0.0.1"), None),
@@ -481,7 +489,11 @@ fn pings_only_go_towards_allowed_public_addresses_of_targets_and_managers() {
     for scenario in [
         Scenario { saved, ..Scenario::new(&DEVICES) },
         Scenario { saved, contact: manager, reach, ..Scenario::new(&[NAS]) },
-        Scenario { saved, contact: Some((ip(WEB), Contact::AgentMessage)), ..Scenario::new(&[NAS]) },
+        Scenario {
+            saved,
+            contact: Some((ip(WEB), Contact::AgentMessage)),
+            ..Scenario::new(&[NAS])
+        },
         Scenario::new(&[NAS]).with_dead(&[WEB], ALWAYS),
     ] {
         assert_eq!(scenario.run().pings, []);
@@ -513,12 +525,12 @@ fn a_saved_route_covers_an_agent_that_starts_during_a_cut() {
 fn an_ongoing_fault_is_reported_again_every_half_hour() {
     let mut monitor = PathMonitor::default();
     for target in 0..DEVICES.len() {
-monitor.reset_target(target, true);
-}
-for (target, address) in DEVICES.into_iter().enumerate() {
+        monitor.reset_target(target, true);
+    }
+    for (target, address) in DEVICES.into_iter().enumerate() {
         let response = Response::Unanswered;
         let probe = Observation { target, ip: Some(ip(address)), response, started: Mono(S) };
-        
+
         monitor.record_result(probe, (), Mono(2 * S));
     }
     let mut reports = 0;

@@ -66,7 +66,7 @@ struct Slot {
     is_first: bool,
     /// Whether the last probe succeeded.
     was_ok: bool,
-    
+
     /// The number of rechecks still to be made.
     rechecks: u32,
     /// `None` if no connection rate limit can apply to this target.
@@ -90,7 +90,7 @@ pub struct Schedule {
     due: BinaryHeap<Reverse<(Mono, usize)>>,
     /// The earliest time for the next probe that is brought forward for an unresponsive target.
     others_at: Mono,
-    
+
     ports: Ports,
     /// Events waiting to be recorded: started and ended targets, skipped ticks and interval changes.
     events: Vec<Body>,
@@ -140,7 +140,7 @@ impl Schedule {
     fn rebuild_indices(&mut self) {
         let mut due = Vec::with_capacity(self.slots.len());
         let mut loads: HashMap<u64, PortLoad> = HashMap::new();
-        
+
         for (index, slot) in self.slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
             if let Some(at) = slot.due {
@@ -150,7 +150,6 @@ impl Schedule {
                 let load = loads.entry(id).or_insert(PortLoad { id, ..PortLoad::default() });
                 load.add_target(slot.target.interval);
             }
-            
         }
         self.due = due.into();
         for slot in self.slots.iter_mut().flatten() {
@@ -337,7 +336,7 @@ impl Slot {
     /// Schedules a new target, with its first probe at most `spread` from now.
     fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
         let is_loopback = target.address.is_loopback();
-        
+
         // A host does not limit connections from itself.
         let port = if target.kind.uses_tcp() && !is_loopback {
             Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
@@ -349,7 +348,7 @@ impl Slot {
             due: Some(now.after(offset(&target.name, target.interval.min(spread)))),
             is_first: true,
             was_ok: true,
-            
+
             rechecks: 0,
             port,
             refusals: 0,

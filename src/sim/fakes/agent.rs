@@ -28,8 +28,8 @@ pub struct SimAgent {
     agent: Arc<Agent>,
     /// Probes in flight, with their completion times and results.
     probes: Vec<(Mono, Job, Sample)>,
-/// Reference pings in flight, with their completion times and outcomes.
-pings: Vec<(Mono, HopPing, HopReply)>,
+    /// Reference pings in flight, with their completion times and outcomes.
+    pings: Vec<(Mono, HopPing, HopReply)>,
     /// Whether the host lacks the resources to run any probe.
     pub is_exhausted: bool,
 }
@@ -109,7 +109,7 @@ impl SimAgent {
         let due = self.agent.prober.next_at();
         let spool = self.agent.recorder.spool.due();
         let replies = self.pings.iter().map(|ping| ping.0).min();
-[ends, due, spool, replies, self.agent.prober.path_next_at()].into_iter().flatten().min()
+        [ends, due, spool, replies, self.agent.prober.path_next_at()].into_iter().flatten().min()
     }
 
     /// Records an exchange with the manager at `ip` that is not part of a session.
@@ -140,7 +140,7 @@ impl SimAgent {
             recorded.extend(Some(sample).filter(|s| states.iter().any(|now| now.at == s.at)));
         }
         self.exchange_pings(&mut ping);
-while let Some(job) = self.agent.prober.take() {
+        while let Some(job) = self.agent.prober.take() {
             if self.is_exhausted {
                 self.agent.prober.skip_for_lack_of_resources(&job);
                 continue;
@@ -186,7 +186,11 @@ while let Some(job) = self.agent.prober.take() {
     }
 
     /// Like [`SimAgent::accept`], for a manager whose address is evidence about the path.
-    pub fn accept_from(&self, hello: &Hello, peer: Option<IpAddr>) -> Result<(Hello, SimSession), String> {
+    pub fn accept_from(
+        &self,
+        hello: &Hello,
+        peer: Option<IpAddr>,
+    ) -> Result<(Hello, SimSession), String> {
         let ours = self.hello();
         let admitted = session::admit(&self.agent, hello, None, peer);
         let session = admitted.map_err(|refusal| refusal.text)?;

@@ -49,7 +49,8 @@ fn check_target_outages(world: &World, report: &Report) -> Checked {
 fn check_site_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.sites[0].outages {
         for at in (0..END_S).map(second).filter(|at| outage.span().contains(wall(*at))) {
-            if is_settled(world, at) && site_fault(world, at).is_none() && !is_ambiguous(world, at) {
+            if is_settled(world, at) && site_fault(world, at).is_none() && !is_ambiguous(world, at)
+            {
                 return Err(format!("the site was working at {}", seconds(wall(at))));
             }
         }

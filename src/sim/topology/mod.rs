@@ -24,9 +24,8 @@ fn run(seed: u64) -> Result<(), String> {
     let _disk = disk::start();
     let world = World::random(&mut SeededRng::new(seed));
     let report = Site::new(&world, seed).run();
-    check::compare(&world, &report).map_err(|problem| {
-        format!("seed {seed}: {problem}\n{world}{}", check::describe(&report))
-    })
+    check::compare(&world, &report)
+        .map_err(|problem| format!("seed {seed}: {problem}\n{world}{}", check::describe(&report)))
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.

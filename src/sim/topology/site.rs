@@ -230,7 +230,8 @@ impl<'w> Site<'w> {
         let is_usable = self.is_link_usable(now);
         let agent = self.agent.program.as_ref().unwrap();
         if let Some(ip) = peer {
-            let contact = if is_usable { Contact::ManagerReached } else { Contact::ManagerUnanswered };
+            let contact =
+                if is_usable { Contact::ManagerReached } else { Contact::ManagerUnanswered };
             agent.record_contact(ip, contact);
         }
         let Some(manager) = self.manager.program.as_ref().filter(|_| is_usable) else {

@@ -75,7 +75,9 @@ impl Object {
     pub fn cuts_off(self, server: Object) -> bool {
         match self {
             Object::Power | Object::Switch => true,
-            Object::Router | Object::Line | Object::Provider => !matches!(server, Object::Device(_)),
+            Object::Router | Object::Line | Object::Provider => {
+                !matches!(server, Object::Device(_))
+            }
             _ => self == server,
         }
     }
@@ -97,7 +99,8 @@ impl World {
             let object = Object::Hoster(hoster);
             objects.push(object);
             let count = if hoster == 0 { 1 + dice.below(3) as u8 } else { 1 };
-            let [a, b, c] = [[192, 0, 2], [198, 18, 0], [198, 19, 0], [198, 51, 100]][hoster as usize];
+            let [a, b, c] =
+                [[192, 0, 2], [198, 18, 0], [198, 19, 0], [198, 51, 100]][hoster as usize];
             for server in 0..count {
                 let ip = [a, b, c, 10 + server].into();
                 servers.push(Server { name: format!("hoster{hoster}-{server}"), ip, object });
@@ -130,7 +133,8 @@ impl World {
 
     /// Returns the objects that are down at `at`.
     pub fn down_at(&self, at: Mono) -> impl Iterator<Item = Object> {
-        let active = self.faults.iter().filter(move |fault| (fault.from..fault.until).contains(&at));
+        let active =
+            self.faults.iter().filter(move |fault| (fault.from..fault.until).contains(&at));
         active.map(|fault| fault.object)
     }
 
@@ -189,7 +193,12 @@ impl fmt::Display for World {
             names.join(" ")
         )?;
         for Fault { object, from, until } in &self.faults {
-            writeln!(f, "  truth: {object:?} {:.1}..{:.1}", from.0 as f64 / 1e6, until.0 as f64 / 1e6)?;
+            writeln!(
+                f,
+                "  truth: {object:?} {:.1}..{:.1}",
+                from.0 as f64 / 1e6,
+                until.0 as f64 / 1e6
+            )?;
         }
         Ok(())
     }

@@ -44,7 +44,7 @@ pub struct Sender {
     /// Whether the last keepalive reported a disk problem.
     reported_trouble: bool,
     /// The state of the path at the time of the last keepalive.
-reported_path: PathSummary,
+    reported_path: PathSummary,
     /// Whether the last status listed stale targets.
     reported_stale: bool,
     states: StateQueue,

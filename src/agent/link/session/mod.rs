@@ -58,14 +58,13 @@ pub struct Session {
     pub(crate) manager: Hello,
     rights: Rights,
     /// The manager's address, or `None` for an in-process connection.
-peer: Option<IpAddr>,
+    peer: Option<IpAddr>,
     pub(crate) shared: Mutex<SessionState>,
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
         lock(&self.agent.managers).end_session(self.serial);
-        
     }
 }
 
@@ -81,14 +80,14 @@ pub fn admit(
     let serial = admitted.map_err(Refusal::with_reply)?;
     // Wake the sender of any session that this one replaces, so that it exits.
     agent.notifier.notify();
-    
+
     Ok(Arc::new(Session {
         agent: Arc::clone(agent),
         serial,
         manager: manager.clone(),
         rights: key.map_or(Rights::Own, |key| key.rights),
         peer,
-shared: Mutex::default(),
+        shared: Mutex::default(),
     }))
 }
 
@@ -115,8 +114,8 @@ impl Session {
             return Err(self.end_reason("ended"));
         }
         if let Some(ip) = self.peer {
-self.agent.prober.record_contact(ip, Contact::ManagerMessage);
-}
+            self.agent.prober.record_contact(ip, Contact::ManagerMessage);
+        }
         self.handle_message(Message::parse(line)?)
     }
 

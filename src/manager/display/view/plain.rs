@@ -11,6 +11,9 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::config::Fleet;
 
+/// The maximum number of guessing agents that are listed by name.
+const GUESSING_NAMES_MAX: usize = 3;
+
 /// Formats the complete output of `status`. The snapshot must contain all rows.
 ///
 /// Unhealthy targets come last, so that they stay visible when the output scrolls.
@@ -27,6 +30,7 @@ pub fn tables(
     let tables = [
         targets_table(snapshot, &healthy, width),
         agents_table(snapshot, |_| true),
+        guessing_note(snapshot),
         receivers_table(receivers, snapshot.now),
         exports_table(exports, snapshot.now),
         targets_table(snapshot, &unhealthy, width) + empty_note,
@@ -55,6 +59,7 @@ pub(crate) fn short_tables(
     let tables = [
         sites_table(snapshot, fleet),
         agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention()),
+        guessing_note(snapshot),
         receivers_table(&receivers, snapshot.now),
         exports_table(&exports, snapshot.now),
         targets_table(snapshot, &targets, width),
@@ -103,6 +108,20 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
         rows.push([name.as_str(), "-", "-", state].map(str::to_string));
     }
     following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
+}
+
+/// Names the agents that can only guess whether their own network works, and gives the remedy.
+fn guessing_note(snapshot: &Snapshot) -> String {
+    let guessing = snapshot.agents.iter().filter(|agent| agent.is_guessing);
+    let names: Vec<&str> = guessing.map(|agent| agent.name.as_str()).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!(
+        "These agents are guessing whether their own network works: {}\n\
+         They have found no routers to ping. Give them \"anchors\" in the fleet file.\n",
+        text::format_list(&names, GUESSING_NAMES_MAX)
+    )
 }
 
 fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {

@@ -529,3 +529,18 @@ fn a_place_that_sees_nothing_says_so() {
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat away"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }
+
+#[test]
+fn status_recommends_anchors_for_an_agent_that_is_guessing() {
+    let mut board = Board::default();
+    let targets = [target("db", "10.0.0.7:5432")];
+    board.watch(&["boat", "local"].map(|agent| (name(agent), watched(&targets))));
+    start(&mut board, &["boat", "local"]);
+    assert!(!tables(&board.snapshot(NOW), &[], &[], 80).contains("guessing"));
+
+    let path = Some(crate::model::PathState { guessing: true, ..Default::default() });
+    board.set_link(&name("boat"), LinkState { path, ..link() }, ago(60));
+    let status = tables(&board.snapshot(NOW), &[], &[], 80);
+    assert!(status.contains("guessing whether their own network works: boat\n"), "{status}");
+    assert!(status.contains("\"anchors\" in the fleet file.\n"), "{status}");
+}

@@ -21,8 +21,6 @@ const DOUBT_MAX: Duration = Duration::from_secs(15);
 /// Most results that wait. So many do not fall silent by chance either.
 const WAITING_MAX: usize = 4096;
 
-
-
 /// A probe that nothing answered, not even with a refusal.
 #[derive(Debug, Clone)]
 pub struct Silence<K> {

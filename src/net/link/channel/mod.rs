@@ -15,15 +15,15 @@ use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::{Identity, Key};
 use crate::model::{Id, Mono, Name, TEXT_LEN_MAX};
+use crate::net::dial::{DialResult, dial_once};
 use crate::net::link::protocol::encryption::{CipherState, sealed_len};
 use crate::net::link::protocol::handshake::{Opening, Refusal, Secrets, Side, read_opening};
 use crate::net::link::protocol::{
     HANDSHAKE_TIMEOUT_S, HELLO_BYTES_MAX, Hello, IDLE_TIMEOUT_S, LINE_BYTES_MAX, Message, Open,
     ProvenHello, Role,
 };
-use crate::net::stream::{TimedStream, normalize_timeout};
-use crate::net::dial::{DialResult, dial_once};
 use crate::net::resolve::Resolver;
+use crate::net::stream::{TimedStream, normalize_timeout};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::line_reader::{LineEnd, LineReader};
@@ -221,7 +221,7 @@ pub(crate) fn dial_observed(
     };
     let deadline = clock::mono().after(CONNECT_TIMEOUT);
     let dialled = dial_once(resolver, address, deadline);
-observe(&dialled);
+    observe(&dialled);
     let stream = dialled
         .outcome
         .map_err(|failure| Error::with_kind(ErrorKind::ConnectFailed, failure.text))?;
