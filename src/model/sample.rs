@@ -57,7 +57,8 @@ pub struct Sample {
     /// For a probe without any response, whether the agent's own network was working at the time.
     /// Older agents do not report this.
     pub network: Option<bool>,
-    /// Number of connection attempts, across all addresses and retries.
+    /// Number of connection attempts, across all addresses and retries. For ping and DNS, it is the
+    /// number of requests to the address that decided the result.
     pub tries: u32,
     /// How late the probe started, in microseconds. Only recorded if above 100 ms.
     pub late_us: u64,
@@ -76,7 +77,8 @@ pub struct Phases {
     pub dns: Option<u64>,
     pub connect: Option<u64>,
     pub tls: Option<u64>,
-    /// Time from the end of the TCP or TLS handshake to the first byte received.
+    /// Time from the end of the TCP or TLS handshake to the first byte received. For ping and DNS,
+    /// it is the round-trip time.
     pub first_byte: Option<u64>,
     /// Time from the end of the TCP or TLS handshake to the end of the script.
     pub matched: Option<u64>,
@@ -125,6 +127,15 @@ impl Sample {
     /// retransmission timeout is one second (RFC 6298).
     pub fn is_syn_retransmitted(&self) -> bool {
         self.phases.connect.is_some_and(|us| us >= 1_000_000)
+    }
+
+    /// Returns how many ping or DNS requests were lost before one was answered, or `None` if this is
+    /// not the result of such a reply.
+    pub(crate) fn lost_datagrams(&self) -> Option<u32> {
+        if self.phases.connect.is_some() || self.phases.first_byte.is_none() {
+            return None;
+        }
+        Some(self.tries.saturating_sub(1))
     }
 
     pub fn ok(&self) -> bool {

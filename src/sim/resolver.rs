@@ -154,7 +154,7 @@ fn a_resolver_causes_no_outage_and_hides_none() {
                 world.pass(due);
                 found = world.probe();
                 let at = Wall(due.0 / 1000);
-                let result = |answered_us| RowRecord::Result { answered_us, connect_us: None };
+                let result = |answered_us| RowRecord::Result { answered_us, packets: None };
                 row.apply_record(
                     at,
                     match found {

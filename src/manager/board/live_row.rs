@@ -215,7 +215,7 @@ impl LiveRow {
         };
         let streak = Streak {
             answered_us: ok.then_some(finding.us),
-            connect_us: None,
+            packets: None,
             // Successes count only once, because only the last one's latency is known.
             count: if ok { 1 } else { new_results.max(1) },
             since: manager_time(since),

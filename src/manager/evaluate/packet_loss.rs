@@ -1,47 +1,112 @@
-//! Estimates a row's packet loss from the connect times of its recent probes.
+//! Estimates a row's packet loss from its recent probes.
 //!
 //! TCP retransmits a lost SYN after one second (RFC 6298), so a handshake that loses a packet takes
 //! about a second longer than normal. Loss later in a connection is not counted, because it can't
 //! be distinguished from a slow server.
+//!
+//! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at all,
+//! its requests count only once the target replies again without having been down, so that an outage
+//! is not reported as loss as well.
 
+use crate::model::Sample;
 use crate::model::stats::Ratio;
 
-/// The number of recent connections that the estimate covers.
-const CONNECTIONS_MAX: u32 = u128::BITS;
+/// The number of recent connections or requests that the estimate covers.
+const WINDOW_LEN: u32 = u128::BITS;
 /// TCP's initial retransmission timeout, in microseconds.
 const INITIAL_RTO_US: u64 = 1_000_000;
 
-/// A sliding window of connections, recording which of them needed a retransmission.
+/// What one probe reveals about packet loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Packets {
+    /// A TCP connection was established in this many microseconds.
+    Connected(u64),
+    /// A ping or DNS request was answered after this many others were lost.
+    Answered(u32),
+    /// This many attempts got no response.
+    Unanswered(u32),
+}
+
+impl Packets {
+    pub(crate) fn of(sample: &Sample) -> Option<Packets> {
+        if let Some(us) = sample.phases.connect {
+            return Some(Packets::Connected(us));
+        }
+        if let Some(lost) = sample.lost_datagrams() {
+            return Some(Packets::Answered(lost));
+        }
+        if sample.is_unresponsive() {
+            return Some(Packets::Unanswered(sample.tries));
+        }
+        None
+    }
+}
+
+/// A sliding window of connections or requests, recording which of them lost a packet.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Loss {
-    /// One bit per connection, set if it needed a retransmission. The lowest bit is the newest.
+    /// One bit per connection or request, set if it lost a packet. The lowest bit is the newest.
     retransmitted: u128,
     count: u32,
     /// The normal connect time, which follows the fastest connections. For some hosts it exceeds a
     /// second.
     baseline_us: u64,
     is_high: bool,
+    /// The attempts of the probes without a response since the last reply, which are not counted yet.
+    unanswered: u32,
+    /// The number of bits that the latest probe added to the window.
+    last_count: u32,
 }
 
 impl Loss {
+    /// Records the packets of one probe.
+    pub(crate) fn record(&mut self, packets: Packets) {
+        self.last_count = 0;
+        match packets {
+            Packets::Connected(us) => {
+                self.discard_unanswered();
+                self.record_connect(us);
+            }
+            Packets::Answered(lost) => {
+                let lost = lost.saturating_add(std::mem::take(&mut self.unanswered));
+                for _ in 0..lost.min(WINDOW_LEN) {
+                    self.push(true);
+                }
+                self.push(false);
+            }
+            Packets::Unanswered(tries) => self.unanswered = self.unanswered.saturating_add(tries),
+        }
+    }
+
+    /// Forgets the attempts since the last reply, because they belong to an outage.
+    pub(crate) fn discard_unanswered(&mut self) {
+        self.unanswered = 0;
+    }
+
+    fn push(&mut self, is_lost: bool) {
+        self.retransmitted = (self.retransmitted << 1) | u128::from(is_lost);
+        self.count = (self.count + 1).min(WINDOW_LEN);
+        self.last_count = (self.last_count + 1).min(WINDOW_LEN);
+    }
+
     /// Records a connection that took `us` microseconds to establish.
     pub fn record_connect(&mut self, us: u64) {
         let baseline_us = if self.count == 0 { us } else { self.baseline_us };
         // Allow a margin, because the retransmitted handshake may be faster than the baseline.
         let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
         let is_retransmitted = us >= threshold_us.max(INITIAL_RTO_US);
-        self.retransmitted = self.retransmitted << 1 | u128::from(is_retransmitted);
-        self.count = (self.count + 1).min(CONNECTIONS_MAX);
+        self.push(is_retransmitted);
         // Let the baseline rise slowly, so that it adapts if the route gets longer.
         self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
     }
 
-    /// Returns whether the latest connection needed a retransmission.
-    pub fn last_was_retransmitted(&self) -> bool {
-        self.retransmitted & 1 == 1
+    /// Returns the lost and the total packets that the latest probe added.
+    pub(crate) fn last_share(&self) -> Ratio {
+        let bits = self.retransmitted.checked_shl(WINDOW_LEN - self.last_count).unwrap_or(0);
+        Ratio(bits.count_ones().into(), self.last_count.into())
     }
 
-    /// Returns the share of recent connections that needed a retransmission.
+    /// Returns the share of recent connections or requests that lost a packet.
     pub fn share(&self) -> Ratio {
         Ratio(self.retransmitted.count_ones().into(), self.count.into())
     }
@@ -52,7 +117,7 @@ impl Loss {
     /// that.
     pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
-        self.is_high = self.retransmitted.count_ones() * scale >= percent * CONNECTIONS_MAX;
+        self.is_high = self.retransmitted.count_ones() * scale >= percent * WINDOW_LEN;
         self.is_high
     }
 }
@@ -91,6 +156,24 @@ mod tests {
         // Half of all packets are lost for long.
         let lossy = repeated((0..128).map(|no| if no / 8 % 2 == 0 { 600 } else { 1_600 }));
         assert_eq!(lossy, 64);
+    }
+
+    #[test]
+    fn lost_requests_count_once_another_is_answered() {
+        use Packets::{Answered, Connected, Unanswered};
+        for (probes, share, last_share) in [
+            (&[Answered(0), Answered(1)][..], Ratio(1, 3), Ratio(1, 2)),
+            (&[Answered(1), Unanswered(2)], Ratio(1, 2), Ratio(0, 0)),
+            (&[Answered(0), Unanswered(2), Answered(1)], Ratio(3, 5), Ratio(3, 4)),
+            (&[Unanswered(2), Connected(900)], Ratio(0, 1), Ratio(0, 1)),
+            (&[Unanswered(u32::MAX), Answered(9)], Ratio(127, 128), Ratio(127, 128)),
+        ] {
+            let mut loss = Loss::default();
+            for packets in probes {
+                loss.record(*packets);
+            }
+            assert_eq!((loss.share(), loss.last_share()), (share, last_share), "{probes:?}");
+        }
     }
 
     #[test]

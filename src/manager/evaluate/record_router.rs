@@ -16,6 +16,7 @@ use std::iter::Peekable;
 use super::row::RowRecord;
 use super::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
+use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
@@ -129,7 +130,7 @@ impl RecordRouter {
         }
         RowRecord::Result {
             answered_us: sample.ok().then_some(sample.us),
-            connect_us: sample.phases.connect,
+            packets: Packets::of(sample),
         }
     }
 
@@ -240,5 +241,5 @@ fn by_name<R>(
 /// Returns the record for a result from a summary. Compaction summarizes only probes that connected
 /// in under a second, so the connect time is capped accordingly.
 fn summarized_result(us: u64) -> RowRecord {
-    RowRecord::Result { answered_us: Some(us), connect_us: Some(us.min(999_999)) }
+    RowRecord::Result { answered_us: Some(us), packets: Some(Packets::Connected(us.min(999_999))) }
 }

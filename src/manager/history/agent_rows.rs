@@ -101,12 +101,12 @@ fn row_updater<'w, C: ResultAccumulator>(
         row.timeline.apply_record(at, record);
         row.timeline.keep_latest(scope.changes_max);
 
-        if let RowRecord::Result { answered_us, connect_us } = record {
+        if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
             if scope.window.contains(at) && !target.excluded.contains(at) {
                 row.counts.add(at, now, answered_us, is_estimate);
-                if connect_us.is_some() {
-                    row.counts.connected(row.timeline.loss().last_was_retransmitted());
+                if packets.is_some() {
+                    row.counts.add_loss(row.timeline.loss().last_share());
                 }
             }
         }

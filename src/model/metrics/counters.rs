@@ -53,6 +53,7 @@ impl Tally {
         }
         self.late_us = self.late_us.saturating_add(sample.late_us);
         self.retransmits += u64::from(sample.is_syn_retransmitted());
+        self.retransmits += u64::from(sample.lost_datagrams().unwrap_or(0));
         self.last_ms = self.last_ms.max(sample.at.0);
     }
 
@@ -88,7 +89,7 @@ impl Tally {
             .filter(|(_, count)| *count > 0)
             .map(|(reason, count)| (Some(("reason", reason.as_str())), count as f64));
         let last = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
-        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN.";
+        let retransmits = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN, and ping or DNS requests that were lost before one was answered.";
         let latest = "tcpmon_probe_last_timestamp_seconds gauge Start time of the latest probe, by the agent's clock.";
         vec![
             ("tcpmon_probe_failures counter Probes that failed, by reason.", failures.collect()),

@@ -154,8 +154,8 @@ pub trait ResultAccumulator: Default {
     /// a summary.
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, is_estimate: bool);
 
-    /// Records a successful connection, and whether it probably needed a retransmission.
-    fn connected(&mut self, _is_retransmitted: bool) {}
+    /// Records how many of a probe's connections or requests lost a packet.
+    fn add_loss(&mut self, _loss: Ratio) {}
 }
 
 /// A ratio, stored as `(part, total)`. Conversions round down, so only a full ratio shows as 100%.

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 
 use super::packet_loss::Loss;
 use crate::base::keyword::words;
+use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::{RESULTS_MAX, Rules, Wall, micros};
 
 words! {
@@ -52,8 +53,8 @@ impl State {
 pub struct Streak {
     /// The latency in microseconds, or `None` for failures.
     pub answered_us: Option<u64>,
-    /// The connect time in microseconds, if known.
-    pub connect_us: Option<u64>,
+    /// The evidence about packet loss, if there is any.
+    pub packets: Option<Packets>,
     /// The number of results, at least 1.
     pub count: u32,
     /// The start time of the first probe.
@@ -79,8 +80,11 @@ impl Health {
 
     /// Applies a streak of results, and changes the state if the rules call for it.
     pub fn apply(&mut self, rules: &Rules, streak: Streak) {
-        if let Some(us) = streak.connect_us {
-            self.loss.record_connect(us);
+        if matches!(self.decided, Some((State::Down, _))) {
+            self.loss.discard_unanswered();
+        }
+        if let Some(packets) = streak.packets {
+            self.loss.record(packets);
         }
         let is_lossy = rules.loss.is_some_and(|percent| self.loss.update_is_high(percent));
         let state = match State::from_latency(streak.answered_us, rules) {

@@ -28,7 +28,7 @@ fn answer(letter: char) -> Option<u64> {
 }
 
 fn run(letter: char, second: u64) -> Streak {
-    Streak { answered_us: answer(letter), connect_us: None, count: 1, since: at(second) }
+    Streak { answered_us: answer(letter), packets: None, count: 1, since: at(second) }
 }
 
 fn state(health: &Health) -> State {
@@ -145,4 +145,16 @@ fn stricter_rules_apply_from_the_next_result() {
     assert_eq!(state(&health), State::Up);
     health.apply(&strict, run('x', 5));
     assert_eq!(state(&health), State::Down);
+}
+
+#[test]
+fn lost_echoes_count_as_loss_unless_the_target_was_down() {
+    for (results, lost) in [("++x++xx+", 3), ("++xxx++", 0), ("++xxxxx+x++", 0), ("+xxx++x+", 1)] {
+        let mut health = Health::default();
+        for (second, letter) in (1..).zip(results.chars()) {
+            let packets = if letter == 'x' { Packets::Unanswered(1) } else { Packets::Answered(0) };
+            health.apply(&rules("3", 2), Streak { packets: Some(packets), ..run(letter, second) });
+        }
+        assert_eq!(health.loss.share().0, lost, "{results}");
+    }
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline};
+use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
@@ -33,9 +34,9 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 /// The information that a record carries for one row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowRecord {
-    /// A probe result, with the latency (`None` for a failure) and the connect time in
-    /// microseconds.
-    Result { answered_us: Option<u64>, connect_us: Option<u64> },
+    /// A probe result, with the latency (`None` for a failure) and the evidence about
+    /// packet loss.
+    Result { answered_us: Option<u64>, packets: Option<Packets> },
     /// The agent could not determine whether the target is up.
     Unknown,
     /// Probing started at this interval. If `resumed`, the agent has restarted and the target was
@@ -88,8 +89,8 @@ impl RowTimeline {
     /// Applies the next record, whose time is `at`.
     pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
         match record {
-            RowRecord::Result { answered_us, connect_us } => {
-                self.apply_streak(Streak { answered_us, connect_us, count: 1, since: at }, at)
+            RowRecord::Result { answered_us, packets } => {
+                self.apply_streak(Streak { answered_us, packets, count: 1, since: at }, at)
             }
             RowRecord::Unknown => self.record_unknown(at),
             RowRecord::Began { interval, resumed } => self.start_probing(at, interval, resumed),

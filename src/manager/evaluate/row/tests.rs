@@ -8,7 +8,7 @@ const TEN: Duration = Duration::from_secs(10);
 impl RowTimeline {
     /// Takes the next result: an answer after so many microseconds, or none.
     fn result(&mut self, at: Wall, answered_us: Option<u64>) {
-        self.apply_streak(Streak { answered_us, connect_us: None, count: 1, since: at }, at);
+        self.apply_streak(Streak { answered_us, packets: None, count: 1, since: at }, at);
     }
 }
 

@@ -58,8 +58,8 @@ impl ResultAccumulator for ProbeCounts {
         }
     }
 
-    fn connected(&mut self, was_retransmitted: bool) {
-        self.loss = [self.loss, Ratio(was_retransmitted.into(), 1)].into_iter().sum();
+    fn add_loss(&mut self, loss: Ratio) {
+        self.loss = [self.loss, loss].into_iter().sum();
     }
 }
 
