@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::{Board, Condition, LinkState, LiveAgent, Origin};
+use super::{Board, Condition, LinkState, LiveAgent, Origin, State};
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
@@ -113,10 +113,7 @@ impl Board {
         };
         let span = Span { from, until: link.since };
         let length = span.until.since(span.from);
-        let is_unexplained = length >= SIGNIFICANT
-            && self.site_outages(index, span, now).is_empty()
-            && !self.had_working_line(index, span)
-            && !self.was_manager_away(index, span, now);
+        let is_unexplained = length >= SIGNIFICANT && self.is_unexplained(index, span, now);
 
         let agent = &mut self.agents[index];
         let is_announced = !agent.has_condition(Condition::Away);
@@ -135,6 +132,36 @@ impl Board {
                 self.log_event(format!("agent {name} has caught up: {causes}"), now);
             }
         }
+    }
+
+    /// Returns whether a disconnection during `span` points to the site, although its timeline shows
+    /// no outage.
+    fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
+        let timeline = self.site_timeline(index, now);
+        if !timeline.outages_within(span).is_empty() {
+            return false;
+        }
+        // Results are also missing if the agent had to delete them.
+        let has_all_records = timeline.running.iter().any(|running| {
+            running.from <= span.from && span.until <= running.until.after(SIGNIFICANT)
+        });
+        if has_all_records && self.has_paused(index, span) {
+            return true;
+        }
+        !self.had_working_line(index, span) && !self.was_manager_away(index, span, now)
+    }
+
+    /// Returns whether an agent stopped probing during `span`, as it does while its host sleeps.
+    fn has_paused(&self, index: AgentNo, span: Span) -> bool {
+        let rows = RowNo::all(&self.rows).filter(|row| self.plan.agents[*row] == index);
+        // A target with a long interval may not have missed a probe.
+        let Some(row) = rows.min_by_key(|row| self.rows[*row].target.interval) else {
+            return false;
+        };
+        self.verdicts.measured[row].periods().any(|(period, state)| {
+            let gap = period.overlap(span).filter(|_| state == State::Stale);
+            gap.is_some_and(|gap| gap.until.since(gap.from) >= span.until.since(span.from) / 2)
+        })
     }
 
     /// Returns whether there is evidence that an agent's line worked throughout `span`, given that
@@ -188,6 +215,10 @@ impl Board {
 
     /// Returns the outages of an agent's site within `span`.
     fn site_outages(&self, index: AgentNo, span: Span, now: Wall) -> Vec<SiteOutage> {
+        self.site_timeline(index, now).outages_within(span)
+    }
+
+    fn site_timeline(&self, index: AgentNo, now: Wall) -> SiteTimeline {
         let agent = &self.agents[index];
         let mut context =
             SiteContext { absences: agent.site.absences.clone(), ..SiteContext::default() };
@@ -196,7 +227,7 @@ impl Board {
             context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
         }
         self.verdicts.add_anchors(&self.plan, index, &mut context);
-        SiteTimeline::new(&[&agent.site.records], &context, now).outages_within(span)
+        SiteTimeline::new(&[&agent.site.records], &context, now)
     }
 
     /// Describes why an agent was away or offline before `change`. Returns `None` if its site had no

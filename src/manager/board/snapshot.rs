@@ -376,7 +376,7 @@ impl AgentStatus {
         };
         let mut notes = Vec::new();
         if !link.connected {
-            let away = format!("away {}", format_age(now.since(link.since)));
+            let away = format!("away {}", format_age(now.since(link.last_contact())));
             notes.push(with_cause(&away, &link.last_error));
         }
         if self.uplink_down.is_some() {
