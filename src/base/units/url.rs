@@ -34,8 +34,11 @@ impl FromStr for HttpUrl {
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, target) = rest.split_at(end);
         let printable = target.bytes().all(|b| b.is_ascii_graphic() && b != b'#');
-        if !printable || authority.contains('@') {
-            return Err(format!("{expected}, without user, fragment or spaces"));
+        if authority.contains('@') {
+            return Err(format!("{expected}, without a user"));
+        }
+        if !printable {
+            return Err(format!("{expected}, without a fragment or spaces"));
         }
         let has_port = !authority.ends_with(']') && authority.contains(':');
         let port_suffix = if has_port { "" } else { default_port_suffix(is_secure) };
@@ -113,12 +116,12 @@ mod tests {
             ("http://h:0/", "expected HOST:PORT"),
             ("http://h:/", "expected HOST:PORT"),
             ("http://::1/", "expected"),
-            ("http://u:p@h/", "without user, fragment or spaces"),
-            ("http://h/#top", "without user, fragment or spaces"),
-            ("http://h#top", "without user, fragment or spaces"),
-            ("http://h/a b", "without user, fragment or spaces"),
-            ("http://h/é", "without user, fragment or spaces"),
-            ("http://h/\r\nHost: x", "without user, fragment or spaces"),
+            ("http://u:p@h/", "without a user"),
+            ("http://h/#top", "without a fragment or spaces"),
+            ("http://h#top", "without a fragment or spaces"),
+            ("http://h/a b", "without a fragment or spaces"),
+            ("http://h/é", "without a fragment or spaces"),
+            ("http://h/\r\nHost: x", "without a fragment or spaces"),
             (&long, "of at most 2048 bytes"),
         ] {
             let got = text.parse::<HttpUrl>().unwrap_err();

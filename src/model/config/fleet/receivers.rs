@@ -5,7 +5,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::base::secret::Template;
+use crate::base::secret::{Template, split_user_info};
 use crate::base::units::HttpUrl;
 use crate::model::Name;
 use crate::model::alert::{
@@ -302,5 +302,11 @@ impl Entry for ExportRule {
         keys.describe("time limit of a delivery");
         keys.duration("timeout", &mut self.timeout, EXPORT_TIMEOUT);
         keys.comment(&mut self.comment);
+    }
+
+    fn check(&self, object: &mut ParseContext<'_, '_>) {
+        if split_user_info(self.url.source()).is_some() {
+            object.problem_at_key("token_file", "give either a token or a user in the URL");
+        }
     }
 }

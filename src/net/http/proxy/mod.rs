@@ -69,7 +69,8 @@ impl Proxy {
         let hint = match status {
             200..=299 => return Ok(connection),
             403 => "; ask its administrator to allow this host and port",
-            407 => PROXY_LOGIN_HINT,
+            // Tinyproxy answers a wrong password with 401.
+            401 | 407 => PROXY_LOGIN_HINT,
             _ => "",
         };
         let status = format!("{status} {}", reason_phrase(status));
