@@ -13,6 +13,7 @@ import os
 import pwd
 import re
 import shutil
+import signal
 import socket
 import socketserver
 import ssl
@@ -61,9 +62,10 @@ def run(*command, **options):
     return subprocess.run(command, check=True, cwd=DIR, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
-def start(log, *command, **variables):
+def start(log, *command):
+    """Starts a program in its own process group, which Postfix needs to stop its daemons."""
     with open(f"{DIR}/{log}.log", "a") as out:
-        children.append(subprocess.Popen(command, cwd=DIR, env={**ENVIRONMENT, **variables}, stdout=out, stderr=out))
+        children.append(subprocess.Popen(command, cwd=DIR, env=ENVIRONMENT, stdout=out, stderr=out, start_new_session=True))
     return children[-1]
 
 
@@ -313,7 +315,7 @@ def test_outage():
     target = {"name": ".shop", "address": f"127.0.0.1:{TARGET_PORT}", "script": [{"expect": "Grüße"}], "interval": "2s"}
     write("fleet.json", json.dumps({"targets": [target], "alerts": alerts, "export": exports}))
     running = start("manager", MANAGER, "serve", "--config", "fleet.json", "--data", f"{DIR}/data", "--name", "hq")
-    check("the target is up", wait_for(lambda: re.search(r"\.shop +up", manager("status").stdout)), manager("status").stdout)
+    check("the target is up", wait_for(lambda: re.search(r"\.shop +\S+ +up", manager("status").stdout)), manager("status").stdout)
 
     def rejected_logins():
         return len(re.findall(f"port-{LOGIN_ONLY_PORT}/.*authentication failed", read("postfix.log")))
@@ -386,6 +388,7 @@ def test_all_messages():
 
 
 atexit.register(clean)
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 set_up_network()
 start_postfix()
 start_proxy_and_webhooks()
