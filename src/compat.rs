@@ -52,6 +52,7 @@ pub(crate) mod in_root {
     }
 
     pub mod config {
+        pub use crate::model::config::Catalogue as Edits;
         pub use crate::model::config::*;
         pub use crate::model::config::{
             RawStep as Draft, Selection as Part, SkipReason as Lack,
@@ -436,11 +437,16 @@ pub(crate) mod in_manager_command_status {
 
 pub(crate) mod in_manager_fleet_file {
     pub use crate::manager::fleet_file::{
-        absolute_path as whole, base_dir as base_of, copy_path as copy_place,
-        last_path_file as path_place, load_copy as last, load_edits as remember,
-        parse_and_check as checked, read_bytes as bytes_of, read_with_edits as in_force,
+        absolute_path as whole, attach_catalogue as remember, base_dir as base_of,
+        copy_path as copy_place, last_path_file as path_place, load_copy as last,
+        parse_and_check as checked, read_bytes as bytes_of, read_with_catalogue as in_force,
         save_copy as keep,
     };
+    use crate::model::config::{Catalogue, Fleet};
+
+    pub fn set_edits(fleet: &mut Fleet, catalogue: Catalogue) {
+        fleet.catalogue = catalogue.into();
+    }
 }
 
 pub(crate) mod in_manager_shared {

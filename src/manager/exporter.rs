@@ -18,13 +18,15 @@ use crate::base::secret::{Credentials, Secret};
 use crate::base::text::truncate;
 use crate::base::units::format_age;
 use crate::manager::shared::Shared;
+use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::clock_correction::ClocksCache;
+use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::tail::{Positions, Tail, positions};
-use crate::model::config::Selection;
+use crate::model::config::{Match, Matcher, Selection};
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
 use crate::model::record::Record;
-use crate::model::{Mono, Name, NameInterner, Wall};
+use crate::model::{Id, Mono, Name, NameInterner, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::delivery::Route;
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
@@ -128,6 +130,9 @@ struct Outbox {
     tail: Tail,
     names: NameInterner,
     clocks: ClocksCache,
+    /// The matcher for each history.
+    matchers: HashMap<Id, HistoryMatcher>,
+
     /// The unsent part of the batch, in InfluxDB line protocol.
     text: String,
     /// The number of results in the batch.
@@ -218,6 +223,7 @@ impl Export {
             tail: Tail::new(manager.data(), start),
             names: NameInterner::default(),
             clocks: ClocksCache::default(),
+            matchers: HashMap::new(),
             text: String::new(),
             results: 0,
             missed: 0,
@@ -228,17 +234,8 @@ impl Export {
 
     /// Reads the next batch into the outbox. Returns whether there may be more records.
     fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
-        let Outbox { tail, names, clocks, text, results, missed, .. } = outbox;
+        let Outbox { tail, names, clocks, matchers, text, results, missed, .. } = outbox;
         let fleet = manager.fleet();
-        let groups: HashMap<&Name, &Name> = fleet
-            .targets
-            .iter()
-            .filter_map(|target| Some((&target.name, target.group.as_ref()?)))
-            .collect();
-        let current_name_and_group = |name: &Name, at| {
-            let name = fleet.edits.names.now(name, at);
-            (name.clone(), groups.get(name).copied().cloned())
-        };
         // An export that is limited to groups must not reveal agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
         let part =
@@ -254,14 +251,17 @@ impl Export {
             };
             let clocks = clocks.get(manager.data(), entry.agent, entry.id);
             let manager_time = |at| clocks.manager_time(entry.epoch, record.seq, at);
+            let matcher = matchers.entry(entry.id).or_insert_with(|| {
+                let dir = history_dir(manager.data(), entry.id);
+                HistoryMatcher::new(&dir, entry.agent, &fleet.catalogue)
+            });
+            matcher.update(entry.agent, &fleet.catalogue);
+            matcher.observe(entry.epoch, &record, manager_time(record.at));
             if part.has_agent(entry.agent) {
-                *results += self.rule.write(
-                    text,
-                    entry.agent,
-                    &record,
-                    manager_time,
-                    current_name_and_group,
-                );
+                *results +=
+                    self.rule.write(text, entry.agent, &record, manager_time, |name, at| {
+                        exported_name(matcher, name, at)
+                    });
             }
             let is_full = text.len() >= BATCH_BYTES;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -382,4 +382,13 @@ impl Export {
 fn whole_lines(text: &str, bytes_max: usize) -> &str {
     let last = truncate(text, bytes_max).rfind('\n').or_else(|| text.find('\n'));
     last.map_or(text, |end| &text[..=end])
+}
+
+/// Returns the name and group under which a result is exported, or `None` if it was forgotten.
+fn exported_name(matcher: &Matcher, name: &Name, at: Wall) -> Option<(Name, Option<Name>)> {
+    match matcher.find(name, at) {
+        Match::Target(target) => Some((target.label.clone(), target.group_at(at).cloned())),
+        Match::Unassigned => Some((name.clone(), None)),
+        Match::Forgotten => None,
+    }
 }

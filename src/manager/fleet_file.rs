@@ -1,9 +1,11 @@
 //! Reads, validates and updates the fleet file, and checks the key files that it refers to.
 //!
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
-//! still start if the file has become invalid. It also holds the history of edits to the fleet.
+//! still start if the file has become invalid. It also holds the fleet's catalogue.
 
 use std::path::{Path, PathBuf, absolute};
+use std::slice::from_mut;
+use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
@@ -11,7 +13,7 @@ use crate::base::units::format_size;
 use crate::manager::pins;
 use crate::model::Wall;
 use crate::model::config::{
-    Edits, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
+    Catalogue, FLEET_BYTES_MAX, Fleet, KeyRule, Problem, Problems, locate_problems, parse_fleet,
 };
 use crate::model::maintenance::Maintenance;
 use crate::sys::files::zoneinfo::ZoneLoader;
@@ -44,7 +46,11 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     Ok(is_saved.then(Vec::new))
 });
 
-/// The file in the data directory that holds the fleet's edit history.
+/// The file in the data directory that holds the catalogue.
+const CATALOGUE_FILE: &str = "fleet.catalogue";
+/// The size limit of the catalogue, which is enough for about four million changes.
+const CATALOGUE_BYTES_MAX: usize = 512 << 20;
+/// The file in which earlier releases kept the fleet's edits. It is read once, and never changed.
 const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
@@ -139,54 +145,85 @@ pub fn change<T>(
     }
 }
 
-/// Reads a fleet file together with the edit history in `data`, as the manager that uses this data
-/// directory sees it.
-pub fn read_with_edits(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
+/// Reads a fleet file together with the catalogue in `data`. See [`attach_catalogue`].
+pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
     let bytes = pins::apply_saved(data, read_bytes(path)?).bytes;
     let mut fleet = parse_and_check(&bytes, path, KeyRule::Waived)?;
-    load_edits(&mut fleet, &bytes, data, now);
+    attach_catalogue(&mut fleet, data, now)?;
     Ok(fleet)
 }
 
-/// Attaches the edit history from the data directory to `fleet`, which was parsed from `bytes`.
+/// Where a catalogue came from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CatalogueSource {
+    /// The catalogue's file, which is intact.
+    File,
+    /// The catalogue's file, in which this many lines are damaged.
+    DamagedFile(usize),
+    /// The catalogue is new, or was migrated from the data of an earlier release.
+    Created,
+}
+
+/// Attaches the catalogue from the data directory to `fleet`, without writing anything. The
+/// catalogue doesn't yet include the edits that no manager has loaded.
 ///
-/// If `bytes` differs from the saved copy, the difference is added as an edit made at `now`.
-pub fn load_edits(fleet: &mut Fleet, bytes: &[u8], data: &Path, now: Wall) {
-    let history = files::read_bounded(&data.join(EDITS_FILE), EDITS_BYTES_MAX).unwrap_or_default();
-    let history = String::from_utf8_lossy(&history).into_owned();
-    let previous = match files::read_bounded(&copy_path(data), FLEET_BYTES_MAX) {
-        Ok(copy) if copy != bytes => parse_fleet(&copy, KeyRule::Waived).ok(),
-        _ => None,
-    };
-
-    let edits = match previous {
-        Some(mut previous) => {
-            previous.edits = Edits::read(history, &previous, now).into();
-            fleet.edits_since(&previous, now)
-        }
-        None => Edits::read(history, fleet, now),
-    };
-    set_edits(fleet, edits);
-}
-
-/// Sets the fleet's edit history, after loading the time zones of its past maintenance windows.
-pub fn set_edits(fleet: &mut Fleet, mut edits: Edits) {
+/// # Errors
+///
+/// Fails if a file exists but can't be read, because continuing would replace the history in it.
+pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
     let mut loader = ZoneLoader::default();
-    for (_, windows) in &mut edits.maintenance {
-        // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.
-        load_window_zones(windows, &mut loader, &mut Problems::default());
+    // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.
+    let mut load_zone = |window: &mut Maintenance| {
+        load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
+    };
+    let stored = read_if_exists(&data.join(CATALOGUE_FILE), CATALOGUE_BYTES_MAX)?;
+    let (mut catalogue, damaged) = Catalogue::parse(&stored, now, &mut load_zone);
+    let source = match damaged {
+        0 if catalogue.is_empty() => CatalogueSource::Created,
+        0 => CatalogueSource::File,
+        lines => CatalogueSource::DamagedFile(lines),
+    };
+
+    if catalogue.is_empty() && has_been_used(data) {
+        let edits = read_if_exists(&data.join(EDITS_FILE), EDITS_BYTES_MAX)?;
+        let copy = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok();
+        let applied = copy.and_then(|copy| parse_fleet(&copy, KeyRule::Waived).ok());
+        let applied = applied.as_ref().unwrap_or(fleet);
+        catalogue = Catalogue::migrate(&String::from_utf8_lossy(&edits), applied, now, load_zone);
     }
-    fleet.edits = edits.into();
+    fleet.catalogue = Arc::new(catalogue);
+    Ok(source)
 }
 
-/// Saves the path, content and edit history of the fleet file in the data directory. Files that are
-/// already up to date are not rewritten.
-pub fn save_copy(data: &Path, path: &Path, bytes: &[u8], edits: &str) -> Result<()> {
-    let edits_file = data.join(EDITS_FILE);
-    if !edits.is_empty() && !has_content(&edits_file, edits.as_bytes()) {
-        files::replace(&edits_file, edits.as_bytes())?;
-    }
+fn read_if_exists(path: &Path, bytes_max: usize) -> Result<Vec<u8>> {
+    if files::exists(path) { files::read_bounded(path, bytes_max) } else { Ok(Vec::new()) }
+}
 
+/// Returns whether a data directory has any history, or a manager has ever loaded a fleet in it.
+fn has_been_used(data: &Path) -> bool {
+    let has_records = files::list_dir(&data.join("history")).is_ok_and(|names| !names.is_empty());
+    let traces = [last_path_file(data), data.join(EDITS_FILE), data.join("days.json")];
+    has_records || traces.iter().any(|path| files::exists(path))
+}
+
+/// Replaces the catalogue's file atomically.
+pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
+    files::replace(&data.join(CATALOGUE_FILE), catalogue.to_text().as_bytes())
+}
+
+/// Copies the catalogue's file before its damaged lines are dropped, and returns the copy's path.
+pub(crate) fn back_up_catalogue(data: &Path) -> Result<PathBuf> {
+    let backup = data.join(format!("{CATALOGUE_FILE}.bad"));
+    files::replace(
+        &backup,
+        &files::read_bounded(&data.join(CATALOGUE_FILE), CATALOGUE_BYTES_MAX)?,
+    )?;
+    Ok(backup)
+}
+
+/// Saves the path and content of the fleet file in the data directory. Files that are already up to
+/// date are not rewritten.
+pub fn save_copy(data: &Path, path: &Path, bytes: &[u8]) -> Result<()> {
     let copy = copy_path(data);
     let path = absolute_path(path);
     let path = path.to_string_lossy();
@@ -209,7 +246,7 @@ pub fn load_copy(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<F
     }
     let bytes = files::read_bounded(&copy_path(data), FLEET_BYTES_MAX).ok()?;
     let mut fleet = parse_and_check(&bytes, path, rule).ok()?;
-    load_edits(&mut fleet, &bytes, data, now);
+    attach_catalogue(&mut fleet, data, now).ok()?;
     Some(fleet)
 }
 

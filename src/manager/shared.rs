@@ -17,7 +17,7 @@ use crate::manager::board::Board;
 use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::history::History;
-use crate::model::config::{self, Edits, Fleet, KeyRule};
+use crate::model::config::{self, Catalogue, Fleet, KeyRule};
 use crate::model::key::Identity;
 
 use crate::model::{Id, Mono, Name, Wall};
@@ -277,11 +277,11 @@ impl Shared {
         Ok(done)
     }
 
-    /// Updates the silences of renamed targets to their new names.
-    pub fn apply_renames(&self, edits: &Edits) {
+    /// Updates the silences of renamed targets, and deletes those of forgotten ones.
+    pub fn apply_renames(&self, catalogue: &Catalogue) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
-        if silences.apply_renames(edits) {
+        if silences.apply_renames(catalogue) {
             let saved = silences.save(self.data());
             if let Err(error) = saved {
                 self.report_failure(error.to_string());

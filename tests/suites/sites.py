@@ -200,7 +200,7 @@ check("a customer leaves", all_up(rest), states())
 check("the export does not name it", not re.search(r"\bc5\b", manager("export")))
 grep = ["grep", "-rlw", "c5", f"{DIR}/office", f"{DIR}/fleet.json"]
 named = lambda: {os.path.basename(path) for path in subprocess.run(grep, capture_output=True, text=True).stdout.split()}
-check("of all files, only the list of what is forgotten does", within(30, lambda: named() <= {"fleet.edits"}), named())
+check("of all files, only the list of what is forgotten does", within(30, lambda: named() <= {"fleet.catalogue"}), named())
 
 for site in rest:
     token = f"token-of-customer-{site}"

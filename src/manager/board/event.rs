@@ -18,6 +18,7 @@ use crate::base::text::truncate;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::silences::Muted;
 use crate::model::alert::Change;
+use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
@@ -58,7 +59,7 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The time at which the target names here were current, used to apply later renames.
+    /// The catalogue's stamp as of which the target names here were current.
     pub named_at: Option<Wall>,
     /// The start and end of each period within an outage that reports don't count as downtime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
@@ -90,7 +91,7 @@ impl Board {
         saved.events = self.events_after(0);
         saved.ended = self.ended;
         if !self.targets.is_empty() {
-            saved.named_at = Some(self.edits.latest);
+            saved.named_at = Some(self.catalogue.stamp());
         }
         saved.outages.extend(self.removed_outages.iter().cloned());
 
@@ -120,7 +121,7 @@ impl Board {
     /// to targets that were added back.
     pub(super) fn restore_announced(&mut self) {
         let before = self.saved_state.take();
-        let edits = Arc::clone(&self.edits);
+        let catalogue = Arc::clone(&self.catalogue);
         if before.is_some() {
             for target in &mut self.targets {
                 target.is_new = false;
@@ -130,7 +131,9 @@ impl Board {
         let named_at = before.named_at.unwrap_or_default();
 
         for known in before.targets {
-            if let Some(target) = self.plan.target_index(edits.names.now(&known.target, named_at)) {
+            if let Some(target) =
+                self.plan.target_index(&catalogue.current_name(&known.target, named_at))
+            {
                 let target = &mut self.targets[target];
                 let announced = match known.condition {
                     Condition::Certificate => &mut target.certificate,
@@ -141,7 +144,7 @@ impl Board {
             }
         }
         for (name, (from, until)) in before.gaps.unwrap_or_default() {
-            if let Some(target) = self.plan.target_index(edits.names.now(&name, named_at)) {
+            if let Some(target) = self.plan.target_index(&catalogue.current_name(&name, named_at)) {
                 self.targets[target].gaps.push(Span { from, until });
             }
         }
@@ -150,13 +153,14 @@ impl Board {
         let saved = before
             .outages
             .into_iter()
-            .map(|(name, ended)| (edits.names.now(&name, named_at).clone(), ended));
+            .map(|(name, ended)| (catalogue.current_name(&name, named_at), ended));
         for (name, ended) in left.chain(saved) {
             match self.plan.target_index(&name) {
                 Some(target) => self.targets[target].finished_outages.push(ended),
                 None => self.removed_outages.push((name, ended)),
             }
         }
+        self.removed_outages.retain(|(name, _)| name.as_str() != FORGOTTEN);
         self.removed_outages.drain(..self.removed_outages.len().saturating_sub(LEFT_MAX));
 
         for (agent, since) in before.uplink_down {

@@ -41,7 +41,7 @@ use crate::manager::evaluate::fleet_timelines::FleetTimelines;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::silences::Cause;
-use crate::model::config::Edits;
+use crate::model::config::{Catalogue, Matcher};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Sample, Wall};
 use crate::net::link::protocol::TargetNow;
@@ -87,6 +87,8 @@ struct LiveAgent {
     link: Option<LinkState>,
     /// The condition that was last announced for the agent.
     announced: Option<TimedCondition>,
+    /// Finds the target of each of the agent's records.
+    matcher: Matcher,
     /// Routes the agent's records to its rows.
     records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
@@ -127,7 +129,7 @@ pub struct Board {
     /// The state saved before a restart, held until the first fleet is set. `None` if no state was
     /// saved.
     saved_state: Option<SavedAnnouncements>,
-    edits: Arc<Edits>,
+    catalogue: Arc<Catalogue>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
     /// is added back.
     removed_outages: Vec<(Name, FinishedOutage)>,
@@ -189,7 +191,9 @@ impl Board {
         agent.awaited_record = is_behind.then_some((epoch, seq));
         let manager_time = agent.clock(now);
         for entry in entries {
-            if let Some(row) = self.row_of(name, self.edits.names.now(&entry.target, now)) {
+            let matcher = &self.agents[self.agent_nos[name]].matcher;
+            let target = matcher.target_at(&entry.target, &entry.address, now);
+            if let Some(row) = target.and_then(|target| self.row_of(name, &target.label)) {
                 let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
                 let latest = RowResult::new(entry.at, entry.us, failure);
                 self.rows[row].apply_latest_result(latest, entry.since, &manager_time, is_behind);
@@ -256,13 +260,15 @@ impl Board {
         let plan = &self.plan;
         let recorded_at = manager_time(record.at);
         agent.newest = Some((epoch, record.seq));
+        agent.matcher.observe(epoch, record, recorded_at, &mut |_, _| None);
+
         agent.site.apply_record(epoch, record, recorded_at);
 
         let mut result_row = None;
         let has_restarted = agent.records.route(
             record,
             manager_time,
-            |target: &Name, at| plan.row(agent_no, self.edits.names.now(target, at)),
+            |target: &Name, at| plan.row(agent_no, &agent.matcher.target(target, at)?.label),
             |row| plan.targets[plan.target_of(row)].host,
             &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
                 let row = &mut self.rows[row_no];
@@ -323,7 +329,8 @@ impl Board {
 
     /// Restores the state of a row that was saved at `saved_at`, before a restart.
     pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
-        if let Some(row) = self.row_of(agent, self.edits.names.now(&state.target, saved_at)) {
+        if let Some(row) = self.row_of(agent, &self.catalogue.current_name(&state.target, saved_at))
+        {
             let timeline = &mut self.rows[row].timeline;
             timeline.interval = state.interval_ms.map_or(timeline.interval, Duration::from_millis);
             timeline.restore(state.verdict, state.since);

@@ -7,8 +7,8 @@ use super::live_row::LiveRow;
 use super::{AnnouncedTarget, Board, Event, LiveAgent};
 use crate::manager::evaluate::fleet_timelines::FleetTimelines;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo, TargetNo};
-use crate::model::config::{Fleet, FleetAgent, NameHistory};
-use crate::model::maintenance::TargetAndGroup;
+use crate::model::config::{AgentNames, Fleet, FleetAgent};
+use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::{self, Name, Wall};
 
 impl Board {
@@ -28,18 +28,21 @@ impl Board {
             }
         }
 
-        let previous_edit = std::mem::replace(&mut self.edits, Arc::clone(&fleet.edits)).latest;
-        let renames = &fleet.edits.names;
-        self.redact_forgotten(renames);
+        let catalogue = fleet.catalogue();
+        let named_at = std::mem::replace(&mut self.catalogue, Arc::clone(&catalogue)).stamp();
+        self.redact_forgotten();
+        for (name, _) in &mut self.removed_outages {
+            *name = catalogue.current_name(name, named_at);
+        }
 
         // Key the existing state by each target's new name.
         let new_names: Vec<Name> = TargetNo::all(&self.targets)
-            .map(|target| renames.now(&self.target_config(target).name, previous_edit).clone())
+            .map(|target| catalogue.current_name(&self.target_config(target).name, named_at))
             .collect();
         let old_targets = new_names.into_iter().zip(self.targets.drain(..)).collect();
         let mut old_rows = HashMap::with_capacity(self.rows.len());
         for row in self.rows.drain(..) {
-            let target = renames.now(&row.target.name, previous_edit).clone();
+            let target = catalogue.current_name(&row.target.name, named_at);
             old_rows.insert((row.agent.clone(), target), row);
         }
 
@@ -48,16 +51,14 @@ impl Board {
         self.update_unassigned(fleet, now);
     }
 
-    /// Removes all traces of names that were deleted with their data from the events and finished
-    /// outages.
-    fn redact_forgotten(&mut self, names: &NameHistory) {
+    /// Removes the names that have been forgotten from the events.
+    fn redact_forgotten(&mut self) {
         for event in &mut self.events {
-            let text = names.cut(&event.text, event.at);
+            let text = self.catalogue.redact(&event.text, event.at);
             if text != event.text {
                 *event = Arc::new(Event { text, change: None, ..**event });
             }
         }
-        self.removed_outages.retain(|(name, outage)| !names.has_forgotten(name, outage.from));
     }
 
     /// Builds the fleet's agents and rows, reusing the `known` rows, which are keyed by agent and
@@ -74,7 +75,8 @@ impl Board {
             let before = agents.remove(name).unwrap_or_default();
             let mut agent =
                 LiveAgent { name: name.clone(), groups: fleet.groups_of(name), ..before };
-            agent.records.set_anchors(fleet, name);
+            agent.records.set_anchors(&self.catalogue, name);
+            agent.matcher.set_catalogue(&self.catalogue, AgentNames::only(name));
             for watched in fleet.watched_by(name) {
                 let old = known.remove(&(name.clone(), watched.target.name.clone()));
                 self.rows.push(match old {
@@ -93,7 +95,12 @@ impl Board {
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
         let agent_names = self.agents.iter().map(|agent| agent.name.clone());
         self.agent_nos = agent_names.zip((0..).map(AgentNo)).collect();
-        self.plan = FleetLayout::new(fleet, self.rows.iter().map(LiveRow::names));
+        self.plan = FleetLayout::new(
+            fleet,
+            &self.catalogue,
+            Span::ALL,
+            self.rows.iter().map(LiveRow::names),
+        );
 
         for target in TargetNo::all(&self.plan.targets) {
             let previous = known.remove(&self.target_config(target).name).unwrap_or_default();

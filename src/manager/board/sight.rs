@@ -192,7 +192,8 @@ impl Board {
             agent.result_at = Some(now);
             return;
         };
-        if let Some(row) = self.row_of(name, self.edits.names.now(target, now)) {
+        let label = agent.matcher.target(target, now).map(|known| known.label.clone());
+        if let Some(row) = label.and_then(|label| self.row_of(name, &label)) {
             self.rows[row].is_skipped = true;
         }
     }

@@ -62,14 +62,18 @@ pub fn key_rule(args: &Args) -> KeyRule {
 /// The fleet is empty if it can't be loaded. Without patterns, everything is selected.
 pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit> {
     let data = existing_data_dir(args)?;
-    let fleet = match fleet_path(args) {
-        Ok(path) => invitations::load_active_fleet(&data, &path).unwrap_or_else(|_| {
-            // The last valid version still tells in which zone the user types times.
-            fleet_file::load_copy(&data, &path, KeyRule::Waived, clock::wall()).unwrap_or_default()
-        }),
-        Err(_) => Fleet::default(),
-    };
-    let part = silences::select_part(args.positionals(), &fleet)?;
+    let now = clock::wall();
+    let loaded = fleet_path(args).ok().and_then(|path| {
+        // The last valid version still tells in which zone the user types times.
+        let active = invitations::load_active_fleet(&data, &path).ok();
+        active.or_else(|| fleet_file::load_copy(&data, &path, KeyRule::Waived, now))
+    });
+    let mut fleet = loaded.unwrap_or_default();
+    if fleet.catalogue.is_empty() {
+        // Forgotten data must stay hidden even without a fleet file.
+        fleet_file::attach_catalogue(&mut fleet, &data, now)?;
+    }
+    let part = silences::select_past(args.positionals(), &fleet)?;
     Ok((fleet, part))
 }
 

@@ -25,9 +25,11 @@ pub const SUMMARY: &str = "summary";
 /// Request to look for an unmanaged agent at an address. The response is the menu command that adds
 /// the agent, or empty if there is none.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to delete the data of the named targets, agents and receivers, which have been removed
-/// from the fleet.
-pub const FORGET: &str = "forget";
+/// Request to list those of the given patterns that match a removed target or a group with history.
+pub(crate) const HAS_DATA: &str = "has data";
+/// Request to forget the data of targets, groups, agents and receivers that have been removed from
+/// the fleet.
+pub const FORGET: &str = "forget data";
 /// Request for the URLs of the named heartbeats, one per line.
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request to create an invitation for an agent.

@@ -10,8 +10,10 @@ use std::sync::Arc;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
 use crate::manager::collect::link::Link;
+use crate::manager::command::add::forget;
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, send_request_or_fail,
+    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY,
+    send_request_or_fail,
 };
 use crate::manager::command::{alert, invite, silence, status};
 use crate::manager::display::view;
@@ -68,12 +70,8 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
             core.link_named(&agent).iter().for_each(Link::leave);
             Ok(String::new())
         }
-        [FORGET, names @ ..] => {
-            let names = names.iter().map(|name| name.parse());
-            let names = names.collect::<Result<Vec<_>, String>>()?;
-            core.forget(names)?;
-            Ok(String::new())
-        }
+        [HAS_DATA, selectors @ ..] => Ok(forget::handle_has_data(core, selectors)),
+        [FORGET, words @ ..] => forget::handle_forget(core, words),
         ["alert", "test", name] => alert::handle_test(core, name),
         ["status", words @ ..] => {
             status::handle_status(core, &parse_args(&status::PROGRAM, words)?)

@@ -14,11 +14,12 @@ use crate::manager::command::watch::push_line;
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;
-use crate::model::config::{Fleet, PATTERNS_MAX, Selection};
+use crate::model::config::{Fleet, Match, Matcher, PATTERNS_MAX, Selection};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
-use crate::model::{Name, NameInterner};
+use crate::model::{Name, NameInterner, Wall};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 
@@ -54,10 +55,16 @@ fn write_records(
     window: Span,
     out: &mut impl Write,
 ) -> Result<()> {
+    let catalogue = fleet.catalogue();
     for (agent, id, dir) in replay::histories(data)? {
-        if !part.has_agent(&agent) {
+        let is_agent_selected = part.has_agent(&agent)
+            || catalogue
+                .targets()
+                .any(|target| catalogue.shows_agent(part, target, &agent, window));
+        if !is_agent_selected {
             continue;
         }
+        let mut matcher = HistoryMatcher::new(&dir, &agent, &catalogue);
         let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
         let mut seen = NameInterner::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
@@ -65,8 +72,16 @@ fn write_records(
                 return;
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
-            let is_selected = |name: &Name| part.has_target(fleet.edits.names.now(name, at));
-            if !window.contains(at) || !record.retain_targets(is_selected) {
+            matcher.observe(epoch, &record, at);
+            if !window.contains(at) {
+                return;
+            }
+            if let Body::Summary { of: summaries, .. } = &mut record.body {
+                summaries.retain(|sums| {
+                    let from = clocks.manager_time(epoch, record.seq, sums.from);
+                    is_selected(&matcher, part, &sums.target, from)
+                });
+            } else if !record.retain_targets(|name| is_selected(&matcher, part, name, at)) {
                 return;
             }
 
@@ -87,6 +102,15 @@ fn write_records(
         })?;
     }
     Ok(())
+}
+
+/// Returns whether a record with this target name and time belongs to `part`.
+fn is_selected(matcher: &Matcher, part: &Selection, name: &Name, at: Wall) -> bool {
+    match matcher.find(name, at) {
+        Match::Target(target) => part.has_part(target, target.group_at(at)),
+        Match::Unassigned => part.matches((name, None)),
+        Match::Forgotten => false,
+    }
 }
 
 /// Exports a period and returns the size of the output in bytes.

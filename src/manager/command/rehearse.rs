@@ -115,7 +115,8 @@ impl RehearsalRequest {
     }
 
     fn execute(&self, data: &Path) -> Result<String> {
-        let current = fleet_file::read_with_edits(data, Path::new(&self.path), clock::wall())?;
+        let now = clock::wall();
+        let current = fleet_file::read_with_catalogue(data, Path::new(&self.path), now)?;
         let zone = match &self.zone {
             Some(name) => ZoneLoader::default().load(name)?,
             None => current.zone_of(None),
@@ -125,9 +126,10 @@ impl RehearsalRequest {
         if baseline.alerts.is_empty() && candidate.alerts.is_empty() {
             return Err(Error::new("nobody gets alerts: the fleet file has no \"alerts\""));
         }
-        // Each set of rules applies to the whole period, so keep only the renames from past edits.
-        baseline.edits = Arc::new(current.edits.only_names());
-        candidate.edits = Arc::clone(&baseline.edits);
+        // Each set of rules applies to the whole period.
+        for fleet in [&mut baseline, &mut candidate] {
+            fleet.catalogue = Arc::new(current.catalogue.updated(fleet, now).with_current_rules());
+        }
 
         let rehearsal =
             run(data, &baseline, &candidate, Span { from: self.since, until: self.until })?;

@@ -2,10 +2,11 @@
 
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::history::report::run;
-use crate::manager::silences::select_part;
+use crate::manager::history::report::run_selected;
+use crate::manager::silences::select_past;
 use crate::manager::store::invitations;
 use crate::model::config::PATTERNS_MAX;
+use crate::model::maintenance::Span;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 
@@ -35,7 +36,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
     let (since, until) = args::period(args, clock::wall(), &command_zone(args, &fleet)?)?;
-    let part = select_part(args.positionals(), &fleet)?;
-    let report = run(&data, &fleet.into(), since, until)?.restrict_to(&part);
+    let part = select_past(args.positionals(), &fleet)?;
+    let report = run_selected(&data, &fleet.into(), Span { from: since, until }, &part)?;
     Ok(if args.flag("--json") { report.json() } else { report.text() })
 }

@@ -12,6 +12,7 @@ use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, star
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, status};
+use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::runtime::Core;
 use crate::manager::runtime::accept_agents;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
@@ -138,6 +139,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     core.watch_data_dir(control_server::listen)?;
     let path = startup_fleet_path(args)?;
     core.load_at_startup(&path)?;
+    prune_catalogue(&core);
     start_listeners(&core, access)?;
     log_events(&core, last_event)
 }

@@ -17,7 +17,7 @@ use super::row::RowRecord;
 use super::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::packet_loss::Packets;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::model::config::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
@@ -30,11 +30,12 @@ const BUFFERED_SUMMARIES_MAX: usize = 16;
 /// result if it is available.
 pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Returns an identifier for the target's host, or 0 if the target's results are no evidence about
-/// the agent's network.
-pub fn host_id(target: &FleetTarget) -> u64 {
-    let is_irrelevant = target.want == Want::Closed || target.address.is_loopback();
-    if is_irrelevant { 0 } else { host_no(&target.address.host) }
+/// Returns an identifier for the target's host at the time `at`, or 0 if the target's results are
+/// no evidence about the agent's network.
+pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
+    let (address, want) = target.endpoint_at(at);
+    let is_irrelevant = want == Want::Closed || address.is_loopback();
+    if is_irrelevant { 0 } else { host_no(&address.host) }
 }
 
 /// The buffers for routing one agent's records.
@@ -50,9 +51,9 @@ pub struct RecordRouter {
 }
 
 impl RecordRouter {
-    /// Updates the agent's anchor periods from `fleet`.
-    pub fn set_anchors(&mut self, fleet: &Fleet, agent: &Name) {
-        let eras = fleet.anchors_over_time(agent).into_iter().map(|(era, _)| era);
+    /// Updates the agent's anchor periods.
+    pub fn set_anchors(&mut self, catalogue: &Catalogue, agent: &Name) {
+        let eras = catalogue.anchors(agent).into_iter().map(|(era, _)| era);
         self.anchored = Spans::new(eras.collect());
     }
 
@@ -84,7 +85,11 @@ impl RecordRouter {
         let emit_by_name = &mut by_name(&find, emit);
         match &record.body {
             Body::Summary { of: summaries, .. } => {
-                for sums in summaries.iter().filter(|sums| find(&sums.target, at).is_some()) {
+                for sums in summaries {
+                    let ends = [manager_time(sums.from), manager_time(sums.to)];
+                    if ends.into_iter().all(|at| find(&sums.target, at).is_none()) {
+                        continue;
+                    }
                     // Derive the start from the end. `manager_time` may clamp times to the present,
                     // and no result may be dated after that.
                     let from = manager_time(sums.to).before(sums.to.since(sums.from));

@@ -1,6 +1,9 @@
 //! Replays one agent's history into per-row state: the timeline, the causes of outages, the latest
 //! certificate and probe statistics.
 
+use std::collections::hash_map::Entry;
+use std::path::Path;
+
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::RecordRouter;
@@ -8,10 +11,12 @@ use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::site::SiteRecords;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::store::clock_correction::Clocks;
-use crate::model::config::Fleet;
+use crate::manager::store::matching::HistoryMatcher;
+use crate::model::config::{CatalogueTarget, Matcher, Selection};
+use crate::model::maintenance::Span;
 use crate::model::record::Record;
-use crate::model::stats::ResultAccumulator;
-use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Wall};
+use crate::model::stats::{ResultAccumulator, Spans};
+use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
 /// A row keeps one outage cause for every this many state changes that it may keep.
 const CHANGES_PER_CAUSE: usize = 20;
@@ -20,6 +25,14 @@ const CHANGES_PER_CAUSE: usize = 20;
 #[derive(Default)]
 pub struct HistoricalRow<C> {
     timeline: RowTimeline,
+    /// The periods in which the target was assigned to the agent.
+    assigned: Spans,
+    /// The other periods that have results, because a later assignment claimed these or because they
+    /// precede the catalogue.
+    claimed: Vec<Span>,
+    /// Whether the last period in `claimed` can still grow.
+    is_claiming: bool,
+
     /// Whether the row was stale at the last call to [`HistoricalRow::take_changed`].
     is_stale: bool,
     /// For each outage, its start and the failure that triggered it, followed by the first failure
@@ -27,21 +40,26 @@ pub struct HistoricalRow<C> {
     pub causes: Vec<(Wall, Failure)>,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
-    pub counts: C,
+    /// The probe statistics for each group that the target was in.
+    counts: Vec<(Option<Name>, C)>,
 }
 
-/// The replay state of one history: its rows, by target name.
+/// The replay state of one history: its rows, by target label.
 pub struct AgentReplay<C> {
+    pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
+
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
-    pub fn new(fleet: &Fleet, agent: &Name) -> AgentReplay<C> {
+    /// Creates the state for the history in `dir`.
+    pub fn new(scope: &Scope, agent: &Name, dir: &Path) -> AgentReplay<C> {
         let mut records = RecordRouter::default();
-        records.set_anchors(fleet, agent);
-        AgentReplay { records, rows: ByName::default(), site: SiteRecords::default() }
+        records.set_anchors(&scope.catalogue, agent);
+        let matcher = HistoryMatcher::new(dir, agent, &scope.catalogue);
+        AgentReplay { matcher, records, rows: ByName::default(), site: SiteRecords::default() }
     }
 
     /// Applies the next record of the history.
@@ -59,12 +77,14 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         let is_estimate = clocks.is_estimate(epoch, record.seq);
         self.site.apply(epoch, record, manager_time(record.at));
         self.site.keep_latest(scope.changes_max);
+        self.matcher.observe(epoch, record, manager_time(record.at));
+        let matcher = &self.matcher;
         let has_restarted = self.records.route(
             record,
             manager_time,
-            |target, at| scope.target(target, at),
+            |name, at| find_target(scope, matcher, name, at),
             |(_, target)| target.host,
-            &mut row_updater(&mut self.rows, &mut self.site, scope, is_estimate, now),
+            &mut row_updater(&mut self.rows, &mut self.site, matcher, scope, is_estimate, now),
         );
         if has_restarted {
             let restarted_at = manager_time(record.at);
@@ -76,37 +96,61 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 
     /// Applies the results that are still buffered at the end of the history.
     pub fn flush(&mut self, scope: &Scope, now: Wall) {
-        let mut update_row = row_updater(&mut self.rows, &mut self.site, scope, false, now);
-        self.records.finish(|target, at| scope.target(target, at), &mut update_row);
+        let matcher = &self.matcher;
+        let mut update_row =
+            row_updater(&mut self.rows, &mut self.site, matcher, scope, false, now);
+        self.records.finish(|name, at| find_target(scope, matcher, name, at), &mut update_row);
     }
+}
+
+/// Returns the target that a record counts for, if it is in `scope`.
+fn find_target<'w>(
+    scope: &'w Scope,
+    matcher: &'w Matcher,
+    name: &Name,
+    at: Wall,
+) -> Option<(&'w CatalogueTarget, &'w ScopeTarget)> {
+    let target = matcher.target(name, at)?;
+    Some((target, scope.targets.get(&target.label)?))
 }
 
 /// Returns a callback that applies a [`RowRecord`] to its row, creating the row if necessary.
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &'w mut ByName<Box<HistoricalRow<C>>>,
     site: &'w mut SiteRecords,
+    matcher: &'w Matcher,
     scope: &'w Scope,
     is_estimate: bool,
     now: Wall,
-) -> impl FnMut((&'w Name, &'w ScopeTarget), Wall, RowRecord, Option<&Sample>) {
-    move |(name, target), at, record, sample| {
+) -> impl FnMut((&'w CatalogueTarget, &'w ScopeTarget), Wall, RowRecord, Option<&Sample>) {
+    move |(known, target), at, record, sample| {
         let scheduled_from = match record {
             RowRecord::Began { resumed: false, .. } => at,
             _ => scope.read.from,
         };
-        // `name` comes from the fleet, so the clone shares its allocation.
-        let row = rows
-            .entry(name.clone())
-            .or_insert_with(|| Box::new(HistoricalRow::new(scope, name, scheduled_from)));
+        let is_migrated = scope.catalogue.predates(at);
+        let row = match rows.entry(known.label.clone()) {
+            Entry::Occupied(row) => row.into_mut(),
+            // An agent that got the target after the window has nothing to add.
+            Entry::Vacant(_) if at >= scope.window.until && !is_migrated => return,
+            Entry::Vacant(free) => {
+                let assigned = matcher.assigned(known);
+                free.insert(Box::new(HistoricalRow::new(scope, known, assigned, scheduled_from)))
+            }
+        };
         row.timeline.apply_record(at, record);
+        row.track_claims(at, record, is_migrated);
+        row.claimed.drain(..row.claimed.len().saturating_sub(scope.changes_max));
         row.timeline.keep_latest(scope.changes_max);
 
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
             if scope.window.contains(at) && !target.excluded.contains(at) {
-                row.counts.add(at, now, answered_us, is_estimate);
-                if packets.is_some() {
-                    row.counts.add_loss(row.timeline.loss().last_share());
+                let loss = packets.map(|_| row.timeline.loss().last_share());
+                let counts = row.counts_mut(known.group_at(at));
+                counts.add(at, now, answered_us, is_estimate);
+                if let Some(loss) = loss {
+                    counts.add_loss(loss);
                 }
             }
         }
@@ -126,11 +170,61 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates a row without results that is scheduled to be probed starting at `from`.
-    pub fn new(scope: &Scope, target: &Name, from: Wall) -> HistoricalRow<C> {
-        let rules = scope.targets[target].rules.clone();
-        let timeline = RowTimeline::new(scope.read, rules, Some(from));
-        HistoricalRow { timeline, is_stale: true, ..HistoricalRow::default() }
+    /// Creates a row without results that is scheduled to be probed starting at `from`, as far as
+    /// the target is `assigned` to the agent.
+    pub(super) fn new(
+        scope: &Scope,
+        target: &CatalogueTarget,
+        assigned: Spans,
+        from: Wall,
+    ) -> HistoricalRow<C> {
+        let timeline = RowTimeline::new(scope.read, Versioned::clone(&target.rules), Some(from));
+        HistoricalRow { timeline, assigned, is_stale: true, ..HistoricalRow::default() }
+    }
+
+    /// Iterates over the probe statistics for the parts of the target's history that are in `part`.
+    pub(super) fn counts<'r>(
+        &'r self,
+        target: &'r CatalogueTarget,
+        part: &'r Selection,
+    ) -> impl Iterator<Item = &'r C> {
+        let selected =
+            self.counts.iter().filter(|(group, _)| part.has_part(target, group.as_ref()));
+        selected.map(|(_, counts)| counts)
+    }
+
+    fn counts_mut(&mut self, group: Option<&Name>) -> &mut C {
+        let known = self.counts.iter().position(|(known, _)| known.as_ref() == group);
+        let index = known.unwrap_or(self.counts.len());
+        if known.is_none() {
+            // Most targets never change their group, and the statistics are large.
+            self.counts.reserve_exact(1);
+            self.counts.push((group.cloned(), C::default()));
+        }
+        &mut self.counts[index].1
+    }
+
+    /// Extends `claimed` if the record that was just applied lies outside the assigned periods.
+    fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
+        let open = if self.is_claiming { self.claimed.last_mut() } else { None };
+        if self.assigned.contains(at) {
+            // Close the gap between the last claimed result and the assignment.
+            if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
+                open.until = open.until.max(at);
+            }
+            self.is_claiming = false;
+            return;
+        }
+
+        self.is_claiming = record != RowRecord::Ended;
+        // Before the migration, only the records show when probing was scheduled.
+        let from = if is_migrated { Wall(0) } else { at };
+        let until = if self.is_claiming { self.timeline.valid_until() } else { at };
+        match open {
+            Some(open) => *open = Span { from: open.from.min(from), until },
+            None => self.claimed.push(Span { from, until }),
+        }
+        self.timeline.changed = true;
     }
 
     /// Records the latest result's failure if the row is down and the current outage has not had
@@ -161,16 +255,11 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Returns the row's timeline as of `now`.
-    ///
-    /// `is_due` is whether the fleet still assigns the target to this agent. If not, the schedule
-    /// ends with the last result, because the agent may not yet have reported that it stopped
-    /// probing.
-    pub fn timeline(&self, is_due: bool, now: Wall) -> Timeline {
+    pub fn timeline(&self, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();
-        if !is_due {
-            timeline.stop_probing(timeline.valid_until());
-        }
         timeline.mark_stale_if_overdue(now);
-        timeline.finish()
+        let counted =
+            Spans::new(self.assigned.iter().chain(self.claimed.iter().copied()).collect());
+        timeline.finish().restricted_to(&counted)
     }
 }

@@ -10,8 +10,10 @@ use std::path::Path;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::timeline::StateChange;
-use crate::model::config::NameHistory;
+use crate::manager::evaluate::timeline::{StateChange, restrict};
+use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::{Name, Wall};
 use crate::sys::files;
@@ -39,7 +41,10 @@ pub struct DailyStats {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct SavedTarget {
+    /// The target's label.
     name: Name,
+    /// The target's ID, which earlier releases did not save.
+    id: Option<TargetId>,
     /// Daily probe counts, encoded by [`encode_days`].
     days: String,
     /// State changes, encoded by [`encode_changes`].
@@ -47,26 +52,51 @@ struct SavedTarget {
 }
 
 object_fields!(DailyStats: targets, until);
-object_fields!(SavedTarget: name, days, changes);
+object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    /// Loads the file from the data directory and applies the renames in `names`. A missing or
+    /// Loads the file from the data directory, and labels its targets as in `catalogue`. A missing or
     /// corrupt file is treated as empty.
-    pub fn load(data: &Path, names: &NameHistory) -> DailyStats {
+    pub fn load(data: &Path, catalogue: &Catalogue) -> DailyStats {
         let saved: DailyStats =
             files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default();
-        saved.with_current_names(names)
+        saved.with_current_labels(catalogue)
     }
 
-    /// Drops the targets that have been forgotten and gives the others their current names.
-    pub fn with_current_names(mut self, names: &NameHistory) -> DailyStats {
+    /// Gives the targets their labels in `catalogue`, and drops what has been forgotten.
+    pub fn with_current_labels(mut self, catalogue: &Catalogue) -> DailyStats {
         let until = self.until.unwrap_or_default();
-        self.targets.retain(|target| !names.has_forgotten(&target.name, until));
-        for target in &mut self.targets {
-            target.name = names.now(&target.name, until).clone();
-        }
+        self.targets.retain_mut(|saved| {
+            let by_id = saved.id.and_then(|id| catalogue.by_id(id));
+            let Some(target) = by_id.or_else(|| catalogue.holder(&saved.name, until)) else {
+                // A target that has taken this name since must not inherit the statistics.
+                return catalogue.get(&saved.name).is_none();
+            };
+            saved.name = target.label.clone();
+            saved.id = Some(target.id);
+            saved.forget(&target.forgotten());
+            !target.is_forgotten()
+        });
         self.targets.sort_by(|a, b| a.name.cmp(&b.name));
+        self.targets.dedup_by(|next, kept| {
+            if next.name == kept.name {
+                kept.merge(next);
+            }
+            next.name == kept.name
+        });
         self
+    }
+
+    /// Returns the earliest time that any figure refers to, or [`Wall::LAST`] if there is none.
+    pub fn oldest(&self) -> Wall {
+        let mut oldest = Wall::LAST;
+        for target in &self.targets {
+            let first_day = decode_days(&target.days).keys().next().map(|day| day_span(*day).from);
+            let changes = decode_changes(target.changes.as_deref().unwrap_or_default());
+            let first_change = changes.first().map(|(at, _)| *at);
+            oldest = first_day.into_iter().chain(first_change).fold(oldest, Wall::min);
+        }
+        oldest
     }
 
     /// Moves the file aside if it is corrupt, so that a new one can be written.
@@ -85,18 +115,19 @@ impl DailyStats {
     pub fn updated<'n>(
         &self,
         until: Wall,
-        targets: impl Iterator<Item = (&'n Name, Days, Vec<StateChange>)>,
+        targets: impl Iterator<Item = (&'n CatalogueTarget, Days, Vec<StateChange>)>,
     ) -> DailyStats {
         let mut saved = Vec::new();
         let mut current = HashSet::new();
-        for (name, days, changes) in targets {
+        for (target, days, changes) in targets {
             let latest = &changes[changes.len().saturating_sub(CHANGES_MAX)..];
             saved.push(SavedTarget {
-                name: name.clone(),
+                name: target.label.clone(),
+                id: Some(target.id),
                 days: encode_days(&days),
                 changes: Some(encode_changes(latest)),
             });
-            current.insert(name);
+            current.insert(&target.label);
         }
 
         let cutoff_day = (until.0 / Series::Days.size().0).saturating_sub(DAYS_MAX as u64);
@@ -150,6 +181,45 @@ impl DailyStats {
         }
         counted
     }
+}
+
+impl SavedTarget {
+    /// Deletes the state changes within the `forgotten` periods, and the days that overlap them.
+    fn forget(&mut self, forgotten: &Spans) {
+        if forgotten.is_empty() {
+            return;
+        }
+        let remembered = Spans::new(vec![Span::ALL]).without(forgotten);
+        let mut days = decode_days(&self.days);
+        days.retain(|day, _| remembered.covers(day_span(*day)));
+        self.days = encode_days(&days);
+        if let Some(changes) = &mut self.changes {
+            *changes = encode_changes(&restrict(decode_changes(changes).into(), &remembered));
+        }
+    }
+
+    /// Adds the statistics of another part of the same target's history.
+    fn merge(&mut self, other: &SavedTarget) {
+        let mut days = decode_days(&self.days);
+        for (day, probes) in decode_days(&other.days) {
+            days.entry(day).or_default().add(probes);
+        }
+        self.days = encode_days(&days);
+
+        let mut parts =
+            [&*self, other].map(|part| decode_changes(part.changes.as_deref().unwrap_or_default()));
+        parts.sort_by_key(|changes| changes.first().map(|(at, _)| *at));
+        let [mut changes, later] = parts;
+        changes.retain(|(at, _)| later.first().is_none_or(|(first, _)| at < first));
+        changes.extend(later);
+        self.changes = Some(encode_changes(&changes));
+    }
+}
+
+/// Returns the period of a day, which is given in days since the Unix epoch.
+pub(super) fn day_span(day: u64) -> Span {
+    let day_ms = Series::Days.size().0;
+    Span { from: Wall(day * day_ms), until: Wall((day + 1) * day_ms) }
 }
 
 /// Encodes each change as a word: the state's letter, then the milliseconds since the previous
@@ -225,6 +295,7 @@ fn encode_days(days: &Days) -> String {
 mod tests {
     use super::*;
     use crate::base::json::Field;
+    use crate::model::config::{KeyRule, parse_fleet};
 
     const TODAY: u64 = 20_000;
 
@@ -236,11 +307,12 @@ mod tests {
     fn days_are_kept_longer_than_records_and_never_count_twice() {
         let dir = tempfile::tempdir().unwrap();
         let web: Name = "web".parse().unwrap();
-        let names = NameHistory::default();
+        let names =
+            parse_fleet(br#"{"targets":["web h:1"]}"#, KeyRule::Waived).unwrap().catalogue();
         assert_eq!(DailyStats::load(dir.path(), &names), DailyStats::default());
         let [first, second, today] = [TODAY - 2, TODAY - 1, TODAY];
         let days = [(first, probes(24, 1)), (second, probes(24, 0)), (today, probes(10, 3))];
-        let all = [(&web, Days::from(days), Vec::new())].into_iter();
+        let all = [(names.get(&web).unwrap(), Days::from(days), Vec::new())].into_iter();
         let now = Wall(TODAY * 86_400_000);
         DailyStats::default().updated(now, all).save(dir.path()).unwrap();
         let saved = DailyStats::load(dir.path(), &names);
@@ -278,6 +350,7 @@ mod tests {
         ] {
             let target = SavedTarget {
                 name: web.clone(),
+                id: None,
                 days: String::new(),
                 changes: Some(encode_changes(&changes(saved))),
             };
@@ -303,6 +376,7 @@ mod tests {
         assert_eq!((year.len(), first), (366, Some(TODAY + 35)));
         let target = |no| SavedTarget {
             name: format!("a-rather-long-name-{no}").parse().unwrap(),
+            id: Some(TargetId::default()),
             days: encode_days(&year),
             changes: None,
         };

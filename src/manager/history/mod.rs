@@ -6,6 +6,7 @@
 
 mod agent_rows;
 mod daily_stats;
+pub(crate) mod pruning;
 pub mod report;
 pub mod scope;
 pub(crate) mod sites;

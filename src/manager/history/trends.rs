@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::daily_stats::{DailyStats, Days};
+use super::daily_stats::{DailyStats, Days, day_span};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
@@ -20,7 +20,7 @@ use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
 use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, RunId, Tail, positions};
-use crate::model::config::{Fleet, FleetTarget};
+use crate::model::config::{Fleet, Matcher, Selection};
 use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record, SeqSpan};
@@ -184,7 +184,7 @@ impl Trends {
         sums.counters
             .rows
             .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
-        let saved = sums.past.long_term_stats(core.now()).with_current_names(&fleet.edits.names);
+        let saved = sums.past.long_term_stats(core.now()).with_current_labels(&fleet.catalogue());
         sums.past.connections.extend(core.site_contexts(core.now()));
         let sites = sums.past.sites_to_save(core.now());
         let counters = sums.counters.clone();
@@ -244,10 +244,10 @@ impl HistoryReader {
         };
         let counted = trends.lock_data().counters.counted.clone();
         let mut past =
-            HistoryWindow::read(core.data(), &fleet, scope, now, |scope, agent, run, record| {
+            HistoryWindow::read(core.data(), &fleet, scope, now, |matcher, agent, run, record| {
                 progress.advance(run, record.span());
                 if counted.get(&run).is_none_or(|last| record.seq > *last) {
-                    trends.lock_data().counters.take(agent, run, record, scope);
+                    trends.lock_data().counters.take(agent, run, record, matcher);
                 }
             })?;
         past.update_timelines(now);
@@ -272,9 +272,9 @@ impl HistoryReader {
                 return ControlFlow::Continue(());
             };
             let clocks = self.clocks.get(core.data(), entry.agent, entry.id);
-            sums.past.apply((entry.agent, entry.id), clocks, entry.epoch, &record, now);
             let TrendData { past, counters, .. } = &mut *sums;
-            counters.take(entry.agent, (entry.id, entry.epoch), &record, &past.scope);
+            let matcher = past.apply((entry.agent, entry.id), clocks, entry.epoch, &record, now);
+            counters.take(entry.agent, (entry.id, entry.epoch), &record, matcher);
             count += 1;
             if count < RECORDS_PER_POLL {
                 ControlFlow::Continue(())
@@ -317,11 +317,12 @@ impl HistoryWindow<Charts> {
         agent: Option<&Name>,
         by: Series,
         now: Wall,
+        part: &Selection,
     ) -> Vec<Probes> {
         let mut all = vec![Probes::default(); by.size().1];
         let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
-        for row in agents.flat_map(|agent| self.rows_of(target, agent)) {
-            for (sum, probes) in all.iter_mut().zip(row.counts.probes(by, now)) {
+        for counts in agents.flat_map(|agent| self.counts(target, agent, part)) {
+            for (sum, probes) in all.iter_mut().zip(counts.probes(by, now)) {
                 sum.add(probes);
             }
         }
@@ -331,17 +332,24 @@ impl HistoryWindow<Charts> {
     /// Returns a target's uptime and probe counts per hour or day.
     ///
     /// For a day whose records have been deleted, the saved probe counts stand in for the uptime.
-    pub fn bars(&self, target: &Name, agent: Option<&Name>, by: Series, now: Wall) -> Vec<Bar> {
+    pub fn bars(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        by: Series,
+        now: Wall,
+        part: &Selection,
+    ) -> Vec<Bar> {
         let has_saved_days = by == Series::Days && agent.is_none();
-        let days = if has_saved_days { self.days(target, now) } else { Days::new() };
+        let days = if has_saved_days { self.days(target, now, part) } else { Days::new() };
         let bar_ms = by.size().0;
         let first = by.begins(now).0 / bar_ms;
         // Look these up once rather than for each of up to 90 bars.
-        let changes = self.changes(target, agent, by.begins(now));
+        let changes = self.changes(target, agent, by.begins(now), part);
         let scoped = self.scope.targets.get(target);
 
         let mut bars = Vec::with_capacity(by.size().1);
-        for (index, probes) in (first..).zip(self.probes(target, agent, by, now)) {
+        for (index, probes) in (first..).zip(self.probes(target, agent, by, now, part)) {
             let span =
                 Span { from: Wall(index * bar_ms), until: Wall((index + 1) * bar_ms).min(now) };
             let uptime = match scoped {
@@ -362,29 +370,48 @@ impl HistoryWindow<Charts> {
     }
 
     /// Returns the uptime over the last `days` days, overall or as seen by `agent`.
-    pub fn uptime_of(&self, target: &Name, agent: Option<&Name>, days: u32, now: Wall) -> Uptime {
-        self.uptime(target, agent, Span { from: now.before(DAY * days), until: now })
+    pub fn uptime_of(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        days: u32,
+        now: Wall,
+        part: &Selection,
+    ) -> Uptime {
+        self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, part)
     }
 
     /// Returns the earliest time at which the target's state is known.
-    pub fn since(&self, target: &Name) -> Option<Wall> {
-        let changes = self.changes(target, None, self.scope.read.from);
+    pub fn since(&self, target: &Name, part: &Selection) -> Option<Wall> {
+        let changes = self.changes(target, None, self.scope.read.from, part);
         changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
     }
 
     /// Returns up to a year of daily probe counts, including days whose records have been deleted.
-    pub fn days(&self, target: &Name, now: Wall) -> Days {
+    pub fn days(&self, target: &Name, now: Wall, part: &Selection) -> Days {
         let first = Series::Days.begins(now).0 / Series::Days.size().0;
-        let counted = (first..).zip(self.probes(target, None, Series::Days, now));
-        self.saved.days(target, counted.filter(|(_, bar)| bar.probes > 0).collect())
+        let counted = (first..).zip(self.probes(target, None, Series::Days, now, part));
+        let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
+        let mut days = self.saved.days(target, counted.clone());
+        // A saved day can't be split between groups.
+        let selected = self.selected_spans(target, part);
+        days.retain(|day, _| selected.covers(day_span(*day)));
+        for (day, probes) in counted {
+            days.entry(day).or_insert(probes);
+        }
+        days
     }
 
     /// Builds the long-term statistics that remain after records are deleted.
     fn long_term_stats(&mut self, now: Wall) -> DailyStats {
         self.update_timelines(now);
-        let targets = self.fleet.targets.iter().map(|FleetTarget { name, .. }| {
-            (name, self.days(name, now), self.changes(name, None, Wall(0)).into_owned())
-        });
+        let all = Selection::default();
+        let known = self.scope.catalogue.targets();
+        let targets =
+            known.filter(|target| self.scope.targets.contains_key(&target.label)).map(|target| {
+                let changes = self.changes(&target.label, None, Wall(0), &all).into_owned();
+                (target, self.days(&target.label, now, &all), changes)
+            });
         self.saved.updated(now, targets)
     }
 }
@@ -399,22 +426,22 @@ impl Counters {
     }
 
     /// Counts the next record of a run.
-    fn take(&mut self, agent: &Name, run: RunId, record: &Record, scope: &Scope) {
+    fn take(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
         match &record.body {
             Body::Result(sample) => {
-                if let Some(tally) = self.tally(agent, &sample.target, record.at, scope) {
+                if let Some(tally) = self.tally(agent, &sample.target, record.at, matcher) {
                     tally.add(sample);
                 }
             }
             Body::Skip { target, count, why } => {
-                if let Some(tally) = self.tally(agent, target, record.at, scope) {
+                if let Some(tally) = self.tally(agent, target, record.at, matcher) {
                     tally.skip(*count, *why);
                 }
             }
             Body::Summary { of: summaries, .. } => {
                 for summary in summaries {
-                    if let Some(tally) = self.tally(agent, &summary.target, record.at, scope) {
+                    if let Some(tally) = self.tally(agent, &summary.target, record.at, matcher) {
                         tally.add_summary(summary);
                     }
                 }
@@ -424,16 +451,15 @@ impl Counters {
     }
 
     /// Returns the counters for the target that was named `target` at time `at`, creating them if
-    /// necessary. Returns `None` if the target is not in `scope`.
+    /// necessary. Returns `None` if the record counts for no target.
     fn tally(
         &mut self,
         agent: &Name,
         target: &Name,
         at: Wall,
-        scope: &Scope,
+        matcher: &Matcher,
     ) -> Option<&mut Tally> {
-        // Use the fleet's copy of the name, so that the key shares its allocation.
-        let (name, _) = scope.target(target, at)?;
+        let name = &matcher.target(target, at)?.label;
         Some(Arc::make_mut(self.rows.entry((agent.clone(), name.clone())).or_default()))
     }
 }
@@ -504,7 +530,7 @@ mod tests {
             });
             let mut past: HistoryWindow<Charts> = past.unwrap();
             past.long_term_stats(NOW).save(data).unwrap();
-            past.outages(window, |_| true).len()
+            past.outages(window, &Selection::default(), |_| true).len()
         };
         assert_eq!([0, 8, 0, 4, 0].map(&mut read), [6; 5]);
     }
@@ -532,7 +558,8 @@ mod tests {
         let sums = trends.lock_data();
         let web = "web".parse().unwrap();
         assert_eq!(sums.past.agents_of(&web).count(), 1);
-        let all = sums.past.days(&web, NOW).into_values().collect::<Vec<_>>();
+        let all =
+            sums.past.days(&web, NOW, &Selection::default()).into_values().collect::<Vec<_>>();
         assert_eq!(all, [Probes { probes: 2, lost: 1 }]);
     }
 }

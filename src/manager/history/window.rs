@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::agent_rows::{AgentReplay, HistoricalRow};
@@ -21,13 +21,13 @@ use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::site::{SiteContext, SiteRecords, SiteTimeline};
-use crate::manager::evaluate::timeline::{StateChange, Timeline};
-use crate::manager::store::agent_state::AgentState;
+use crate::manager::evaluate::timeline::{StateChange, Timeline, restrict};
+use crate::manager::store::agent_state::{AgentState, history_dir};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::manager::store::tail::RunId;
-use crate::model::config::Fleet;
+use crate::model::config::{AgentNames, CatalogueTarget, Fleet, Matcher, Selection};
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
@@ -42,7 +42,8 @@ pub struct Outage {
     pub target: Name,
     /// The start of the outage, or of the window if the outage began earlier.
     pub from: Wall,
-    /// The time of the first successful probe, or `None` if the outage is ongoing.
+    /// The time of the first successful probe or of the target's removal, or `None` if the outage is
+    /// ongoing.
     pub until: Option<Wall>,
     /// The observed downtime in milliseconds.
     pub ms: u64,
@@ -59,14 +60,23 @@ struct RowName {
 }
 
 /// The evaluated history of a fleet within a [`Scope`]. `C` collects each row's probe statistics.
+///
+/// Targets are identified by their labels in the catalogue. A query that takes a [`Selection`] covers
+/// only the time that the target spent in the selected groups.
+
 #[derive(Default)]
 pub struct HistoryWindow<C> {
     pub scope: Scope,
     pub fleet: Arc<Fleet>,
+    data: PathBuf,
+
     /// The replay state by agent name and ID. Several machines may have used the same name.
     walks: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
     /// For each agent with deleted records, the time of its oldest remaining record.
     certain_from: BTreeMap<Name, Wall>,
+    /// The periods in which a name belonged to an agent that has since been renamed. Those agents'
+    /// results are in the rows of their new names.
+    renamed_agents: HashMap<Name, Vec<Span>>,
     /// All rows, sorted. `plan` and `verdicts` number the rows in this order.
     rows: Vec<RowName>,
     /// The number of rows in `walks` when `rows` was last rebuilt. Rows are never removed, so a
@@ -85,22 +95,27 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Replays the stored histories of all agents, including agents that have left the fleet.
     ///
     /// Every record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before querying timelines.
-    pub fn read(
+    pub(crate) fn read(
         data: &Path,
         fleet: &Arc<Fleet>,
         scope: Scope,
         now: Wall,
-        mut on_record: impl FnMut(&Scope, &Name, RunId, &Record),
+        mut on_record: impl FnMut(&Matcher, &Name, RunId, &Record),
     ) -> Result<HistoryWindow<C>> {
-        let saved = DailyStats::load(data, &fleet.edits.names);
-        let mut past =
-            HistoryWindow { scope, fleet: Arc::clone(fleet), saved, ..HistoryWindow::default() };
+        let saved = DailyStats::load(data, &scope.catalogue);
+        let mut past = HistoryWindow {
+            scope,
+            fleet: Arc::clone(fleet),
+            data: data.to_path_buf(),
+            saved,
+            ..HistoryWindow::default()
+        };
         past.saved_sites = SavedSites::load(data);
         for (agent, id, dir) in replay::histories(data)? {
             let state = AgentState::load(data, &agent)?;
             past.connections.insert(agent.clone(), state.site_context(state.saved));
             let clocks = Clocks::new(&state, id);
-            let mut walk = AgentReplay::new(&past.fleet, &agent);
+            let mut walk = AgentReplay::new(&past.scope, &agent, &dir);
             // The window may begin in the middle of a site's outage.
             if let Some((epoch, end)) =
                 replay::last_end_before(&dir, &clocks, past.scope.read.from)?
@@ -109,7 +124,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
             replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
                 walk.apply(&past.scope, &clocks, epoch, &record, now);
-                on_record(&past.scope, &agent, (id, epoch), &record);
+                on_record(&walk.matcher, &agent, (id, epoch), &record);
             })?;
             walk.flush(&past.scope, now);
 
@@ -118,23 +133,31 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             if let Some(from) = retained_since(data, id, &dir, &clocks)? {
                 past.certain_from.insert(agent.clone(), from);
             }
+            for (span, name) in
+                walk.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
+            {
+                past.renamed_agents.entry(name.clone()).or_default().push(span);
+            }
             past.walks.entry(agent).or_default().insert(id, walk);
         }
         Ok(past)
     }
 
-    /// Applies a record that was stored after [`HistoryWindow::read`].
-    pub fn apply(
+    /// Applies a record that was stored after [`HistoryWindow::read`], and returns its history's matcher.
+    pub(crate) fn apply(
         &mut self,
         (agent, id): (&Name, Id),
         clocks: &Clocks,
         epoch: Epoch,
         record: &Record,
         now: Wall,
-    ) {
+    ) -> &Matcher {
         let walks = self.walks.entry(agent.clone()).or_default();
-        let walk = walks.entry(id).or_insert_with(|| AgentReplay::new(&self.fleet, agent));
+        let walk = walks
+            .entry(id)
+            .or_insert_with(|| AgentReplay::new(&self.scope, agent, &history_dir(&self.data, id)));
         walk.apply(&self.scope, clocks, epoch, record, now);
+        &walk.matcher
     }
 
     /// Brings all timelines up to `now`, recomputing only rows that have changed or gone stale.
@@ -175,30 +198,63 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let targets = walks.values().flat_map(|walk| walk.rows.keys());
             targets.map(|target| RowName { target: target.clone(), agent: agent.clone() })
         });
-        let configured = self.fleet.agents.iter().flat_map(|agent| {
-            let targets = self.fleet.probed_by(&agent.name);
-            targets.map(|target| RowName { target: target.name.clone(), agent: agent.name.clone() })
-        });
-        self.rows = recorded.chain(configured).collect();
+        let mut rows: Vec<RowName> = recorded.collect();
+        let catalogue = &self.scope.catalogue;
+        for target in
+            catalogue.targets().filter(|target| self.scope.targets.contains_key(&target.label))
+        {
+            for agent in catalogue.candidate_agents(target) {
+                let has_records = self.rows_of(&target.label, agent).next().is_some();
+                if !has_records
+                    && self.assigned(target, agent).within(self.scope.window).next().is_some()
+                {
+                    rows.push(RowName { target: target.label.clone(), agent: agent.clone() });
+                }
+            }
+        }
+        self.rows = rows;
         self.rows.sort();
         self.rows.dedup();
         self.rows.shrink_to_fit();
-        self.plan =
-            FleetLayout::new(&self.fleet, self.rows.iter().map(|row| (&row.target, &row.agent)));
+        let rows = self.rows.iter().map(|row| (&row.target, &row.agent));
+        self.plan = FleetLayout::new(&self.fleet, catalogue, self.scope.read, rows);
         self.verdicts = FleetTimelines::new(&self.plan);
+    }
+
+    /// Returns the periods in which results for `target` were expected under the name `agent`.
+    fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
+        let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
+        self.scope.catalogue.assigned(target, &AgentNames::only(agent)).without(&renamed)
     }
 
     /// Returns the timeline of a row, merged from all histories with the agent's name.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
-        let index = self.scope.targets[target].index;
-        let is_due = self.fleet.targets.get(index).is_some_and(|target| target.probed_by(agent));
-        let timelines = self.rows_of(target, agent).map(|row| row.timeline(is_due, now));
-        match timelines.reduce(merge_timelines) {
-            Some(timeline) => timeline,
-            // The row is configured but has no records.
-            None => HistoricalRow::<C>::new(&self.scope, target, self.scope.read.from)
-                .timeline(true, now),
+        let timelines = self.rows_of(target, agent).map(|row| row.timeline(now));
+        if let Some(timeline) = timelines.reduce(merge_timelines) {
+            return timeline;
         }
+        // The row is configured but has no records.
+        let Some(target) = self.scope.catalogue.get(target) else { return Timeline::default() };
+        let assigned = self.assigned(target, agent);
+        HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
+    }
+
+    /// Returns the probe statistics of a row, from each history and each selected group.
+    pub(crate) fn counts<'w>(
+        &'w self,
+        target: &'w Name,
+        agent: &'w Name,
+        part: &'w Selection,
+    ) -> impl Iterator<Item = &'w C> {
+        let known = self.scope.catalogue.get(target).into_iter();
+        known.flat_map(move |known| {
+            self.rows_of(target, agent).flat_map(move |row| row.counts(known, part))
+        })
+    }
+
+    /// Returns the parts of a target's history that are in `part`.
+    pub(crate) fn selected_spans(&self, target: &Name, part: &Selection) -> Spans {
+        self.scope.catalogue.get(target).map(|known| part.spans_of(known)).unwrap_or_default()
     }
 
     /// Returns the target's row from each history with the agent's name.
@@ -228,6 +284,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         target: &Name,
         agent: Option<&Name>,
         since: Wall,
+        part: &Selection,
     ) -> Cow<'_, [StateChange]> {
         let timeline = match agent {
             Some(agent) => self.row_no(target, agent).map(|row| self.verdicts.row(row)),
@@ -237,16 +294,26 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let retained = self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
         let complete_from = retained.copied().fold(self.scope.read.from, Wall::max);
-        if agent.is_none() && since < complete_from {
-            Cow::Owned(self.saved.timeline(target, changes, complete_from))
-        } else {
-            Cow::Borrowed(changes)
+        let selected = self.selected_spans(target, part);
+        if agent.is_some() || since >= complete_from {
+            return restrict(Cow::Borrowed(changes), &selected);
         }
+        // The saved timeline of a removed target may end before the removal.
+        let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
+        let lifetime = Span { from: Wall(0), until: removed.unwrap_or(Span::ALL.until) };
+        let spliced = self.saved.timeline(target, changes, complete_from);
+        restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
     }
 
     /// Returns the uptime of a target within `window`, overall or as seen by `agent`.
-    pub fn uptime(&self, target: &Name, agent: Option<&Name>, window: Span) -> Uptime {
-        let changes = self.changes(target, agent, window.from);
+    pub fn uptime(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        window: Span,
+        part: &Selection,
+    ) -> Uptime {
+        let changes = self.changes(target, agent, window.from, part);
         match self.scope.targets.get(target) {
             Some(scoped) => Uptime::new(window, &scoped.excluded, &changes),
             None => Uptime::default(),
@@ -254,10 +321,16 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     }
 
     /// Returns the outages of a target as `agent` measured them, including suppressed ones.
-    pub fn measured_outages(&self, target: &Name, agent: &Name) -> Vec<DownSpan> {
+    pub fn measured_outages(&self, target: &Name, agent: &Name, part: &Selection) -> Vec<DownSpan> {
         let row = self.row_no(target, agent).map(|row| &*self.verdicts.measured[row].changes);
         let excluded = &self.scope.targets[target].excluded;
-        Uptime::new(self.scope.window, excluded, row.map_or(&[], |changes| changes)).outages
+        let changes = Cow::Borrowed(row.map_or(&[][..], |changes| changes));
+        Uptime::new(
+            self.scope.window,
+            excluded,
+            &restrict(changes, &self.selected_spans(target, part)),
+        )
+        .outages
     }
 
     /// Returns the fleet's agents whose records were deleted up to a time within the window, each
@@ -275,47 +348,83 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns how long the target was scheduled to be probed within the window, by `agent` or by
     /// any agent. Excluded maintenance does not count.
-    pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>) -> u64 {
+    pub fn scheduled_ms(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> u64 {
+        self.scheduled(target, agent, part).without(&self.scope.targets[target].excluded).total_ms()
+    }
+
+    /// Returns when the target was scheduled to be probed within the window, by `agent` or by any
+    /// agent.
+    pub(crate) fn scheduled(&self, target: &Name, agent: Option<&Name>, part: &Selection) -> Spans {
         let mut scheduled = Vec::new();
         for name in self.agents_of(target) {
             if agent.is_some_and(|agent| agent != name) {
                 continue;
             }
             if let Some(row) = self.row_no(target, name) {
-                scheduled.extend(&self.verdicts.measured[row].scheduled);
+                let spans = self.verdicts.measured[row].scheduled.iter();
+                scheduled.extend(spans.filter_map(|span| span.overlap(self.scope.window)));
             }
         }
-
-        let excluded = &self.scope.targets[target].excluded;
-        let mut total_ms = 0;
-        // `Spans` merges overlaps, so time covered by several agents is counted once.
-        for span in Vec::from(Spans::new(scheduled)) {
-            if let Some(Span { from, until }) = span.overlap(self.scope.window) {
-                total_ms += until.0 - from.0 - excluded.overlap_ms(from, until);
-            }
-        }
-        total_ms
+        Spans::new(scheduled).intersection(&self.selected_spans(target, part))
     }
 
-    /// Returns the outages of the selected targets within `window`, newest first, up to
-    /// [`OUTAGES_MAX`].
-    pub fn outages(&self, window: Span, is_selected: impl Fn(&Name) -> bool) -> Vec<Outage> {
+    /// Returns when the target existed within the window: while it was in the fleet, or had results.
+    ///
+    /// It is unknown when a target from before the migration was added, so such a target exists from
+    /// when it was first scheduled.
+    pub(crate) fn existed(&self, target: &Name, part: &Selection) -> Spans {
+        let catalogue = &self.scope.catalogue;
+        let Some(known) = catalogue.get(target) else { return Spans::default() };
+        let window = self.scope.window;
+        let all = Selection::default();
+
+        let mut spans = Vec::from(self.scheduled(target, None, &all));
+        let changes = self.changes(target, None, window.from, &all);
+        let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([window.until]);
+        for (&(from, state), until) in changes.iter().zip(ends) {
+            if state.is_responding().is_some() {
+                spans.extend(Span { from, until }.overlap(window));
+            }
+        }
+        let first = spans.iter().map(|span| span.from).fold(catalogue.started(), Wall::min);
+        spans.extend(known.lifetime().within(Span { from: first.max(window.from), ..window }));
+        Spans::new(spans).intersection(&part.spans_of(known))
+    }
+
+    /// Returns the outages within `window` of the targets in `part` whose labels `is_shown` accepts,
+    /// newest first, up to [`OUTAGES_MAX`].
+    pub fn outages(
+        &self,
+        window: Span,
+        part: &Selection,
+        is_shown: impl Fn(&Name) -> bool,
+    ) -> Vec<Outage> {
         let mut all: Vec<(DownSpan, &Name)> = Vec::new();
-        let names = self.fleet.targets.iter().map(|target| &target.name);
-        for name in names.filter(|name| is_selected(name)) {
-            let outages = self.uptime(name, None, window).outages;
+        for name in self.scope.targets.keys().filter(|name| is_shown(name)) {
+            let outages = self.uptime(name, None, window, part).outages;
             all.extend(outages.into_iter().map(|outage| (outage, name)));
         }
         all.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
         all.truncate(OUTAGES_MAX);
         all.into_iter()
-            .map(|(outage, target)| self.describe_outage(outage, target, window))
+            .map(|(outage, target)| self.describe_outage(outage, target, window, part))
             .collect()
     }
 
     /// Adds to an outage the agents that observed it and the failure recorded closest to its start.
-    fn describe_outage(&self, outage: DownSpan, target: &Name, window: Span) -> Outage {
+    fn describe_outage(
+        &self,
+        outage: DownSpan,
+        target: &Name,
+        window: Span,
+        part: &Selection,
+    ) -> Outage {
         let DownSpan { from, until, ms } = outage;
+        // An outage can't be ongoing once the target has left.
+        let until = until.or_else(|| {
+            let left = self.existed(target, part).within(window).last()?.until;
+            (left < window.until).then_some(left)
+        });
         let span = Span { from, until: until.unwrap_or(window.until) };
         let agents: Vec<Name> = self
             .agents_of(target)
@@ -324,7 +433,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .collect();
 
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
-        let closest = rows.flat_map(|row| &row.causes).min_by_key(|(at, _)| at.0.abs_diff(from.0));
+        let selected = self.selected_spans(target, part);
+        let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| selected.contains(*at));
+        let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
         let cause = closest.map(|(_, failure)| failure.clone());
         Outage { target: target.clone(), from, until, ms, cause, agents }
     }

@@ -8,11 +8,11 @@ use super::{Core, FleetFile, lock};
 use crate::base::error::{Error, Result};
 use crate::manager::collect::link::Link;
 use crate::manager::fleet_file;
-use crate::manager::store::agent_state::{self, AgentState};
+use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::invitations;
-use crate::manager::store::{replay, run_log};
-use crate::model::config::{Contact, FLEET_BYTES_MAX, Fleet, FleetAgent};
+use crate::manager::store::replay;
+use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::{self, KeyFile, KeyHolder};
 
@@ -23,6 +23,7 @@ impl Core {
     /// the lock on [`Core::file`].
     pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
+        fleet.update_catalogue(self.now());
         let links = self.links_for(&fleet)?;
 
         let mut board = self.board();
@@ -30,7 +31,7 @@ impl Core {
         board.is_loading_history = true;
         drop(board);
         self.replace_links(&fleet, &links);
-        self.apply_renames(&fleet.edits);
+        self.apply_renames(&fleet.catalogue);
         self.assign_heartbeat_secrets(&fleet);
         self.set_fleet(fleet);
         self.board().is_loading_history = false;
@@ -167,37 +168,16 @@ impl Core {
         Ok(())
     }
 
-    /// Discards the data of removed targets and agents. Targets are hidden from the stored history,
-    /// and agents' keys and histories are deleted.
-    pub fn forget(self: &Arc<Core>, mut names: Vec<Name>) -> Result<()> {
-        let mut file = lock(&self.file);
-        let data = self.data();
-        let mut fleet = Fleet::clone(&self.fleet());
-
-        let removed_agents: Vec<&Name> =
-            names.iter().filter(|name| self.link_named(name).is_none()).collect();
-        for name in &removed_agents {
-            invitations::revoke(data, name)?;
-        }
-        for (agent, id, dir) in replay::histories(data)? {
-            if !removed_agents.contains(&&agent) {
-                continue;
+    /// Drops the catalogue's entries that only describe times before `horizon`.
+    pub(crate) fn prune_catalogue(self: &Arc<Core>, horizon: Wall) -> Result<()> {
+        let _file = lock(&self.file);
+        let fleet = self.fleet();
+        match fleet.catalogue.pruned(horizon, self.now()) {
+            Some(pruned) => {
+                self.apply(Fleet { catalogue: Arc::new(pruned), ..Fleet::clone(&fleet) })
             }
-            *self.history(id).lock().expect("the history lock is not poisoned") = None;
-            files::remove_dir(&dir)?;
-            files::remove(&run_log::path(data, id))?;
-            files::remove(&agent_state::path(data, &agent))?;
+            None => Ok(()),
         }
-
-        names.retain(|name| fleet.target(name).is_none());
-        let edits = fleet.forget(&names, self.now());
-        fleet_file::set_edits(&mut fleet, edits);
-        self.apply(fleet)?;
-        file.unsaved = files::read_bounded(&fleet_file::copy_path(data), FLEET_BYTES_MAX).ok();
-        drop(file);
-        self.save_fleet_copy();
-        self.save_announced();
-        Ok(())
     }
 
     /// Reloads the fleet file immediately if it has changed, and returns any load error.
@@ -237,10 +217,9 @@ impl Core {
             return;
         };
         let stamp = files::stamp(&path);
-        // If the clock was set back to before the last edit, reload so that the edit applies from
-        // now.
-        let is_edit_in_future = self.fleet().edits.latest > self.now();
-        if stamp == before && error.is_none() && !is_edit_in_future {
+        // If the clock was set across an edit, reload so that the edit gets the right date.
+        let is_misdated = self.fleet().catalogue.is_misdated(self.now());
+        if stamp == before && error.is_none() && !is_misdated {
             return;
         }
         let changed = format!("{} changed on disk", path.display());

@@ -3,6 +3,7 @@
 
 pub mod accept_agents;
 mod apply_fleet;
+mod forget;
 mod heartbeats;
 mod private_targets;
 
@@ -14,15 +15,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{BoardView, Snapshot};
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
+use crate::manager::fleet_file::{self, CatalogueSource};
+use crate::manager::pins;
 use crate::manager::shared::{ManagerOptions, Shared, read_clocks};
 use crate::manager::store::invitations;
-use crate::manager::{fleet_file, pins};
+use crate::model::config::{Catalogue, Fleet};
 use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::steady::ClockChange;
@@ -44,6 +48,8 @@ struct FleetFile {
     error: Option<Error>,
     /// The loaded contents, until a copy has been saved for the next start.
     unsaved: Option<Vec<u8>>,
+    /// The catalogue that is in the data directory.
+    saved_catalogue: Option<Arc<Catalogue>>,
 }
 
 /// A running manager. It dereferences to the state that is shared with its worker threads.
@@ -128,36 +134,64 @@ impl Core {
 
         let mut file = lock(&self.file);
         let before = self.fleet();
-        let mut changes = Vec::new();
         if file.path.is_some() {
-            let edits = fleet.edits_since(&before, self.now());
-            fleet_file::set_edits(&mut fleet, edits);
-            changes = fleet.changes_since(&before);
+            fleet.catalogue = Arc::clone(&before.catalogue);
         } else {
-            fleet_file::load_edits(&mut fleet, &bytes, self.data(), self.now());
+            self.load_catalogue(&mut fleet, &mut file)?;
         }
 
         self.apply(fleet)?;
-        for change in changes {
-            self.notice(change);
+        if file.path.is_some() {
+            for change in self.fleet().changes_since(&before) {
+                self.notice(change);
+            }
         }
         let path = Some(path.to_path_buf());
-        *file = FleetFile { path, stamp, error: None, unsaved: Some(bytes) };
+        let saved_catalogue = file.saved_catalogue.take();
+        *file = FleetFile { path, stamp, error: None, unsaved: Some(bytes), saved_catalogue };
         drop(file);
         self.save_fleet_copy();
         Ok(())
     }
 
-    /// Saves a copy of the loaded fleet file for the next start. A failure, such as a full disk, is
-    /// retried in the next housekeeping round.
-    fn save_fleet_copy(&self) {
-        let mut file = lock(&self.file);
-        if let (Some(path), Some(bytes)) = (&file.path, &file.unsaved) {
-            match fleet_file::save_copy(self.data(), path, bytes, &self.fleet().edits.text) {
-                Ok(()) => file.unsaved = None,
-                Err(error) => self.report_failure(error.to_string()),
+    /// Attaches the catalogue from the data directory to the first fleet.
+    fn load_catalogue(&self, fleet: &mut Fleet, file: &mut FleetFile) -> Result<()> {
+        match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
+            CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
+            CatalogueSource::DamagedFile(lines) => {
+                let backup = match fleet_file::back_up_catalogue(self.data()) {
+                    Ok(path) => format!("a copy is in {}", path.display()),
+                    Err(error) => error.to_string(),
+                };
+                let lines = pluralize(lines, "damaged line");
+                self.notice(format!("the catalogue of past targets has {lines}, so reports may be incomplete; {backup}"));
             }
+            CatalogueSource::Created => {}
         }
+        Ok(())
+    }
+
+    /// Saves the catalogue and a copy of the loaded fleet file for the next start. A failure, such as
+    /// a full disk, is retried in the next housekeeping round.
+    fn save_fleet_copy(&self) {
+        if let Err(error) = self.save_unsaved(&mut lock(&self.file)) {
+            self.report_failure(error.to_string());
+        }
+    }
+
+    fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
+        let Some(path) = &file.path else { return Ok(()) };
+        // The catalogue comes first, because a migration needs the previous copy until it is saved.
+        let catalogue = &self.fleet().catalogue;
+        if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
+            fleet_file::save_catalogue(self.data(), catalogue)?;
+            file.saved_catalogue = Some(Arc::clone(catalogue));
+        }
+        if let Some(bytes) = &file.unsaved {
+            fleet_file::save_copy(self.data(), path, bytes)?;
+            file.unsaved = None;
+        }
+        Ok(())
     }
 
     fn housekeeping_loop(self: Arc<Core>) {

@@ -5,8 +5,6 @@
 //! creates with a command. Silences are stored in `silences.json` in the data directory. Apart from
 //! loading and saving that file, this module does no I/O and takes the time as an argument.
 
-pub(crate) mod exclusions;
-
 use std::path::Path;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -17,8 +15,8 @@ use crate::base::keyword::words;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_human_duration;
-use crate::model::config::{Edits, Fleet, Selection};
-use crate::model::maintenance::{Pattern, Span, TargetAndGroup, any_matches};
+use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
+use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches};
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files;
 
@@ -29,6 +27,8 @@ pub use crate::compat::in_manager_silences::*;
 const FILE: &str = "silences.json";
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;
+/// The maximum number of excluded periods per target, enough for 25 years of daily maintenance.
+pub(crate) const EXCLUDED_MAX: usize = 10_000;
 /// The shortest allowed silence.
 const LASTING_MIN: Duration = Duration::from_secs(1);
 /// The longest allowed silence.
@@ -86,7 +86,9 @@ impl Muted<'_> {
         };
 
         // Silences follow renames, whereas maintenance refers to the names in use at the time.
-        let historical = self.others.map_or(target, |(_, fleet)| fleet.edits.was(target, at));
+        let past = self.others.filter(|_| at != self.now);
+        let known = past.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
+        let historical = known.map_or(target, |known| known.name_and_group_at(at));
         for &(cause, patterns) in active {
             let named = if cause == Cause::Silence { target } else { historical };
             if any_matches(patterns, named) {
@@ -98,8 +100,11 @@ impl Muted<'_> {
 
     /// Returns the times within `window` that reports exclude for a target.
     pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
-        let Some((_, fleet)) = self.others else { return Vec::new() };
-        exclusions::spans_of(&exclusions::exclusions(fleet, window), &fleet.edits, target)
+        let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
+        let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
+        let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
+        let periods = catalogue.occurrences(window, EXCLUDED_MAX).of(target);
+        periods.iter().filter(|period| period.exclude).map(|period| period.span).collect()
     }
 
     /// Returns why `group` is currently muted, or `None` if it is not. Muting a group also mutes
@@ -118,7 +123,7 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The time of the last fleet edit whose renames have been applied to the patterns.
+    /// The catalogue's stamp as of which the patterns name their targets.
     named_at: Option<Wall>,
 }
 
@@ -136,15 +141,20 @@ impl Silences {
         files::save_json(&data.join(FILE), self)
     }
 
-    /// Applies target renames to the patterns. Returns whether the silences need to be saved.
-    pub fn apply_renames(&mut self, edits: &Edits) -> bool {
-        let named_at = self.named_at.replace(edits.latest).unwrap_or_default();
+    /// Applies target renames to the patterns, and deletes the silences of forgotten targets and
+    /// groups. Returns whether the silences need to be saved.
+    pub fn apply_renames(&mut self, catalogue: &Catalogue) -> bool {
+        let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
+        if named_at >= catalogue.stamp() || self.silences.is_empty() {
+            return false;
+        }
         for pattern in self.silences.iter_mut().flat_map(|silence| &mut silence.targets) {
             let Ok(name) = pattern.as_str().parse() else { continue };
-            let current = edits.names.now(&name, named_at);
+            let current = catalogue.current_name(&name, named_at);
             *pattern = current.as_str().parse().expect("every name is a valid pattern");
         }
-        named_at < edits.latest && !self.silences.is_empty()
+        self.silences.retain(|silence| !silence.is_forgotten(catalogue));
+        true
     }
 
     /// Returns a view of which targets are muted, optimized for queries about `now`.
@@ -327,6 +337,16 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
 }
 
 impl MutePeriod {
+    /// Returns whether the silence is for a target or a group that has been forgotten.
+    fn is_forgotten(&self, catalogue: &Catalogue) -> bool {
+        self.targets.iter().any(|pattern| match pattern.as_str().strip_prefix(GROUP) {
+            Some(group) => {
+                group.parse().is_ok_and(|group| catalogue.has_forgotten(&group, self.from))
+            }
+            None => pattern.as_str() == FORGOTTEN,
+        })
+    }
+
     fn is_active(&self, at: Wall) -> bool {
         (self.from..self.until).contains(&at)
     }
@@ -390,6 +410,19 @@ pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
         return Ok(Selection::default());
     }
     check_patterns(&patterns, fleet)?;
+    Ok(fleet.select(&patterns))
+}
+
+/// Like [`select_part`], for a query about the past. The arguments may also name targets and groups
+/// that are no longer in the fleet.
+pub(crate) fn select_past(texts: &[String], fleet: &Fleet) -> Result<Selection> {
+    let patterns = resolve_patterns(texts, fleet)?;
+    if patterns.is_empty() {
+        return Ok(Selection::default());
+    }
+    let mut unknown = patterns.clone();
+    unknown.retain(|pattern| !fleet.catalogue.matches_any(from_ref(pattern)));
+    check_patterns(&unknown, fleet)?;
     Ok(fleet.select(&patterns))
 }
 

@@ -18,7 +18,7 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The time of the fleet edit as of which the names in `secrets` are valid.
+    /// The catalogue's stamp as of which the names in `secrets` are valid.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -43,9 +43,9 @@ impl HeartbeatSecrets {
     pub fn for_fleet(&self, fleet: &Fleet, generate: impl Fn() -> String) -> HeartbeatSecrets {
         let mut inherited = BTreeMap::new();
         for (name, secret) in &self.secrets {
-            let current = fleet.edits.names.now(name, self.named_at);
-            // A target can be renamed to the name of one that is removed in the same edit.
-            if current != name || !inherited.contains_key(current) {
+            let current = fleet.catalogue.current_name(name, self.named_at);
+            // If `was` joins two targets, the earlier one's URL is the one that jobs already use.
+            if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
         }
@@ -58,7 +58,7 @@ impl HeartbeatSecrets {
         if secrets.is_empty() {
             return HeartbeatSecrets::default();
         }
-        HeartbeatSecrets { named_at: fleet.edits.latest, secrets }
+        HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
     /// Adds the hash of its secret to each heartbeat among an agent's targets.

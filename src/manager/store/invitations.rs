@@ -77,8 +77,10 @@ pub fn is_invited(data: &Path, agent: &FleetAgent) -> bool {
 
 /// Loads the active fleet of the manager on `data`, with invited agents marked as such.
 pub fn load_active_fleet(data: &Path, path: &Path) -> Result<Fleet> {
-    let mut fleet = fleet_file::read_with_edits(data, path, clock::wall())?;
+    let now = clock::wall();
+    let mut fleet = fleet_file::read_with_catalogue(data, path, now)?;
     fleet.set_invited(|agent| is_invited(data, agent));
+    fleet.update_catalogue(now);
     Ok(fleet)
 }
 

@@ -5,6 +5,7 @@ pub mod clock_correction;
 pub(crate) mod heartbeat_secrets;
 pub mod history;
 pub mod invitations;
+pub(crate) mod matching;
 pub mod replay;
 pub mod run_log;
 pub mod tail;

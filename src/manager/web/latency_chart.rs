@@ -143,8 +143,10 @@ pub fn render(
 /// history has several rows for this target and agent, the highest latency is used.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
     let sums = view.trends.lock_data();
-    let mut rows =
-        sums.past.rows_of(target, agent).map(|row| row.counts.latencies(range, view.now));
+    let mut rows = sums
+        .past
+        .counts(target, agent, &view.names.part)
+        .map(|counts| counts.latencies(range, view.now));
     let mut merged = rows.next().unwrap_or_default();
     for row in rows {
         for (highest, us) in merged.iter_mut().zip(row) {

@@ -308,8 +308,9 @@ impl View {
         if let Some(target) = self.find_by_display_name(name) {
             return Some(target);
         }
-        let current_name = self.names.fleet.edits.names.latest(&name.parse().ok()?)?;
-        self.find_by_display_name(current_name.as_str())
+        let catalogue = &self.names.fleet.catalogue;
+        let target = catalogue.holder(&name.parse().ok()?, catalogue.stamp())?;
+        self.find_by_display_name(target.label.as_str())
     }
 
     fn find_by_display_name(&self, name: &str) -> Option<&ListedTarget> {

@@ -12,6 +12,7 @@ use crate::base::crypto::sha256;
 use crate::base::text::escape_html;
 use crate::base::units::timestamp;
 use crate::manager::history::window::Outage;
+use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
 use crate::net::http::reply::{ATOM, Reply};
@@ -27,14 +28,15 @@ const ENTRIES_MAX: usize = 50;
 /// Fails with status 503 while the history is still being read.
 pub fn within(
     view: &View,
-    is_selected: impl Fn(&Name) -> bool,
+    part: &Selection,
+    is_shown: impl Fn(&Name) -> bool,
     window: Span,
 ) -> Result<Vec<Outage>> {
     let sums = view.trends.lock_data();
     if !sums.is_complete {
         return Err(Reply::text(503, "the history is still being read"));
     }
-    Ok(sums.past.outages(window, is_selected))
+    Ok(sums.past.outages(window, part, is_shown))
 }
 
 /// Returns the recent outages that the viewer may see. Public views omit causes and agents.
@@ -43,8 +45,14 @@ pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
     let selected = target.map(|target| view.fleet_name(target));
     let mut outages = within(
         view,
+        &view.names.part,
         |name| {
-            let is_visible = !view.is_public() || view.names.public_names.contains_key(name);
+            let is_visible = if view.is_public() {
+                view.names.public_names.contains_key(name)
+            } else {
+                // A removed target has no page that an entry could link to.
+                view.find_by_display_name(name.as_str()).is_some()
+            };
             is_visible && selected.is_none_or(|selected| selected == name)
         },
         Span { from, until: view.now },
@@ -94,7 +102,7 @@ fn entry_xml(manager: Id, outage: &Outage, names: &DisplayNames) -> String {
     let public_name = names.public_names.get(target).unwrap_or(target);
     let state = match outage.until {
         None => "is down".to_string(),
-        Some(until) => format!("was down for {}", format_elapsed(until.since(*from))),
+        Some(_) => format!("was down for {}", format_elapsed(Duration::from_millis(outage.ms))),
     };
 
     // The summary reads like `seen from attic: connect to …`, and is empty in public views.

@@ -13,7 +13,7 @@ use crate::manager::board::Event;
 use crate::manager::history::trends::Cached;
 use crate::model::Name;
 use crate::model::alert::Subject;
-use crate::model::config::{Fleet, FleetTarget, PageSettings};
+use crate::model::config::{Fleet, FleetTarget, PageSettings, Selection};
 use crate::model::key::Identity;
 use crate::model::maintenance::any_matches;
 
@@ -30,6 +30,9 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
+    /// The part of each target's history that may be shown.
+    pub part: Selection,
+
     /// All targets, sorted by name.
     pub all_targets: Vec<Position>,
     /// The publicly visible targets, sorted by public name.
@@ -65,10 +68,12 @@ impl DisplayNames {
             zone: Some(fleet.zone_of(Some(group))),
             targets: members.cloned().collect(),
             page: PageSettings { title: Some(group.to_string()), ..PageSettings::default() },
-            edits: Arc::clone(&fleet.edits),
+            defaults: fleet.defaults.clone(),
+            catalogue: Arc::clone(&fleet.catalogue),
             ..Fleet::default()
         };
-        DisplayNames::build(fleet.into(), |target| Some(target.name.clone()))
+        let names = DisplayNames::build(fleet.into(), |target| Some(target.name.clone()));
+        DisplayNames { part: Selection::of_group(group), ..names }
     }
 
     /// Builds the names. A target is private if the page hides it or `public_name` returns `None`.
@@ -97,6 +102,7 @@ impl DisplayNames {
 
         DisplayNames {
             fleet,
+            part: Selection::default(),
             all_targets,
             public_targets,
             public_names,
@@ -116,7 +122,13 @@ impl DisplayNames {
     pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };
-        *target = self.public_names.get(target)?.clone();
+        // The name may have belonged to another target, or the target to another group.
+        let label = match self.fleet.catalogue.holder(target, event.at) {
+            Some(known) if self.part.has_part(known, known.group_at(event.at)) => &known.label,
+            Some(_) => return None,
+            None => &*target,
+        };
+        *target = self.public_names.get(label)?.clone();
         Some(Arc::new(event))
     }
 }

@@ -148,12 +148,18 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [String;
 /// Formats the uptime over `days`, annotated with the downtime or else the share of failed probes.
 fn uptime_tile(view: &View, target: &Name, title: &str, days: u32) -> String {
     let sums = view.trends.lock_data();
-    let uptime = sums.past.uptime_of(target, None, days, view.now);
+    let uptime = sums.past.uptime_of(target, None, days, view.now, &view.names.part);
 
     let (series, bar_count) =
         if days == 1 { (Series::Hours, 24) } else { (Series::Days, days as usize) };
     let mut probes = Probes::default();
-    for bar in sums.past.probes(target, None, series, view.now).into_iter().rev().take(bar_count) {
+    for bar in sums
+        .past
+        .probes(target, None, series, view.now, &view.names.part)
+        .into_iter()
+        .rev()
+        .take(bar_count)
+    {
         probes.add(bar);
     }
 
@@ -247,7 +253,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 
     let start = element("a class=\"i\"", &time_element(outage.from, view.now, &view.zone));
-    let duration = format_elapsed(outage.until.unwrap_or(view.now).since(outage.from));
+    let duration = format_elapsed(Duration::from_millis(outage.ms));
     list_item(
         StateClass::Down,
         &start,

@@ -27,9 +27,13 @@ mod script;
 
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
+pub(crate) use fleet::{
+    AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Occurrences,
+    Probing, TargetId, former_name,
+};
 pub use fleet::{
-    BUILT_IN, Contact, Defaults, Edits, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
-    NameHistory, PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
+    BUILT_IN, Catalogue, Contact, Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
+    PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
     missing_key_message, parse_fleet, parse_service_list,
 };
 pub(crate) use fleet::{NO_PORT, default_name_for, misspelled_scheme};

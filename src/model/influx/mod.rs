@@ -40,19 +40,20 @@ impl ExportRule {
 
     /// Appends a line for each matching result in `record`, and returns the number of lines.
     ///
-    /// `manager_time` converts the agent's timestamps to the manager's clock. `current_name` maps a
-    /// target's name at a given time to its current name and group.
+    /// `manager_time` converts the agent's timestamps to the manager's clock. `identify` maps a
+    /// target's name at a given time to its current name and its group at that time, or to `None` if
+    /// the result must not be exported.
     pub fn write(
         &self,
         out: &mut String,
         agent: &Name,
         record: &Record,
         manager_time: impl Fn(Wall) -> Wall,
-        current_name: impl Fn(&Name, Wall) -> (Name, Option<Name>),
+        identify: impl Fn(&Name, Wall) -> Option<(Name, Option<Name>)>,
     ) -> u64 {
         // Names need no escaping, because they cannot contain a comma, space, `=` or backslash.
-        let tags = |target: &Name| {
-            let (target, group) = current_name(target, manager_time(record.at));
+        let tags = |target: &Name, at| {
+            let (target, group) = identify(target, manager_time(at))?;
             if !any_matches(&self.targets, (&target, group.as_ref())) {
                 return None;
             }
@@ -62,13 +63,13 @@ impl ExportRule {
         let mut count = 0;
         match &record.body {
             Body::Result(sample) => {
-                let Some(tags) = tags(&sample.target) else { return 0 };
+                let Some(tags) = tags(&sample.target, record.at) else { return 0 };
                 write_line(out, &tags, manager_time(sample.at), sample.us, Some(sample));
                 count += 1;
             }
             Body::Summary { of: summaries, .. } => {
                 for sums in summaries {
-                    let Some(tags) = tags(&sums.target) else { continue };
+                    let Some(tags) = tags(&sums.target, sums.from) else { continue };
                     for (at, us) in sums.results() {
                         write_line(out, &tags, manager_time(at), us, None);
                         count += 1;

@@ -21,8 +21,8 @@ fn lines(record: &str) -> (String, u64) {
     let agent = "attic.1".parse().unwrap();
     let record = Record::parse(record.as_bytes()).unwrap();
     let group = |name: &Name, _| match name.as_str() {
-        "web" | "old" => ("web".parse().unwrap(), Some("shop".parse().unwrap())),
-        _ => (name.clone(), None),
+        "web" | "old" => Some(("web".parse().unwrap(), Some("shop".parse().unwrap()))),
+        _ => Some((name.clone(), None)),
     };
     let count = rule().write(&mut out, &agent, &record, |at| at.offset_by(-1_000), group);
     (out, count)

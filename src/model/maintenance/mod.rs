@@ -40,11 +40,15 @@ impl Pattern {
 
     /// Returns whether this is a group pattern that matches the group `name`.
     pub fn matches_group(&self, name: &Name) -> bool {
-        self.is_group() && self.matches(&format!("{GROUP}{name}"))
+        self.0.strip_prefix(GROUP).is_some_and(|glob| Pattern::glob_matches(glob, name.as_str()))
     }
 
     pub fn matches(&self, name: &str) -> bool {
-        let mut parts = self.0.split('*');
+        Pattern::glob_matches(&self.0, name)
+    }
+
+    fn glob_matches(glob: &str, name: &str) -> bool {
+        let mut parts = glob.split('*');
         let first = parts.next().unwrap_or_default();
         let Some(mut rest) = name.strip_prefix(first) else {
             return false;

@@ -34,6 +34,45 @@ impl Spans {
         within.map(|span| span.until.0 - span.from.0).sum()
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Iterates over the spans, oldest first.
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = Span> + '_ {
+        self.0.iter().copied()
+    }
+
+    pub(crate) fn total_ms(&self) -> u64 {
+        self.iter().map(|span| span.until.0 - span.from.0).sum()
+    }
+
+    /// Returns whether all of `span` is in the set.
+    pub(crate) fn covers(&self, span: Span) -> bool {
+        let first = self.after(span.from).first();
+        first.is_some_and(|first| first.from <= span.from && span.until <= first.until)
+    }
+
+    /// Iterates over the parts of the set that lie within `span`.
+    pub(crate) fn within(&self, span: Span) -> impl Iterator<Item = Span> + '_ {
+        self.after(span.from).iter().map_while(move |known| known.overlap(span))
+    }
+
+    pub(crate) fn intersection(&self, other: &Spans) -> Spans {
+        Spans(self.iter().flat_map(|span| other.within(span)).collect())
+    }
+
+    /// Returns the instants of this set that are not in `other`.
+    pub(crate) fn without(self, other: &Spans) -> Spans {
+        if other.is_empty() {
+            return self;
+        }
+        let starts = [Wall(0)].into_iter().chain(other.iter().map(|span| span.until));
+        let ends = other.iter().map(|span| span.from).chain([Span::ALL.until]);
+        let rest = starts.zip(ends).map(|(from, until)| Span { from, until });
+        self.intersection(&Spans::new(rest.collect()))
+    }
+
     /// Returns the spans that end after `at`.
     fn after(&self, at: Wall) -> &[Span] {
         &self.0[self.0.partition_point(|span| span.until <= at)..]

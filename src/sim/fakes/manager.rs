@@ -147,7 +147,7 @@ impl SimManager {
     pub fn shown(&self, paths: &[String]) -> (Vec<Outage>, Vec<String>) {
         let trends = Trends::of(&self.core);
         let window = Span { from: Wall(0), until: self.now() };
-        let outages = trends.lock_data().past.outages(window, |_| true);
+        let outages = trends.lock_data().past.outages(window, &Default::default(), |_| true);
         (
             outages,
             paths.iter().map(|path| web::simulated::look(&self.core, &trends, path)).collect(),

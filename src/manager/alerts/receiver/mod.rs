@@ -27,7 +27,7 @@ use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification, Subject,
     TimedCondition,
 };
-use crate::model::config::{Edits, Selection};
+use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 use crate::net::delivery::Attempt;
 
@@ -186,7 +186,7 @@ impl Receiver {
         if self.state.in_flight.is_some() {
             return;
         }
-        self.rename(facts.edits());
+        self.rename(facts.catalogue());
         self.forget(manager, now);
         let ended = self.ended(facts);
         let mut differences = self.differences(facts, &ended, now);
@@ -355,12 +355,12 @@ impl Receiver {
 
     /// Updates the names of renamed targets. For an incident service, open problems keep their old
     /// name, because an incident must be resolved under the name that opened it.
-    fn rename(&mut self, edits: &Edits) {
-        let named_at = self.state.named_at.replace(edits.latest).unwrap_or_default();
-        if named_at >= edits.latest {
+    fn rename(&mut self, catalogue: &Catalogue) {
+        let named_at = self.state.named_at.replace(catalogue.stamp()).unwrap_or_default();
+        if named_at >= catalogue.stamp() {
             return;
         }
-        let current_name = |name: &Name| edits.names.now(name, named_at).clone();
+        let current_name = |name: &Name| catalogue.current_name(name, named_at);
         for (target, _) in self.state.latest.iter_mut().flatten() {
             *target = current_name(target);
             self.save_at = Some(Wall(0));

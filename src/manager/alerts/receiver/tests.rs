@@ -54,7 +54,7 @@ struct World {
     answering: BTreeSet<Subject>,
     /// Outages that are over.
     ended: Vec<AlertEvent>,
-    edits: Edits,
+    catalogue: Catalogue,
 }
 
 impl World {
@@ -107,8 +107,8 @@ impl AlertSource for World {
         Visibility::Visible(at(0))
     }
 
-    fn edits(&self) -> &Edits {
-        &self.edits
+    fn catalogue(&self) -> &Catalogue {
+        &self.catalogue
     }
 
     fn event(&self, change: Change) -> AlertEvent {

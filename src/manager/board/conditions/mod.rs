@@ -11,7 +11,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::row::stale_after;
 use crate::model::alert::{AgentView, AlertEvent, Change, Subject};
-use crate::model::config::{Edits, Selection};
+use crate::model::config::{Catalogue, Selection};
 use crate::model::{Name, Wall};
 
 /// The information that alert receivers need from the board. Tests provide a fake implementation.
@@ -28,8 +28,8 @@ pub trait AlertSource {
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
     /// Returns the sequence number of the last finished outage.
     fn last_outage_no(&self) -> u64;
-    /// Returns the fleet's edit history, which includes the former names of targets.
-    fn edits(&self) -> &Edits;
+    /// Returns the fleet's catalogue, which includes the former names of targets.
+    fn catalogue(&self) -> &Catalogue;
     /// Builds the alert event for a change, with its description and each agent's view.
     fn event(&self, change: Change) -> AlertEvent;
     /// Returns the reasons why unmuted targets have no state, including those still within their
@@ -139,8 +139,8 @@ impl AlertSource for BoardView<'_> {
         self.board.ended
     }
 
-    fn edits(&self) -> &Edits {
-        &self.board.edits
+    fn catalogue(&self) -> &Catalogue {
+        &self.board.catalogue
     }
 
     fn blind_spots(&self) -> Vec<BlindSpot<'_>> {

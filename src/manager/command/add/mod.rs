@@ -1,5 +1,6 @@
 //! `tcpmon-manager add` and `remove`: edit the targets in the fleet file.
 
+pub(super) mod forget;
 mod names;
 
 use std::collections::{HashMap, HashSet};
@@ -204,29 +205,19 @@ pub fn remove(args: &Args) -> Result<String, EarlyExit> {
         return Err(EarlyExit::Usage("PATTERN is missing".into()));
     }
     let path = fleet_path(args)?;
-    let with_data = args.flag("--with-data");
-    let groups: Vec<Pattern> = if with_data {
-        patterns.iter().filter_map(|text| text.parse().ok()).collect()
-    } else {
-        Vec::new()
-    };
-
-    let (targets, other_names) = fleet_file::change(&path, KeyRule::Waived, |fleet| {
-        let targets = remove_targets(fleet, patterns)?;
-        Ok((targets, fleet.remove_groups(&groups)))
-    })?;
-    let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
-
-    if with_data {
-        let data = args::data_dir(args)?;
-        control_client::send_request_or_fail(&data, &[control_client::LOAD])?;
-        let mut request = vec![control_client::FORGET];
-        request.extend(&names);
-        request.extend(other_names.iter().map(Name::as_str));
-        control_client::send_request_or_fail(&data, &request)?;
+    if args.flag("--with-data") {
+        return forget::remove_with_data(args, &path);
     }
+    let removed =
+        fleet_file::change(&path, KeyRule::Waived, |fleet| remove_targets(fleet, patterns))?;
+    Ok(describe_removal(&path, &removed))
+}
+
+/// Returns the line that confirms the removal of `targets` from the fleet file at `path`.
+fn describe_removal(path: &Path, targets: &[FleetTarget]) -> String {
+    let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
     let count = pluralize(names.len(), "target");
-    Ok(format!("{}: {} removed ({count})\n", path.display(), format_list(&names, LISTED_NAMES_MAX)))
+    format!("{}: {} removed ({count})\n", path.display(), format_list(&names, LISTED_NAMES_MAX))
 }
 
 /// Fails if there are any problems, listing the first [`PROBLEMS_MAX`] and counting the rest.

@@ -8,9 +8,9 @@ use std::iter::Map;
 use std::ops::{Index, IndexMut, Range};
 
 use super::record_router::host_id;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::model::config::{Catalogue, CatalogueTarget, Fleet};
 use crate::model::maintenance::Span;
-use crate::model::{ByName, Name, Rules, Versioned};
+use crate::model::{ByName, Name, Rules, Versioned, Wall};
 
 /// An iterator over consecutive indexes of type `N`.
 pub type IndexRange<N> = Map<Range<usize>, fn(usize) -> N>;
@@ -87,20 +87,27 @@ pub struct TargetLayout {
 }
 
 impl FleetLayout {
-    /// Builds the plan for `rows`, which are `(target, agent)` pairs grouped by target.
-    pub fn new<'n>(fleet: &Fleet, rows: impl Iterator<Item = (&'n Name, &'n Name)>) -> FleetLayout {
-        let listed = fleet.targets.iter().chain(fleet.former_causes());
-        let listed: HashMap<&Name, &FleetTarget> = listed.map(|t| (&t.name, t)).collect();
+    /// Builds the plan for `rows`, which are `(target, agent)` pairs grouped by target. Each
+    /// target is a label in `catalogue`. Only the dependencies during `period` are included.
+    pub fn new<'n>(
+        fleet: &Fleet,
+        catalogue: &Catalogue,
+        period: Span,
+        rows: impl Iterator<Item = (&'n Name, &'n Name)>,
+    ) -> FleetLayout {
         let known = fleet.agents.iter().map(|agent| &agent.name);
         let mut agents: HashMap<&Name, AgentNo> = known.zip((0..).map(AgentNo)).collect();
         let mut plan = FleetLayout::default();
         for (target, agent) in rows {
-            plan.add_row(fleet, listed[target]);
+            plan.add_row(
+                catalogue.get(target).expect("the catalogue has every row's target"),
+                period.until,
+            );
             let next = AgentNo(agents.len());
             plan.agents.push(*agents.entry(agent).or_insert(next));
         }
-        plan.add_dependencies(fleet, &listed);
-        plan.add_anchors(fleet, &agents);
+        plan.add_dependencies(catalogue, period);
+        plan.add_anchors(catalogue, &agents);
         plan.order = topological_order(&plan.targets);
         for (rank, target) in plan.order.iter().enumerate() {
             plan.targets[*target].rank = rank;
@@ -108,28 +115,29 @@ impl FleetLayout {
         plan
     }
 
-    /// Adds a row to `target`, which must be either the last target added or a new one.
-    fn add_row(&mut self, fleet: &Fleet, target: &FleetTarget) {
+    /// Adds a row to `target`, which must be either the last target added or a new one. The
+    /// target's group and host are those of the time `at`.
+    fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
-        if !self.target_nos.contains_key(&target.name) {
-            self.target_nos.insert(target.name.clone(), TargetNo(self.targets.len()));
+        if !self.target_nos.contains_key(&target.label) {
+            self.target_nos.insert(target.label.clone(), TargetNo(self.targets.len()));
             self.targets.push(TargetLayout {
-                group: target.group.clone(),
+                group: target.group_at(at).cloned(),
                 rows: row..row,
-                host: host_id(target),
-                is_heartbeat: target.kind.is_heartbeat(),
-                rules: fleet.rules_over_time(target),
+                host: host_id(target, at),
+                is_heartbeat: target.is_heartbeat_at(at),
+                rules: Versioned::clone(&target.rules),
                 ..Default::default()
             });
         }
         self.targets.last_mut().expect("the row's target has been added").rows.end = row + 1;
     }
 
-    fn add_anchors(&mut self, fleet: &Fleet, agents: &HashMap<&Name, AgentNo>) {
+    fn add_anchors(&mut self, catalogue: &Catalogue, agents: &HashMap<&Name, AgentNo>) {
         self.anchors = vec![Vec::new(); agents.len()];
         self.anchors_over_time = vec![Vec::new(); agents.len()];
         for (name, &agent) in agents {
-            for (era, anchors) in fleet.anchors_over_time(name) {
+            for (era, anchors) in catalogue.anchors(name) {
                 let rows: Vec<RowNo> =
                     anchors.iter().filter_map(|anchor| self.row(agent, anchor)).collect();
                 if era.until == Span::ALL.until {
@@ -140,11 +148,15 @@ impl FleetLayout {
         }
     }
 
-    fn add_dependencies(&mut self, fleet: &Fleet, listed: &HashMap<&Name, &FleetTarget>) {
+    fn add_dependencies(&mut self, catalogue: &Catalogue, period: Span) {
         let mut current = Vec::new();
         let mut former = Vec::new();
-        for (name, target) in &self.target_nos {
-            for (parent, span) in fleet.dependencies(listed[name]) {
+        for known in catalogue.targets() {
+            let Some(target) = self.target_nos.get(&known.label) else { continue };
+            for (parent, span) in catalogue.dependencies(known) {
+                if span.overlap(period).is_none() {
+                    continue;
+                }
                 let list = if span.until == Span::ALL.until { &mut current } else { &mut former };
                 list.extend(self.target_index(parent).map(|parent| (*target, parent, span)));
             }

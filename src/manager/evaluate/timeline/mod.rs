@@ -6,11 +6,13 @@
 //! Only up, slow and down are observations. The other states (stale, unknown, unreachable) are gaps
 //! in our knowledge, so they neither start nor end an outage: down, stale, down is one outage.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::health::State;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 
 /// A time and the state that starts at it. [`State::Stale`] means that nothing was measured, and
 /// [`State::Unknown`] that the results were inconclusive.
@@ -30,7 +32,42 @@ pub struct Timeline {
     pub scheduled: Vec<Span>,
 }
 
+/// Returns `changes` with everything outside `spans` replaced by [`State::Stale`].
+pub(crate) fn restrict<'c>(
+    changes: Cow<'c, [StateChange]>,
+    spans: &Spans,
+) -> Cow<'c, [StateChange]> {
+    if changes.first().is_none_or(|(from, _)| spans.covers(Span { from: *from, ..Span::ALL })) {
+        return changes;
+    }
+    let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
+    let mut restricted: Vec<StateChange> = Vec::new();
+    for (&(from, state), until) in changes.iter().zip(ends) {
+        for part in spans.within(Span { from, until }) {
+            if restricted.last().is_some_and(|(at, _)| *at == part.from) {
+                restricted.pop();
+            }
+            restricted.push((part.from, state));
+            if part.until < Span::ALL.until {
+                restricted.push((part.until, State::Stale));
+            }
+        }
+    }
+    restricted.dedup_by_key(|(_, state)| *state);
+    Cow::Owned(restricted)
+}
+
 impl Timeline {
+    /// Returns the timeline as if nothing had been scheduled or measured outside `spans`.
+    pub(crate) fn restricted_to(self, spans: &Spans) -> Timeline {
+        let scheduled = self.scheduled.iter().flat_map(|span| spans.within(*span)).collect();
+        let changes = match restrict(Cow::Borrowed(&self.changes), spans) {
+            Cow::Borrowed(_) => Arc::clone(&self.changes),
+            Cow::Owned(changes) => Arc::new(changes),
+        };
+        Timeline { changes, scheduled }
+    }
+
     /// Returns whether the state was ever down.
     pub fn has_failed(&self) -> bool {
         self.changes.iter().any(|(_, state)| *state == State::Down)

@@ -1,13 +1,16 @@
 //! The `tcpmon-manager report` command: availability and latency of each target over a period. It
 //! reads only stored records, so no agent or manager needs to be running.
 //!
+//! A report covers the targets that existed during its window, each under the group that it had
+//! then.
+//!
 //! A target's probe statistics are summed over its rows. Its period is the part of the window in
 //! which an agent was scheduled to probe it. Gaps without results in that period lower `observed`
 //! and affect nothing else. Outages come from the target's timeline, as they do in the live view.
 
 mod print;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +21,9 @@ use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
-use crate::model::config::{Fleet, FleetTarget, Selection};
+use crate::model::config::{CatalogueTarget, Fleet, Selection, former_name};
 use crate::model::maintenance::Span;
-use crate::model::stats::{Histogram, Ratio, ResultAccumulator};
+use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans};
 use crate::model::{Certificate, Name, Wall};
 
 /// The default length of a report's window.
@@ -97,7 +100,15 @@ impl ReportStats {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetReport {
+    /// The name to display, which is unique within the report.
     pub name: Name,
+    /// The target's label in the catalogue.
+    pub(crate) label: Name,
+    /// Whether the target has been removed from the fleet.
+    pub(crate) removed: bool,
+    /// When the target existed within the report's window and groups.
+    pub(crate) existed: Spans,
+    /// The last group that the target had within the report.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
     /// Probe statistics summed over all agents, with the uptime of the target's combined timeline.
@@ -110,7 +121,7 @@ pub struct TargetReport {
 pub struct Report {
     pub since: Wall,
     pub until: Wall,
-    /// The targets, in fleet file order.
+    /// The targets in fleet file order, followed by the removed ones.
     pub targets: Vec<TargetReport>,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
@@ -127,42 +138,52 @@ pub struct Report {
 
 /// Builds the report for `since..until` from the histories in the data directory `data`.
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
-    let scope = Scope::new(Span { from: since, until }, fleet, usize::MAX)?;
-    let mut past = HistoryWindow::read(data, fleet, scope, until, |_, _, _, _| {})?;
-    past.update_timelines(until);
-    let targets: Vec<_> = fleet.targets.iter().map(|target| target_report(&past, target)).collect();
+    run_selected(data, fleet, Span { from: since, until }, &Selection::default())
+}
+
+/// Like [`run`], but covers only the targets, groups and agents in `part`.
+pub(crate) fn run_selected(
+    data: &Path,
+    fleet: &Arc<Fleet>,
+    window: Span,
+    part: &Selection,
+) -> Result<Report> {
+    let scope = Scope::new(window, fleet, usize::MAX)?;
+    let mut past = HistoryWindow::read(data, fleet, scope, window.until, |_, _, _, _| {})?;
+    past.update_timelines(window.until);
+
+    let catalogue = &past.scope.catalogue;
+    let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
+    let removed = catalogue.targets().filter(|target| !target.is_listed());
+    let mut targets = Vec::new();
+    let mut groups: BTreeMap<Name, ReportStats> = BTreeMap::new();
+    for known in listed.chain(removed) {
+        if let Some(target) = target_report(&past, known, part) {
+            add_to_groups(&mut groups, &past, known, &target, part);
+            targets.push(target);
+        }
+    }
+    make_names_unique(&mut targets);
+
+    let agents = targets.iter().flat_map(|target| &target.agents);
+    let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
+    let mut sites = past.sites(window, window.until);
+    sites.retain(|site| part.has_agent(&site.name) || agents.contains(&site.name));
+    let mut deleted = past.deleted();
+    deleted.retain(|(agent, _)| part.has_agent(agent) || agents.contains(agent));
     Ok(Report {
-        since,
-        until,
-        groups: totals_by(&targets, |target| target.group.as_slice()),
-        tags: totals_by(&targets, |target| &target.tags),
-        outages: past.outages(past.scope.window, |_| true),
-        sites: past.sites(past.scope.window, until),
-        deleted: past.deleted(),
+        since: window.from,
+        until: window.until,
+        groups: groups.into_iter().collect(),
+        tags: totals_by_tag(&targets),
+        outages: list_outages(&past, &targets, part),
+        sites,
+        deleted,
         targets,
     })
 }
 
 impl Report {
-    /// Restricts the report to the targets and agents in `part`, and recomputes the totals.
-    pub fn restrict_to(mut self, part: &Selection) -> Report {
-        self.targets.retain(|target| part.has_target(&target.name));
-        for target in &mut self.targets {
-            target.agents.retain(|(agent, _)| part.has_agent(agent));
-        }
-
-        self.outages.retain(|outage| part.has_target(&outage.target));
-        for outage in &mut self.outages {
-            outage.agents.retain(|agent| part.has_agent(agent));
-        }
-
-        self.sites.retain(|site| part.has_agent(&site.name));
-        self.deleted.retain(|(agent, _)| part.has_agent(agent));
-        self.groups = totals_by(&self.targets, |target| target.group.as_slice());
-        self.tags = totals_by(&self.targets, |target| &target.tags);
-        self
-    }
-
     /// Returns the share of an agent's connections to the report's targets that lost a packet.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
@@ -176,25 +197,71 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-fn target_report(past: &HistoryWindow<ProbeCounts>, target: &FleetTarget) -> TargetReport {
-    let FleetTarget { name, group, tags, .. } = target.clone();
-    let mut all = availability(past, &name, None);
+/// Returns the report of a target, or `None` if it did not exist within the window and `part`.
+fn target_report(
+    past: &HistoryWindow<ProbeCounts>,
+    target: &CatalogueTarget,
+    part: &Selection,
+) -> Option<TargetReport> {
+    let Scope { window, catalogue, targets, .. } = &past.scope;
+    let label = &target.label;
+
+    let last_selected = part.spans_of(target).within(*window).last()?;
+    if !targets.contains_key(label) {
+        return None;
+    }
+    let existed = past.existed(label, part);
+    let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
+    // A report until now includes the targets that no manager has loaded yet.
+    let is_new = target.added() == window.until;
+    if existed.is_empty() && !is_migrated && !is_new {
+        return None;
+    }
+
+    let end = existed.iter().next_back().unwrap_or(last_selected).until;
+    let group = target.group_at(end.before(Duration::from_millis(1)));
+    // A group must not learn what a target is called after it has moved to another group.
+    let name = if part.has_only_groups() { target.name_in(group) } else { target.name() };
+    let (all, mut agents) = statistics(past, label, part);
+    agents.retain(|(agent, _)| {
+        let took_part =
+            catalogue.predates(window.from) || !past.scheduled(label, Some(agent), part).is_empty();
+        took_part && (part.has_agent(agent) || catalogue.shows_agent(part, target, agent, *window))
+    });
+    Some(TargetReport {
+        name: name.clone(),
+        label: label.clone(),
+        removed: !target.is_listed(),
+        existed,
+        group: group.cloned(),
+        tags: target.tags().to_vec(),
+        all,
+        agents,
+    })
+}
+
+/// Returns a target's overall statistics, and those of each agent.
+fn statistics(
+    past: &HistoryWindow<ProbeCounts>,
+    target: &Name,
+    part: &Selection,
+) -> (ReportStats, Vec<(Name, ReportStats)>) {
+    let mut all = availability(past, target, None, part);
     let mut agents = Vec::new();
-    for agent in past.agents_of(&name) {
-        let mut numbers = availability(past, &name, Some(agent));
-        numbers.uptime.outages = past.measured_outages(&name, agent);
-        for row in past.rows_of(&name, agent) {
-            numbers.counted.merge(&row.counts);
-            if let Some(certificate) = row.certificate.as_deref() {
-                numbers.certificate = Some(certificate.clone());
-            }
+    for agent in past.agents_of(target) {
+        let mut numbers = availability(past, target, Some(agent), part);
+        numbers.uptime.outages = past.measured_outages(target, agent, part);
+        for counts in past.counts(target, agent, part) {
+            numbers.counted.merge(counts);
         }
+        let certificates = past.rows_of(target, agent).filter_map(|row| row.certificate.as_deref());
+        numbers.certificate = certificates.last().cloned();
 
         all.counted.merge(&numbers.counted);
         all.certificate = worst(all.certificate.iter().chain(&numbers.certificate)).cloned();
         agents.push((agent.clone(), numbers));
     }
-    TargetReport { name, group, tags, all, agents }
+    (all, agents)
 }
 
 /// Returns statistics with only uptime and scheduled time filled in, for one agent or for all.
@@ -202,23 +269,83 @@ fn availability(
     past: &HistoryWindow<ProbeCounts>,
     target: &Name,
     agent: Option<&Name>,
+    part: &Selection,
 ) -> ReportStats {
     ReportStats {
-        uptime: past.uptime(target, agent, past.scope.window),
-        scheduled_ms: past.scheduled_ms(target, agent),
+        uptime: past.uptime(target, agent, past.scope.window, part),
+        scheduled_ms: past.scheduled_ms(target, agent, part),
         ..ReportStats::default()
     }
 }
 
-/// Sums the statistics of the targets by label (group or tag), sorted by label.
-fn totals_by(
+/// Adds a target to the totals of its groups. If it has moved, each group gets its own part.
+fn add_to_groups(
+    totals: &mut BTreeMap<Name, ReportStats>,
+    past: &HistoryWindow<ProbeCounts>,
+    known: &CatalogueTarget,
+    target: &TargetReport,
+    part: &Selection,
+) {
+    let mut groups = HashSet::from([target.group.as_ref()]);
+    for (span, group) in known.groups() {
+        if part.has_part(known, group) && target.existed.within(span).next().is_some() {
+            groups.insert(group);
+        }
+    }
+    for group in groups.iter().copied().flatten() {
+        let total = totals.entry(group.clone()).or_default();
+        if groups.len() == 1 {
+            total.merge(&target.all);
+        } else {
+            total.merge(&statistics(past, &target.label, &Selection::of_group(group)).0);
+        }
+    }
+}
+
+/// Adds a suffix to the names that several targets have had. The target that has such a name as its
+/// label keeps it.
+fn make_names_unique(targets: &mut [TargetReport]) {
+    let keeping = targets.iter().filter(|target| target.name == target.label);
+    let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
+    for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
+        if taken.contains(&target.name) {
+            // Prefer the label, which also selects this target on the command line.
+            let is_label_usable =
+                target.label.as_str().starts_with(&format!("{}.former", target.name))
+                    && !taken.contains(&target.label);
+            target.name = if is_label_usable {
+                target.label.clone()
+            } else {
+                former_name(&target.name, |name| taken.contains(name))
+            };
+        }
+        taken.insert(target.name.clone());
+    }
+}
+
+/// Returns the outages of `targets`, with the names and agents that the report shows.
+fn list_outages(
+    past: &HistoryWindow<ProbeCounts>,
     targets: &[TargetReport],
-    labels: impl Fn(&TargetReport) -> &[Name],
-) -> Vec<(Name, ReportStats)> {
+    part: &Selection,
+) -> Vec<Outage> {
+    let by_label: HashMap<&Name, &TargetReport> =
+        targets.iter().map(|target| (&target.label, target)).collect();
+    let mut outages = past.outages(past.scope.window, part, |label| by_label.contains_key(label));
+    for outage in &mut outages {
+        let target = by_label[&outage.target];
+        outage.target = target.name.clone();
+        outage.agents.retain(|agent| target.agents.iter().any(|(shown, _)| shown == agent));
+    }
+    outages
+}
+
+/// Sums the statistics of the targets by tag, sorted by tag.
+fn totals_by_tag(targets: &[TargetReport]) -> Vec<(Name, ReportStats)> {
     let mut sums: BTreeMap<Name, ReportStats> = BTreeMap::new();
     for target in targets {
-        for name in labels(target) {
-            sums.entry(name.clone()).or_default().merge(&target.all);
+        for tag in &target.tags {
+            sums.entry(tag.clone()).or_default().merge(&target.all);
         }
     }
     sums.into_iter().collect()

@@ -34,10 +34,10 @@ impl Report {
         let window = window_text(self.until.since(self.since));
         let mut out = format!("Last {window} until {} UTC\n", time_text(self.until));
         if self.targets.is_empty() {
-            return out + "\nThe fleet has no targets.\n";
+            return out + "\nTARGET\nThe fleet had no targets during this period.\n";
         }
 
-        let target_rows = self.targets.iter().map(|target| row(&target.name, &target.all));
+        let target_rows = self.targets.iter().map(target_row);
         out += &stats_table("TARGET", target_rows.collect());
         for (title, totals) in [("GROUP", &self.groups), ("TAG", &self.tags)] {
             out += &stats_table(title, totals.iter().map(|(name, sum)| row(name, sum)).collect());
@@ -179,6 +179,7 @@ fn write_target(o: &mut Object<'_>, target: &TargetReport) {
     write_numbers(o, &target.name, &target.all);
     let tags = Some(target.tags.clone()).filter(|tags| !tags.is_empty());
     o.field("group", &target.group).field("tags", &tags);
+    o.field("removed", &target.removed.then_some(true));
     o.objects("agents", &target.agents, |o, (agent, numbers)| write_numbers(o, agent, numbers));
 }
 
@@ -208,6 +209,14 @@ fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
         "MAX",
     ];
     following_table(titles, rows)
+}
+
+fn target_row(target: &TargetReport) -> [String; 11] {
+    let mut cells = row(&target.name, &target.all);
+    if target.removed {
+        cells[0] += " (removed)";
+    }
+    cells
 }
 
 fn row(name: &Name, numbers: &ReportStats) -> [String; 11] {

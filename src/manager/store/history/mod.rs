@@ -14,6 +14,7 @@ use crate::manager::store::run_log::{self, Mark, Runs};
 use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::net::link::protocol::EpochRange;
+use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
@@ -32,6 +33,10 @@ pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 const RUNS_MAX: usize = if cfg!(test) { 400 } else { 10_000 };
 /// The file that contains the name of the history's agent.
 const NAME_FILE: &str = "agent";
+/// The file that lists the agent's former names, each with the time at which it was replaced.
+const FORMER_NAMES_FILE: &str = "former-names.json";
+/// The maximum number of former names. The oldest are dropped.
+const FORMER_NAMES_MAX: usize = 100;
 
 /// One agent's history, open for writing.
 pub struct History {
@@ -56,6 +61,27 @@ pub fn read_agent_name(dir: &Path) -> Option<Name> {
     std::str::from_utf8(&bytes).ok()?.trim_end().parse().ok()
 }
 
+/// Reads the former names of the agent whose history is in `dir`, oldest first. Each is paired with
+/// the time at which the agent first connected under the next name.
+pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
+    files::load_json(&dir.join(FORMER_NAMES_FILE)).ok().flatten().unwrap_or_default()
+}
+
+/// Records the agent's name. Its former name is kept, because earlier targets were assigned to it.
+fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
+    match read_agent_name(dir) {
+        Some(known) if known == *name => return Ok(()),
+        Some(known) => {
+            let mut former = read_former_names(dir);
+            former.push((clock::wall(), known));
+            former.drain(..former.len().saturating_sub(FORMER_NAMES_MAX));
+            files::save_json(&dir.join(FORMER_NAMES_FILE), &former)?;
+        }
+        None => {}
+    }
+    files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())
+}
+
 /// Adds the runs that have only unreadable segments to `runs`, with the order in their file names.
 ///
 /// A failed write or a power cut can leave a run's first segment empty, and the index ignores such
@@ -76,9 +102,7 @@ impl History {
     pub fn open(data: &Path, id: Id, name: &Name) -> Result<History> {
         let dir = agent_state::history_dir(data, id);
         files::ensure_dir(&dir)?;
-        if read_agent_name(&dir).as_ref() != Some(name) {
-            files::replace(&dir.join(NAME_FILE), format!("{name}\n").as_bytes())?;
-        }
+        write_agent_name(&dir, name)?;
         let mut history = History::reopen(data, id)?;
         history.save_runs()?;
         Ok(history)

@@ -277,8 +277,9 @@ impl UptimeSummary {
         let sums = view.trends.lock_data();
         let now = view.now;
         let name = view.fleet_name(target);
-        let [day, month] = [1, 30].map(|days| sums.past.uptime_of(name, agent, days, now));
-        UptimeSummary { since: sums.past.since(name), day, month }
+        let [day, month] =
+            [1, 30].map(|days| sums.past.uptime_of(name, agent, days, now, &view.names.part));
+        UptimeSummary { since: sums.past.since(name, &view.names.part), day, month }
     }
 
     pub fn sum(parts: impl Iterator<Item = UptimeSummary>) -> UptimeSummary {
@@ -363,7 +364,7 @@ impl<'v> Table<'v> {
     fn bars(&self, target: &Name, agent: Option<&Name>) -> Vec<Bar> {
         let view = self.view;
         let target = view.fleet_name(target);
-        view.trends.lock_data().past.bars(target, agent, self.bar_unit, view.now)
+        view.trends.lock_data().past.bars(target, agent, self.bar_unit, view.now, &view.names.part)
     }
 
     /// Returns the number of bars that precede the start of the history.

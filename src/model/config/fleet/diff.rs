@@ -1,9 +1,9 @@
 //! Describes the differences between two versions of a fleet, for the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::Fleet;
-use super::edits::by_name;
+
 use crate::model::config::schema::settings_with_secrets;
 use crate::model::maintenance::Pattern;
 
@@ -21,11 +21,15 @@ impl Fleet {
     /// `c3-nas: interval 10s → 1m`.
     pub fn changes_since(&self, before: &Fleet) -> Vec<String> {
         let mut old_entries = before.entries_to_compare(self);
-        for renamed in &self.edits.renamed {
-            if let Some(entry) = old_entries.remove(renamed.was.as_str()) {
-                old_entries.insert(renamed.is.to_string(), entry);
+        let mut renamed = Vec::new();
+        for target in &before.targets {
+            let name = self.catalogue.current_name(&target.name, before.catalogue.stamp());
+            if name != target.name && self.catalogue.listed(&name).is_some() {
+                let entry = old_entries.remove(target.name.as_str());
+                renamed.extend(entry.map(|entry| (name.to_string(), entry)));
             }
         }
+        old_entries.extend(renamed);
 
         let mut lines = Vec::new();
         for (label, new) in self.entries_to_compare(before) {
@@ -51,7 +55,8 @@ impl Fleet {
     /// Returns all entries of this fleet, except for targets that are identical in `other`.
     fn entries_to_compare(&self, other: &Fleet) -> Entries {
         let mut entries = Entries::new();
-        let other_targets = by_name(other);
+        let other_targets: HashMap<_, _> =
+            other.targets.iter().map(|target| (&target.name, target)).collect();
         for target in &self.targets {
             if other_targets.get(&target.name) != Some(&target) {
                 entries
@@ -109,7 +114,7 @@ mod tests {
     #[test]
     fn each_change_is_a_line() {
         let parse = |text: &str| parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-        let before = parse(
+        let mut before = parse(
             r#"{"targets": ["c3-nas h:1", "web h:2", "old h:3", "same h:4"],
                 "alerts": [{"name":"phone","webhook":"http://h/secret"}]}"#,
         );
@@ -119,7 +124,8 @@ mod tests {
                 "alerts": [{"name":"phone","webhook":"http://h/other"}],
                 "maintenance": [{"targets":["new"],"weekly":"Sun 02:00-04:00"}]}"#,
         );
-        now.edits = now.edits_since(&before, Wall(1_000)).into();
+        before.update_catalogue(Wall(1));
+        now.catalogue = before.catalogue.updated(&now, Wall(1_000));
         let expected = [
             "alert phone: another webhook",
             "c3-nas: interval 10s → 1m",

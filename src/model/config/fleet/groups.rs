@@ -6,10 +6,9 @@
 use std::collections::HashSet;
 use std::slice;
 
-use super::edits::FORGOTTEN;
 use super::heartbeats::DEFAULT_RECEIVER;
 use super::zones::ZONE_EXPECTED;
-use super::{BUILT_IN, Fleet, FleetTarget};
+use super::{BUILT_IN, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 use crate::base::text::replace_words;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
@@ -17,6 +16,7 @@ use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
 use crate::model::maintenance::{GROUP, Pattern, TargetAndGroup, any_matches};
+use crate::model::stats::Spans;
 
 /// An entry of the `groups` section. Targets join a group through their own `group` key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -55,9 +55,46 @@ pub struct Selection {
     /// An allowlist that is set if the selection consists of groups with their own agents. Unlike
     /// `excluded_agents`, it also hides agents that have since been removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
+    /// The patterns that made the selection, which also select from the past. Empty for the whole
+    /// fleet.
+    patterns: Vec<Pattern>,
 }
 
 impl Selection {
+    /// Selects the time that targets spent in `group`, for queries about the past.
+    pub(crate) fn of_group(group: &Name) -> Selection {
+        let pattern =
+            format!("{GROUP}{group}").parse().expect("a group's name makes a valid pattern");
+        Selection {
+            targets: Some(HashSet::new()),
+            excluded_agents: HashSet::new(),
+            allowed_agents: Some(HashSet::new()),
+            patterns: vec![pattern],
+        }
+    }
+
+    /// Returns whether the selection consists only of groups.
+    pub(crate) fn has_only_groups(&self) -> bool {
+        !self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group)
+    }
+
+    /// Returns whether a name is selected while it is in a group.
+    pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
+        self.patterns.is_empty() || any_matches(&self.patterns, target)
+    }
+
+    /// Returns whether the time that `target` spent in `group` is selected.
+    pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
+        self.matches((&target.label, group))
+    }
+
+    /// Returns the selected parts of a target's history. Forgotten time is never selected.
+    pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {
+        let groups = target.groups().into_iter();
+        let selected = groups.filter(|(_, group)| self.has_part(target, *group));
+        Spans::new(selected.map(|(span, _)| span).collect())
+    }
+
     /// Returns whether the target is selected. Targets that were removed with their data never are.
     pub fn has_target(&self, name: &Name) -> bool {
         let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
@@ -149,6 +186,7 @@ impl Fleet {
             targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
             excluded_agents,
             allowed_agents: is_closed.then_some(selected_agents),
+            patterns: patterns.to_vec(),
         }
     }
 

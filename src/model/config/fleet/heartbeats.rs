@@ -186,6 +186,6 @@ mod tests {
         let fleet = parse(defaults, r#""a heartbeat:1d""#).unwrap();
         let expected =
             Rules { down_after: 1, up_after: 1, interval: RECORD_INTERVAL, ..Rules::default() };
-        assert_eq!(fleet.rules_over_time(&fleet.targets[0]).now, expected);
+        assert_eq!(fleet.catalogue().targets().next().unwrap().rules.now, expected);
     }
 }

@@ -22,8 +22,8 @@ use crate::model::script::SCRIPT_TIMEOUT;
 use crate::model::{Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
+mod catalogue;
 mod diff;
-mod edits;
 mod groups;
 mod heartbeats;
 mod import;
@@ -37,7 +37,11 @@ mod validate;
 mod zones;
 
 pub use agents::{BUILT_IN, Contact, FleetAgent, KeyRule, missing_key_message};
-pub use edits::{Edits, NameHistory};
+pub use catalogue::Catalogue;
+pub(crate) use catalogue::{
+    AgentNames, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher, Occurrences,
+    Probing, TargetId, former_name,
+};
 pub use groups::{FleetGroup, Selection};
 pub(crate) use import::NO_PORT;
 pub use import::{Service, SkipReason, parse_service_list};
@@ -65,8 +69,9 @@ pub struct Fleet {
     pub page: PageSettings,
     /// The directory against which relative paths in the file are resolved.
     pub base: PathBuf,
-    /// The history of edits, which is needed to evaluate old results under the rules of their time.
-    pub edits: Arc<Edits>,
+    /// The history of the fleet, which is needed to evaluate old results under the names and rules of
+    /// their time. It is empty until the fleet is loaded together with a data directory.
+    pub catalogue: Arc<Catalogue>,
 }
 
 impl Default for Fleet {
@@ -85,7 +90,7 @@ impl Default for Fleet {
             export: Vec::new(),
             page: PageSettings::default(),
             base: PathBuf::new(),
-            edits: Arc::default(),
+            catalogue: Arc::default(),
         }
     }
 }

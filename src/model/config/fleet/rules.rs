@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::{Fleet, FleetTarget, Settings};
+use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::model::{
-    CERT_DAYS_DEFAULT, CheckKind, Heartbeat, MonitoredTarget, Name, Recheck, Rules, Want,
+    CERT_DAYS_DEFAULT, CheckKind, Heartbeat, MonitoredTarget, Name, Recheck, Rules, Versioned,
+    Wall, Want,
 };
 
 /// Lower bound on the default time between rechecks.
@@ -77,21 +78,38 @@ impl Fleet {
 
     /// Returns how much earlier history is needed to determine every target's state at a given time.
     pub fn lookback(&self) -> Duration {
-        let mut lookback = LOOKBACK_MIN;
-        for target in &self.targets {
-            let rules = self.rules_of(target);
-            let results_needed = rules.down_after.max(rules.up_after) + 1;
-            lookback = lookback.max(rules.interval * results_needed);
-        }
-        lookback
+        lookback(self.targets.iter().map(|target| self.rules_of(target)))
     }
 
     /// Returns the targets that `agent` probes, in file order, each with the history of its rules.
     pub fn watched_by(&self, agent: &Name) -> Vec<MonitoredTarget> {
-        self.targets_for(agent)
-            .into_iter()
-            .zip(self.probed_by(agent))
-            .map(|(target, entry)| MonitoredTarget { target, rules: self.rules_over_time(entry) })
-            .collect()
+        let mut watched = Vec::new();
+        for (target, entry) in self.targets_for(agent).into_iter().zip(self.probed_by(agent)) {
+            let rules = match self.catalogue.listed(&target.name) {
+                Some(known) => Versioned::clone(&known.rules),
+                None => Versioned::new(self.rules_of(entry), Vec::new()),
+            };
+            watched.push(MonitoredTarget { target, rules });
+        }
+        watched
     }
+}
+
+impl Catalogue {
+    /// Like [`Fleet::lookback`], for the targets and rules of the time `at`.
+    pub(crate) fn lookback(&self, at: Wall) -> Duration {
+        let existing = self.targets().filter(|target| {
+            target.added() <= at && target.removed().is_none_or(|removed| at < removed)
+        });
+        lookback(existing.map(|target| *target.rules.at(at)))
+    }
+}
+
+fn lookback(all_rules: impl Iterator<Item = Rules>) -> Duration {
+    let mut lookback = LOOKBACK_MIN;
+    for rules in all_rules {
+        let results_needed = rules.down_after.max(rules.up_after) + 1;
+        lookback = lookback.max(rules.interval * results_needed);
+    }
+    lookback
 }

@@ -101,7 +101,7 @@ impl Link {
     pub(super) fn end_after_leaving(&self, outcome: &str) {
         self.stop();
         let name = &self.name;
-        if !self.manager.fleet().edits.names.has_forgotten(name, self.manager.now()) {
+        if !self.manager.fleet().catalogue.has_forgotten(name, self.manager.now()) {
             self.manager.notice(format!("agent {name} was removed from the fleet: {outcome}"));
         }
     }

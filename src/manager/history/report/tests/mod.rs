@@ -1,6 +1,7 @@
 //! Reports on synthetic histories, for which the correct statistics are known.
 
 mod clocks;
+mod identity;
 mod list;
 mod live;
 mod sites;
@@ -209,7 +210,7 @@ fn all_is_observed_although_a_target_was_probed_less_often() {
     probe(&mut h, 70, 0, true);
     let [mut fleet, mut before] = [fleet(), fleet()];
     before.targets[0].settings.interval = Some(Duration::from_secs(60));
-    fleet.edits = fleet.edits_since(&before, ago(70 * S)).into();
+    fleet.catalogue = before.migrated().updated(&fleet, ago(70 * S));
     let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
     let observed = report.targets[0].all.observed().fraction();
     assert!(observed > 0.95, "{observed}");
@@ -613,7 +614,7 @@ fn a_window_that_was_written_afterwards_counts_until_it_is_corrected() {
             (1..30).rev().zip([vec![written.clone()]].into_iter().chain(edits))
         {
             let next = Fleet { maintenance, ..fleet.clone() };
-            fleet = Fleet { edits: next.edits_since(&fleet, ago(ago_s * S)).into(), ..next };
+            fleet = Fleet { catalogue: fleet.migrated().updated(&next, ago(ago_s * S)), ..next };
         }
         let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
         assert_eq!(report.targets[0].all.uptime.down_ms / S, down_s, "{what}");

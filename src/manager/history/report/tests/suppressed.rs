@@ -81,11 +81,12 @@ fn failures_are_suppressed_by_the_anchors_of_their_time() {
         ("an anchor is added", without, with, first),
         ("it is no anchor any more", with, without, second),
         ("it leaves the fleet", with, ("", r#""other o:80""#), second),
-        ("its agent leaves the fleet", with, ("left", gateway), second),
+        // The agent's later results count for nothing, and its earlier ones stay suppressed.
+        ("its agent leaves the fleet", with, ("left", gateway), NONE),
         ("it gets another name", with, (r#""router""#, router), NONE),
     ] {
         let (before, mut after) = (fleet(before), fleet(after));
-        after.edits = after.edits_since(&before, ago(500 * S)).into();
+        after.catalogue = before.migrated().updated(&after, ago(500 * S));
         let report = run(data.path(), &after, SINCE, NOW).unwrap();
         assert_eq!(down(&report.targets[0].all), expected, "{what}");
     }

@@ -1,0 +1,138 @@
+//! `tcpmon-manager remove --with-data`: removes targets, and has the manager forget their data.
+
+use std::path::Path;
+use std::slice::from_ref;
+use std::sync::Arc;
+
+use super::{LISTED_NAMES_MAX, describe_removal, remove_targets};
+use crate::base::error::{Error, Result};
+use crate::base::text::format_list;
+use crate::manager::command::args;
+use crate::manager::command::control_client::{FORGET, HAS_DATA, LOAD, send_request_or_fail};
+use crate::manager::fleet_file::{self, absolute_path};
+use crate::manager::runtime::Core;
+use crate::model::config::{Fleet, FleetTarget, KeyRule};
+use crate::model::maintenance::{Pattern, any_matches};
+use crate::model::{Name, TargetAddress};
+use crate::sys::cli::{Args, EarlyExit};
+
+/// The word in a [`FORGET`] request that ends the patterns, and precedes the other names.
+const SEPARATOR: &str = "/";
+
+/// What was removed from the fleet file.
+struct Removal {
+    targets: Vec<FleetTarget>,
+    /// The selectors that match nothing in the file, but something that was removed earlier.
+    earlier: Vec<String>,
+    /// The names of the agents, groups and receivers that were removed too.
+    others: Vec<Name>,
+}
+
+/// Removes the targets that the arguments select from the fleet file at `path`, with their data.
+///
+/// Only the running manager can forget data, so nothing is changed unless it responds.
+pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, EarlyExit> {
+    let data = args::data_dir(args)?;
+    let selectors = args.positionals();
+    let mut request = vec![HAS_DATA];
+    request.extend(selectors.iter().map(String::as_str));
+    let has_data = send_request_or_fail(&data, &[LOAD])
+        .and_then(|_| send_request_or_fail(&data, &request))
+        .map_err(|error| Error::new(format!("{error}\nnothing was removed")))?;
+    if args::running_fleet_path(args) != Some(absolute_path(path)) {
+        let path = path.display();
+        return Err(format!(
+            "the running manager doesn't use {path}: give its data directory with --data\nnothing was removed"
+        )
+        .into());
+    }
+
+    let has_data: Vec<&str> = has_data.lines().collect();
+    let removal =
+        fleet_file::change(path, KeyRule::Waived, |fleet| remove(fleet, selectors, &has_data))?;
+    send_request_or_fail(&data, &[LOAD])
+        .and_then(|_| send_request_or_fail(&data, &removal.request(selectors)))
+        .map_err(|error| {
+            Error::new(format!(
+                "{error}\nthe targets were removed; to forget their data, run this command again"
+            ))
+        })?;
+
+    let mut text = String::new();
+    if !removal.targets.is_empty() || removal.earlier.is_empty() {
+        text += &describe_removal(path, &removal.targets);
+    }
+    if !removal.earlier.is_empty() {
+        text += &format!(
+            "the data of {} is forgotten\n",
+            format_list(&removal.earlier, LISTED_NAMES_MAX)
+        );
+    }
+    Ok(text)
+}
+
+/// Removes what `selectors` match. Those in `has_data` need not match anything in the fleet.
+fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
+    let (earlier, current): (Vec<String>, Vec<String>) =
+        selectors.iter().cloned().partition(|text| {
+            has_data.contains(&text.as_str())
+                && text.parse().is_ok_and(|pattern| !fleet.matches_any(&pattern))
+        });
+    let targets = remove_targets(fleet, &current)?;
+    let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
+    Ok(Removal { targets, earlier, others: fleet.remove_groups(&patterns) })
+}
+
+impl Removal {
+    /// Returns the words of the [`FORGET`] request.
+    fn request<'a>(&'a self, selectors: &'a [String]) -> Vec<&'a str> {
+        let patterns = selectors.iter().filter_map(|text| text.parse::<Pattern>().ok());
+        let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();
+
+        let mut words = vec![FORGET];
+        for target in &self.targets {
+            // A target that is selected only through its group keeps the time in other groups.
+            let is_in_group = any_matches(&groups, target.name_and_group());
+            if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
+                words.push(target.name.as_str());
+            }
+        }
+        for text in selectors {
+            if self.earlier.contains(text) || groups.iter().any(|group| group.as_str() == text) {
+                words.push(text);
+            }
+        }
+        words.push(SEPARATOR);
+        words.extend(self.others.iter().map(Name::as_str));
+        words
+    }
+}
+
+/// Returns whether `selector` selects `target` by its name or address.
+fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
+    match selector.parse::<Pattern>() {
+        Ok(pattern) => any_matches(from_ref(&pattern), (&target.name, None)),
+        Err(_) => selector.parse::<TargetAddress>() == Ok(target.full_address()),
+    }
+}
+
+/// Handles a [`HAS_DATA`] request.
+pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
+    let mut matching = selectors.to_vec();
+    matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));
+    matching.join("\n")
+}
+
+/// Handles a [`FORGET`] request.
+pub(in crate::manager::command) fn handle_forget(
+    core: &Arc<Core>,
+    words: &[&str],
+) -> Result<String> {
+    let mut words = words.iter();
+    let patterns = words.by_ref().take_while(|word| **word != SEPARATOR);
+    let patterns: Vec<Pattern> =
+        patterns.map(|word| word.parse()).collect::<Result<_, String>>()?;
+    let names: Vec<Name> = words.map(|word| word.parse()).collect::<Result<_, String>>()?;
+    core.forget(&patterns, &names)?;
+    Ok(String::new())
+}

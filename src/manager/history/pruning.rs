@@ -1,0 +1,42 @@
+//! Drops the catalogue's entries that no record and no daily figure refers to any more.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::daily_stats::DailyStats;
+use crate::base::error::Result;
+use crate::manager::runtime::Core;
+use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::replay;
+use crate::model::Wall;
+
+/// How long every entry is kept, because agents may still hold results that refer to it.
+const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
+
+/// Prunes the catalogue of a running manager. A failure is reported, and leaves all entries.
+pub(crate) fn prune_catalogue(core: &Arc<Core>) {
+    let horizon = core.now().before(KEPT_FOR);
+    if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {
+        return;
+    }
+    let oldest_figure = DailyStats::load(core.data(), &core.fleet().catalogue).oldest();
+    let outcome = oldest_record(core.data())
+        .and_then(|oldest| core.prune_catalogue(horizon.min(oldest).min(oldest_figure)));
+    if let Err(error) = outcome {
+        core.report_failure(error.to_string());
+    }
+}
+
+/// Returns the time of the oldest stored record, or [`Wall::LAST`] if there is none.
+fn oldest_record(data: &Path) -> Result<Wall> {
+    let mut oldest = Wall::LAST;
+    for (agent, id, dir) in replay::histories(data)? {
+        let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+        for segment in replay::epochs(&dir)?.concat() {
+            oldest = oldest.min(replay::segment_start(&dir, &segment, &clocks).unwrap_or(oldest));
+        }
+    }
+    Ok(oldest)
+}

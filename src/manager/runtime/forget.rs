@@ -1,0 +1,68 @@
+//! Forgets the data of removed targets, groups and agents, for `remove --with-data`.
+
+use std::slice::from_ref;
+use std::sync::Arc;
+
+use super::{Core, lock};
+use crate::base::error::Result;
+use crate::manager::fleet_file;
+use crate::manager::store::matching::agent_names;
+use crate::manager::store::{agent_state, invitations, replay, run_log};
+use crate::model::Name;
+use crate::model::config::Fleet;
+use crate::model::maintenance::Pattern;
+use crate::sys::files;
+
+impl Core {
+    /// Returns whether `pattern` matches a removed target, or a group that has any history.
+    pub(crate) fn has_data_for(&self, pattern: &Pattern) -> bool {
+        let catalogue = &self.fleet().catalogue;
+        let mut removed = catalogue.targets().filter(|target| !target.is_listed());
+        removed.any(|target| pattern.matches(target.label.as_str()))
+            || (pattern.is_group() && catalogue.matches_any(from_ref(pattern)))
+    }
+
+    /// Forgets the removed targets that `patterns` match, and the time that any target spent in a
+    /// group that they match. `names` are those of the agents, groups and receivers that were
+    /// removed along with them.
+    ///
+    /// # Errors
+    ///
+    /// Fails without forgetting anything if the catalogue can't be saved.
+    pub fn forget(self: &Arc<Core>, patterns: &[Pattern], names: &[Name]) -> Result<()> {
+        let mut file = lock(&self.file);
+        let mut fleet = Fleet::clone(&self.fleet());
+        fleet.catalogue = Arc::new(fleet.catalogue.forgetting(patterns, names, self.now()));
+        fleet_file::save_catalogue(self.data(), &fleet.catalogue)?;
+        file.saved_catalogue = Some(Arc::clone(&fleet.catalogue));
+        self.apply(fleet)?;
+        self.save_announced();
+        self.delete_agents(names)
+    }
+
+    /// Deletes the keys of the agents in `names` that have left the fleet. Also deletes their
+    /// histories, unless these hold results of targets that have not been forgotten.
+    fn delete_agents(&self, names: &[Name]) -> Result<()> {
+        let data = self.data();
+        let catalogue = &self.fleet().catalogue;
+        let removed: Vec<&Name> =
+            names.iter().filter(|name| self.link_named(name).is_none()).collect();
+        for name in &removed {
+            invitations::revoke(data, name)?;
+        }
+        for (agent, id, dir) in replay::histories(data)? {
+            if !removed.contains(&&agent) {
+                continue;
+            }
+            let known_as = agent_names(&dir, &agent, catalogue);
+            if catalogue.targets().any(|target| !catalogue.assigned(target, &known_as).is_empty()) {
+                continue;
+            }
+            *lock(&self.history(id)) = None;
+            files::remove_dir(&dir)?;
+            files::remove(&run_log::path(data, id))?;
+            files::remove(&agent_state::path(data, &agent))?;
+        }
+        Ok(())
+    }
+}

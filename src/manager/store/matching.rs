@@ -1,0 +1,133 @@
+//! Matches the stored records of one history to the targets in the catalogue.
+
+use std::collections::HashMap;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::slice::from_ref;
+use std::sync::Arc;
+
+use super::history::read_former_names;
+use super::replay;
+use crate::model::config::{AgentNames, Catalogue, Matcher, Probing};
+use crate::model::record::{Body, GapReason, Record};
+use crate::model::{Epoch, Name, Wall};
+use crate::sys::journal::{Item, SegmentName, walk};
+
+/// A [`Matcher`] that knows the former names of a history's agent, and that can look up `began`
+/// records from before the point at which reading started.
+pub(crate) struct HistoryMatcher {
+    matcher: Matcher,
+    dir: PathBuf,
+    earlier: Option<EarlierRecords>,
+}
+
+impl Deref for HistoryMatcher {
+    type Target = Matcher;
+
+    fn deref(&self) -> &Matcher {
+        &self.matcher
+    }
+}
+
+impl HistoryMatcher {
+    /// Creates a matcher for the history in `dir`, whose agent is now called `agent`.
+    pub fn new(dir: &Path, agent: &Name, catalogue: &Arc<Catalogue>) -> HistoryMatcher {
+        let matcher = Matcher::new(Arc::clone(catalogue), agent_names(dir, agent, catalogue));
+        HistoryMatcher { matcher, dir: dir.to_path_buf(), earlier: None }
+    }
+
+    /// Switches to another version of the catalogue, or to another name of the agent.
+    pub fn update(&mut self, agent: &Name, catalogue: &Arc<Catalogue>) {
+        if !self.matcher.is_for(agent, catalogue) {
+            self.matcher.set_catalogue(catalogue, agent_names(&self.dir, agent, catalogue));
+        }
+    }
+
+    /// Processes the next record, whose time on the manager's clock is `at`.
+    pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall) {
+        let HistoryMatcher { matcher, dir, earlier } = self;
+        if !matcher.continues(epoch, record) {
+            *earlier = None;
+        }
+        matcher.observe(epoch, record, at, &mut |name, catalogue| {
+            let earlier =
+                earlier.get_or_insert_with(|| EarlierRecords::new(dir, epoch, record, at));
+            earlier.find(dir, name, catalogue)
+        });
+    }
+}
+
+/// Returns all names that the agent of the history in `dir` has had.
+pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> AgentNames {
+    AgentNames::new(catalogue, read_former_names(dir), agent)
+}
+
+/// A backward search for `began` records, which reads each segment at most once.
+struct EarlierRecords {
+    /// The sequence number at which the search started.
+    before: u64,
+    /// The difference between the manager's clock and the agent's.
+    offset_ms: i64,
+    /// The segments that have not been searched yet, oldest first.
+    unread: Vec<SegmentName>,
+    found: HashMap<Name, Probing>,
+}
+
+impl EarlierRecords {
+    fn new(dir: &Path, epoch: Epoch, record: &Record, at: Wall) -> EarlierRecords {
+        let before = record.span().first;
+        let mut unread = replay::epochs(dir).unwrap_or_default().concat();
+        unread.retain(|segment| segment.epoch == epoch && segment.first < before);
+        let offset_ms = at.0.wrapping_sub(record.at.0) as i64;
+        EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
+    }
+
+    /// Returns the latest `began` record for `name`, unless records were lost after it.
+    fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
+        while !self.found.contains_key(name) {
+            let segment = self.unread.pop()?;
+            self.search(dir, &segment, catalogue);
+        }
+        self.found.get(name).cloned()
+    }
+
+    fn search(&mut self, dir: &Path, segment: &SegmentName, catalogue: &Catalogue) {
+        let mut found = HashMap::new();
+        let mut has_lost_records = false;
+        let walked = walk(dir, from_ref(segment), |item| {
+            let record = match item {
+                Item::Line(span, line) if span.seq < self.before && !is_result(line) => {
+                    Record::parse(line).ok()
+                }
+                Item::Hole(span) if span.first < self.before => None,
+                _ => return,
+            };
+            match record.map(|record| (record.at, record.body)) {
+                Some((at, Body::Began { target, address, resumed, .. })) => {
+                    if catalogue.knows(&target) {
+                        let since = (!resumed).then(|| at.offset_by(self.offset_ms));
+                        found.insert(target, Probing { address, since });
+                    }
+                }
+                Some((_, Body::Gap { why: GapReason::Summarised, .. })) => {}
+                Some((_, Body::Gap { .. })) | None => {
+                    found.clear();
+                    has_lost_records = true;
+                }
+                Some(_) => {}
+            }
+        });
+        if has_lost_records || walked.is_err() {
+            self.unread.clear();
+        }
+        for (name, probing) in found {
+            self.found.entry(name).or_insert(probing);
+        }
+    }
+}
+
+/// Returns whether a line is a result, without parsing it. Only results have `target` as their
+/// third key.
+fn is_result(line: &[u8]) -> bool {
+    line.split(|byte| *byte == b',').nth(2).is_some_and(|third| third.starts_with(b"\"target\":"))
+}

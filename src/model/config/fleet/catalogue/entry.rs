@@ -1,0 +1,366 @@
+//! The entries of the catalogue, and their stored form: one line of JSON each.
+
+use std::collections::HashSet;
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::crypto::sha256;
+use crate::base::json::{self, Field, Member, Object, Value, read_member, text_fields};
+use crate::base::units::HostPort;
+use crate::model::config::Settings;
+use crate::model::maintenance::{Maintenance, Span, Zone};
+use crate::model::{DownWhen, Name, Wall, Want, micros};
+
+/// The permanent identifier of a target. Users never see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct TargetId(u64);
+
+impl TargetId {
+    /// Derives the ID of a target from its first name and the stamp of the edit that added it.
+    /// Unlike a counter, this doesn't give another target the same ID if the catalogue is lost.
+    pub(super) fn derive(name: &Name, stamp: Wall) -> TargetId {
+        let hash = sha256(format!("{} {name}", stamp.0).as_bytes());
+        TargetId(u64::from_be_bytes(std::array::from_fn(|index| hash[index])))
+    }
+}
+
+impl FromStr for TargetId {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<TargetId, String> {
+        u64::from_str_radix(text, 16).map(TargetId).map_err(|_| "expected hex digits".to_string())
+    }
+}
+
+impl fmt::Display for TargetId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+text_fields!(TargetId);
+
+/// One change to the fleet.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Entry {
+    /// Identifies the edit. It equals `clock`, unless that is not later than the previous stamp.
+    pub stamp: Wall,
+    /// The time of the edit according to the manager's clock.
+    pub clock: Wall,
+    pub change: Change,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Change {
+    /// Assignments are recorded from here on. Any earlier entries were migrated.
+    Started,
+    /// A target was added, changed or added again.
+    Target(TargetId, TargetState),
+    Removed(TargetId),
+    /// A removed target turned out to be an earlier part of another target's history.
+    Merged {
+        earlier: TargetId,
+        into: TargetId,
+    },
+    Defaults(Box<Settings>),
+    /// A group's agents changed. A group that is gone has none.
+    Group(Name, Vec<Name>),
+    GroupRenamed {
+        from: Name,
+        to: Name,
+    },
+    /// An agent joined the fleet, or changed.
+    Agent(Name, Membership),
+    AgentLeft(Name),
+    /// A maintenance window was entered, and was given this number.
+    Window(u64, Arc<Maintenance>),
+    WindowDeleted(u64),
+    ForgottenTarget(TargetId),
+    /// The time that targets have spent in this group so far is forgotten.
+    ForgottenGroup(Name),
+    /// The name of an agent, group or receiver must no longer be shown.
+    ForgottenName(Name),
+}
+
+/// What the catalogue records about an agent.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(super) struct Membership {
+    pub anchors: Vec<TargetId>,
+    /// Whether the agent only receives heartbeats, and so is not one of "all agents".
+    pub is_implied: bool,
+}
+
+/// What the catalogue records about a target.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct TargetState {
+    pub name: Name,
+    pub address: HostPort,
+    pub traits: Arc<Traits>,
+}
+
+/// The properties that many targets have in common, and that can therefore share an allocation.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+pub(super) struct Traits {
+    /// The group as it was written in the fleet file.
+    pub group: Option<Name>,
+    /// The target's own agents. `None` stands for those of its group, or else for all agents.
+    pub agents: Option<Vec<Name>>,
+    /// The target's own settings that affect its rules.
+    pub settings: Settings,
+    /// Whether the target is a heartbeat, to which the defaults don't apply.
+    pub is_heartbeat: bool,
+    pub want: Want,
+
+    /// A checksum that distinguishes checks of the same address, or 0 for a plain connection.
+    pub check: u64,
+    pub depends_on: Vec<TargetId>,
+    pub tags: Vec<Name>,
+    pub was: Option<Name>,
+}
+
+#[derive(Default)]
+pub(super) struct TraitsInterner(HashSet<Arc<Traits>>);
+
+impl TraitsInterner {
+    pub fn intern(&mut self, traits: Traits) -> Arc<Traits> {
+        if let Some(known) = self.0.get(&traits) {
+            return Arc::clone(known);
+        }
+        let traits = Arc::new(traits);
+        self.0.insert(Arc::clone(&traits));
+        traits
+    }
+}
+
+impl Entry {
+    /// Appends the entry's line, including the newline.
+    pub fn write(&self, out: &mut String) {
+        json::object(out, |o| {
+            o.field("at", &self.stamp);
+            if self.clock != self.stamp {
+                o.field("clock", &self.clock);
+            }
+            self.change.write(o);
+        });
+        out.push('\n');
+    }
+
+    pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
+        let value = json::parse(line).map_err(|error| error.to_string())?;
+        let members = value.object().unwrap_or_default();
+        let stamp = read_member(&members, "at")?;
+        let clock = read_or(&members, "clock", stamp)?;
+        Ok(Entry { stamp, clock, change: Change::read(&members, interner)? })
+    }
+}
+
+impl Change {
+    fn write(&self, o: &mut Object<'_>) {
+        match self {
+            Change::Started => o.str("entry", "started"),
+            Change::Target(id, state) => {
+                o.str("entry", "target").field("id", id);
+                state.write(o);
+                o
+            }
+            Change::Removed(id) => o.str("entry", "removed").field("id", id),
+            Change::Merged { earlier, into } => {
+                o.str("entry", "merged").field("id", earlier).field("into", into)
+            }
+            Change::Defaults(settings) => write_settings(o.str("entry", "defaults"), settings),
+            Change::Group(name, agents) => {
+                o.str("entry", "group").field("name", name).field("agents", agents)
+            }
+            Change::GroupRenamed { from, to } => {
+                o.str("entry", "group renamed").field("name", from).field("to", to)
+            }
+            Change::Agent(name, Membership { anchors, is_implied }) => {
+                o.str("entry", "agent").field("name", name).field("anchors", anchors);
+                o.field("implied", &is_implied.then_some(true))
+            }
+            Change::AgentLeft(name) => o.str("entry", "agent left").field("name", name),
+            Change::Window(number, window) => {
+                write_window(o.str("entry", "window").field("number", number), window)
+            }
+            Change::WindowDeleted(number) => {
+                o.str("entry", "window deleted").field("number", number)
+            }
+            Change::ForgottenTarget(id) => o.str("entry", "target forgotten").field("id", id),
+            Change::ForgottenGroup(name) => o.str("entry", "group forgotten").field("name", name),
+            Change::ForgottenName(name) => o.str("entry", "name forgotten").field("name", name),
+        };
+    }
+
+    fn read(members: &[Member<'_>], interner: &mut TraitsInterner) -> Result<Change, String> {
+        let kind: String = read_member(members, "entry")?;
+        Ok(match kind.as_str() {
+            "started" => Change::Started,
+            "target" => {
+                Change::Target(read_member(members, "id")?, TargetState::read(members, interner)?)
+            }
+            "removed" => Change::Removed(read_member(members, "id")?),
+            "merged" => Change::Merged {
+                earlier: read_member(members, "id")?,
+                into: read_member(members, "into")?,
+            },
+            "defaults" => Change::Defaults(Box::new(read_settings(members)?)),
+            "group" => {
+                Change::Group(read_member(members, "name")?, read_member(members, "agents")?)
+            }
+            "group renamed" => Change::GroupRenamed {
+                from: read_member(members, "name")?,
+                to: read_member(members, "to")?,
+            },
+            "agent" => {
+                let anchors = read_member(members, "anchors")?;
+                let is_implied = read_or(members, "implied", false)?;
+                Change::Agent(read_member(members, "name")?, Membership { anchors, is_implied })
+            }
+            "agent left" => Change::AgentLeft(read_member(members, "name")?),
+            "window" => {
+                Change::Window(read_member(members, "number")?, Arc::new(read_window(members)?))
+            }
+            "window deleted" => Change::WindowDeleted(read_member(members, "number")?),
+            "target forgotten" => Change::ForgottenTarget(read_member(members, "id")?),
+            "group forgotten" => Change::ForgottenGroup(read_member(members, "name")?),
+            "name forgotten" => Change::ForgottenName(read_member(members, "name")?),
+            _ => return Err("unknown kind of entry".to_string()),
+        })
+    }
+}
+
+impl TargetState {
+    fn write(&self, o: &mut Object<'_>) {
+        let Traits { group, agents, settings, is_heartbeat, want, check, depends_on, tags, was } =
+            &*self.traits;
+        o.field("name", &self.name).field("address", &self.address);
+        o.field("group", group).field("agents", agents).field("was", was);
+        write_settings(o, settings).field("heartbeat", &is_heartbeat.then_some(true));
+        if *want != Want::default() {
+            o.field("want", want);
+        }
+        if *check != 0 {
+            o.field("check", check);
+        }
+        if !depends_on.is_empty() {
+            o.field("depends_on", depends_on);
+        }
+        if !tags.is_empty() {
+            o.field("tags", tags);
+        }
+    }
+
+    fn read(members: &[Member<'_>], interner: &mut TraitsInterner) -> Result<TargetState, String> {
+        let traits = Traits {
+            group: read_member(members, "group")?,
+            agents: read_member(members, "agents")?,
+            settings: read_settings(members)?,
+            is_heartbeat: read_or(members, "heartbeat", false)?,
+            want: read_or(members, "want", Want::default())?,
+            check: read_or(members, "check", 0)?,
+            depends_on: read_or(members, "depends_on", Vec::new())?,
+            tags: read_or(members, "tags", Vec::new())?,
+            was: read_member(members, "was")?,
+        };
+        Ok(TargetState {
+            name: read_member(members, "name")?,
+            address: read_member(members, "address")?,
+            traits: interner.intern(traits),
+        })
+    }
+}
+
+fn read_or<T: Field>(members: &[Member<'_>], key: &str, default: T) -> Result<T, String> {
+    Ok(read_member::<Option<T>>(members, key)?.unwrap_or(default))
+}
+
+/// Returns the settings that affect a target's rules, without those that only affect probing.
+pub(super) fn rule_settings(settings: Settings) -> Settings {
+    Settings { timeout: None, retries: None, retry_interval: None, ..settings }
+}
+
+fn write_settings<'o, 'j>(o: &'o mut Object<'j>, settings: &Settings) -> &'o mut Object<'j> {
+    o.field("interval_us", &settings.interval.map(micros))
+        .field("slow_us", &settings.slow.map(micros))
+        .field("loss", &settings.loss.map(u64::from))
+        .field("down_after", &settings.down_after.map(u64::from))
+        .field("up_after", &settings.up_after.map(u64::from))
+        .field("down_when", &settings.down_when)
+        .field("cert_days", &settings.cert_days.map(u64::from))
+}
+
+fn read_settings(members: &[Member<'_>]) -> Result<Settings, String> {
+    Ok(Settings {
+        interval: read_duration(members, "interval_us")?,
+        slow: read_duration(members, "slow_us")?,
+        loss: read_count(members, "loss")?,
+        down_after: read_count(members, "down_after")?,
+        up_after: read_count(members, "up_after")?,
+        down_when: read_member(members, "down_when")?,
+        cert_days: read_count(members, "cert_days")?,
+        ..Settings::default()
+    })
+}
+
+fn read_duration(members: &[Member<'_>], key: &str) -> Result<Option<Duration>, String> {
+    Ok(read_member::<Option<u64>>(members, key)?.map(Duration::from_micros))
+}
+
+fn read_count(members: &[Member<'_>], key: &str) -> Result<Option<u32>, String> {
+    let count: Option<u64> = read_member(members, key)?;
+    // Every valid count is small, and the limit keeps arithmetic on damaged ones from overflowing.
+    Ok(json::at_most(key, count, u16::MAX.into())?.map(|count| count as u32))
+}
+
+impl Field for DownWhen {
+    fn read(value: &Value<'_>) -> Result<DownWhen, String> {
+        match value.str().as_deref() {
+            Some("all") => Ok(DownWhen::All),
+            Some("majority") => Ok(DownWhen::Majority),
+            Some("any") => Ok(DownWhen::Any),
+            _ => Ok(DownWhen::AtLeast(u32::try_from(u64::read(value)?).unwrap_or(u32::MAX))),
+        }
+    }
+
+    fn write(&self, out: &mut String) {
+        match self {
+            DownWhen::All => json::string(out, "all"),
+            DownWhen::Majority => json::string(out, "majority"),
+            DownWhen::Any => json::string(out, "any"),
+            DownWhen::AtLeast(count) => u64::from(*count).write(out),
+        }
+    }
+}
+
+fn write_window<'o, 'j>(o: &'o mut Object<'j>, window: &Maintenance) -> &'o mut Object<'j> {
+    o.field("targets", &window.targets);
+    match window.weekly {
+        Some(weekly) => o.str("weekly", &weekly.to_string()),
+        None => o.field("from", &window.span.from).field("to", &window.span.until),
+    };
+    o.field("zone", &window.zone).field("exclude", &window.exclude)
+}
+
+fn read_window(members: &[Member<'_>]) -> Result<Maintenance, String> {
+    let mut window = Maintenance {
+        targets: read_member(members, "targets")?,
+        zone: read_member(members, "zone")?,
+        exclude: read_member(members, "exclude")?,
+        ..Maintenance::default()
+    };
+    match read_member::<Option<String>>(members, "weekly")? {
+        Some(weekly) => window.weekly = Some(weekly.parse()?),
+        None => {
+            window.span =
+                Span { from: read_member(members, "from")?, until: read_member(members, "to")? }
+        }
+    }
+    if let Some(zone) = &window.zone {
+        // The name becomes part of a path.
+        Zone::check(zone)?;
+        window.clock = Zone::from_posix_rule(zone);
+    }
+    Ok(window)
+}

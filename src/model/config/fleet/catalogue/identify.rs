@@ -1,0 +1,245 @@
+//! Decides which targets of a fleet are already in the catalogue, and which groups were renamed.
+//!
+//! The first of these rules that applies determines a target's identity:
+//!
+//! 1. Its `was` names the target, and this edit introduced that `was`.
+//! 2. The previous fleet had a target with the same name.
+//! 3. It is the only new target at an address that exactly one target has left, and both have the
+//!    same first agent and the same check.
+//! 4. A removed target had the same name, address, group and first agent.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use super::Catalogue;
+use super::entry::TargetId;
+use super::target::CatalogueTarget;
+use super::update::check_of;
+use crate::base::units::HostPort;
+use crate::model::Name;
+use crate::model::config::{Fleet, FleetTarget};
+
+/// An address and the first agent that probes it. Different sites use the same private addresses.
+type Location<'a> = (&'a HostPort, Option<&'a Name>);
+
+/// The identities of a fleet's targets.
+pub(super) struct Identities<'c> {
+    /// For each target of the fleet, its entry in the catalogue, or `None` if it is new.
+    pub known: Vec<Option<&'c CatalogueTarget>>,
+    /// The IDs in `known`.
+    pub taken: HashSet<TargetId>,
+    /// Pairs of an earlier target and the target that continues its history, because `was` was
+    /// added afterwards.
+    pub merges: Vec<(TargetId, TargetId)>,
+}
+
+impl<'c> Identities<'c> {
+    /// Gives the target at `index` the identity `known`, unless either is already spoken for.
+    fn assign(&mut self, index: usize, known: &'c CatalogueTarget) {
+        if self.known[index].is_none() && self.taken.insert(known.id) {
+            self.known[index] = Some(known);
+        }
+    }
+}
+
+impl Catalogue {
+    pub(super) fn identify<'c>(&'c self, fleet: &Fleet) -> Identities<'c> {
+        let mut identities = Identities {
+            known: vec![None; fleet.targets.len()],
+            taken: HashSet::with_capacity(fleet.targets.len()),
+            merges: Vec::new(),
+        };
+        let names: HashSet<&Name> = fleet.targets.iter().map(|target| &target.name).collect();
+        let declared = self.new_declarations(fleet, &names);
+        self.follow_declarations(fleet, &declared, &names, &mut identities);
+
+        for (index, target) in fleet.targets.iter().enumerate() {
+            if let Some(known) = self.listed(&target.name) {
+                identities.assign(index, known);
+            }
+        }
+        self.detect_renames(fleet, &declared, &mut identities);
+        for (index, target) in fleet.targets.iter().enumerate() {
+            if identities.known[index].is_some() {
+                continue;
+            }
+            if let Some(known) = self.readded(target) {
+                identities.assign(index, known);
+            }
+        }
+
+        let Identities { taken, merges, .. } = &mut identities;
+        merges.retain(|(earlier, into)| !taken.contains(earlier) && taken.contains(into));
+        identities
+    }
+
+    /// Returns the `was` keys that this edit introduced, by the index of their target.
+    fn new_declarations<'f>(
+        &self,
+        fleet: &'f Fleet,
+        names: &HashSet<&Name>,
+    ) -> BTreeMap<usize, &'f Name> {
+        // A target that is renamed again may keep its outdated `was`.
+        let leaving =
+            self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
+        let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
+
+        let mut declared = BTreeMap::new();
+        for (index, target) in fleet.targets.iter().enumerate() {
+            let Some(was) = &target.was else { continue };
+            let namesake = self.listed(&target.name).or_else(|| self.readded(target));
+            let is_repeated =
+                outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
+            // When two names are swapped back, both keep their `was`, and only the services move.
+            let is_swapped_back =
+                self.listed(was).is_some_and(|known| self.is_same_service(known, target))
+                    && namesake.is_some_and(|known| !self.is_same_service(known, target));
+            if !is_repeated || is_swapped_back {
+                declared.insert(index, was);
+            }
+        }
+        declared
+    }
+
+    fn follow_declarations<'c>(
+        &'c self,
+        fleet: &Fleet,
+        declared: &BTreeMap<usize, &Name>,
+        names: &HashSet<&Name>,
+        identities: &mut Identities<'c>,
+    ) {
+        let claimed: HashSet<&Name> = declared.values().copied().collect();
+        for (&index, &was) in declared {
+            let target = &fleet.targets[index];
+            let is_own_name = *was == target.name;
+            let earlier = match self.listed(was) {
+                Some(listed) if !is_own_name => Some(listed),
+                None if names.contains(was) && !is_own_name => None,
+                _ => self.removed_named(was).max_by_key(|known| known.removed()),
+            };
+            let Some(earlier) = earlier else { continue };
+
+            // If the target has already been monitored under its new name, it has two histories.
+            let current = self.listed(&target.name).filter(|current| {
+                let stays = is_own_name || !claimed.contains(&target.name);
+                stays && (!earlier.is_listed() || self.is_same_service(current, target))
+            });
+            match current {
+                Some(current) if earlier.added() < current.added() => {
+                    if identities.merges.iter().all(|(merged, _)| *merged != earlier.id) {
+                        identities.merges.push((earlier.id, current.id));
+                    }
+                }
+                Some(_) => {}
+                None => identities.assign(index, earlier),
+            }
+        }
+    }
+
+    fn detect_renames<'c>(
+        &'c self,
+        fleet: &Fleet,
+        declared: &BTreeMap<usize, &Name>,
+        identities: &mut Identities<'c>,
+    ) {
+        let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
+        for (index, target) in fleet.targets.iter().enumerate() {
+            let is_undecided = identities.known[index].is_none() && !declared.contains_key(&index);
+            if is_undecided && self.listed(&target.name).is_none() {
+                arrivals.entry(location(target)).or_default().push(index);
+            }
+        }
+        let mut departures: HashMap<Location<'_>, Vec<&CatalogueTarget>> = HashMap::new();
+        for known in self.targets().filter(|known| known.is_listed()) {
+            let is_merged = identities.merges.iter().any(|(earlier, _)| *earlier == known.id);
+            if !identities.taken.contains(&known.id) && !is_merged {
+                departures.entry(self.last_location(known)).or_default().push(known);
+            }
+        }
+
+        for (location, departed) in departures {
+            let arrived = arrivals.get(&location).map(Vec::as_slice);
+            if let (&[known], Some(&[index])) = (&departed[..], arrived) {
+                if self.is_same_service(known, &fleet.targets[index]) {
+                    identities.assign(index, known);
+                }
+            }
+        }
+    }
+
+    /// Iterates over the removed targets whose last name was `name`, and whose history can continue.
+    fn removed_named<'c>(&'c self, name: &Name) -> impl Iterator<Item = &'c CatalogueTarget> {
+        self.named(name).filter(move |known| {
+            !known.is_listed() && !known.latest().is_forgotten && known.name() == name
+        })
+    }
+
+    /// Returns the most recently removed target with the same name, address, group and first agent.
+    fn readded(&self, target: &FleetTarget) -> Option<&CatalogueTarget> {
+        let removed = self.removed_named(&target.name);
+        removed.filter(|known| self.is_readded(known, target)).max_by_key(|known| known.removed())
+    }
+
+    fn is_readded(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
+        let last = known.latest();
+        let (address, first_agent) = self.last_location(known);
+        // The agents of a target that was removed before the migration are unknown.
+        let has_unknown_agents = last.span.until <= self.started();
+        *address == target.address
+            && last.group == target.group
+            && (has_unknown_agents || first_agent == location(target).1)
+    }
+
+    fn is_same_service(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
+        let traits = &known.latest().state.traits;
+        self.last_location(known) == location(target)
+            && traits.want == target.want
+            && traits.check == check_of(target)
+    }
+
+    fn last_location<'c>(&'c self, known: &'c CatalogueTarget) -> Location<'c> {
+        let last = known.latest();
+        let mut first_agent = last.state.traits.agents.as_ref().and_then(|agents| agents.first());
+        self.visit_agents(last, |_, agents| first_agent = agents.and_then(<[Name]>::first));
+        (&last.state.address, first_agent)
+    }
+}
+
+fn location(target: &FleetTarget) -> Location<'_> {
+    (&target.address, target.probers().and_then(<[Name]>::first))
+}
+
+fn declared_name(known: &CatalogueTarget) -> Option<&Name> {
+    known.latest().state.traits.was.as_ref()
+}
+
+/// A target that left a group in an edit, but stayed in the fleet.
+pub(super) struct GroupChange<'a> {
+    pub from: &'a Name,
+    pub to: Option<&'a Name>,
+    pub has_same_address: bool,
+}
+
+/// Returns the old and new names of the groups that an edit renamed.
+///
+/// A group is renamed if it `is_gone`, and all its remaining targets went to one group that `is_new`
+/// and got no targets from another group. If all addresses changed too, the targets have moved to
+/// another site instead.
+pub(super) fn renamed_groups<'a>(
+    changes: &[GroupChange<'a>],
+    is_gone: impl Fn(&Name) -> bool,
+    is_new: impl Fn(&Name) -> bool,
+) -> Vec<(&'a Name, &'a Name)> {
+    let candidates = changes.iter().filter(|change| change.has_same_address);
+    let candidates: BTreeMap<&Name, &Name> =
+        candidates.filter_map(|change| Some((change.from, change.to?))).collect();
+
+    let mut renamed = Vec::new();
+    for (from, to) in candidates {
+        let is_exclusive =
+            changes.iter().all(|change| (change.from == from) == (change.to == Some(to)));
+        if is_exclusive && is_gone(from) && is_new(to) {
+            renamed.push((from, to));
+        }
+    }
+    renamed
+}

@@ -1,0 +1,452 @@
+//! Finds the target that each record of an agent belongs to.
+//!
+//! A result names only its target, but the agent's latest `began` record for that name has the
+//! address. Agent, name and address select the *assignments* that the result may belong to. Time
+//! only chooses between these, because clocks step and agents stay offline through edits:
+//!
+//! 1. An assignment that includes the result's time gets the result.
+//! 2. Otherwise the previous assignment does, if its target is still assigned to the agent. The
+//!    agent had not yet received the target's new name or address.
+//! 3. Otherwise the next assignment claims the result, unless the agent merely continued to probe a
+//!    target that had been taken away. This happens on a standby manager, and after a restore.
+//!
+//! Assignments from before the migration are unknown, so those results count for every agent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::target::{CatalogueTarget, Version};
+use super::{Catalogue, NEVER};
+use crate::base::units::HostPort;
+use crate::model::maintenance::Span;
+use crate::model::record::{Body, GapReason, Record};
+use crate::model::stats::Spans;
+use crate::model::{ByName, Epoch, Name, Wall};
+
+/// How long after a name has changed hands an offline agent is expected to still use it for the
+/// previous target. Within this time, it is worth searching for a `began` record.
+const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
+
+/// The names under which the fleet has known one machine, each with the period in which it applied.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct AgentNames(Vec<(Span, Name)>);
+
+impl AgentNames {
+    /// Creates the names of an agent that has never been renamed.
+    pub fn only(name: &Name) -> AgentNames {
+        AgentNames(vec![(Span::ALL, name.clone())])
+    }
+
+    /// Creates the names of an agent from its `former` ones, oldest first, each with the time at
+    /// which the agent first connected under the next name.
+    pub fn new(catalogue: &Catalogue, former: Vec<(Wall, Name)>, current: &Name) -> AgentNames {
+        let mut names = Vec::new();
+        let mut from = Wall(0);
+        for (reconnected, name) in former {
+            // The new name already applies while the agent has yet to reconnect.
+            let presence = catalogue
+                .presence(&name)
+                .map(|(span, _)| span)
+                .filter(|span| span.from < reconnected);
+            let left = presence.last().map_or(reconnected, |span| span.until.min(reconnected));
+            names.push((Span { from, until: left }, name));
+            from = left;
+        }
+        names.push((Span { from, until: NEVER }, current.clone()));
+        AgentNames(names)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (Span, &Name)> {
+        self.0.iter().map(|(span, name)| (*span, name))
+    }
+}
+
+/// What a record belongs to.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Match<'c> {
+    Target(&'c CatalogueTarget),
+    /// The record belongs to data that has been forgotten, and must not be shown anywhere.
+    Forgotten,
+    /// The record counts for nothing.
+    Unassigned,
+}
+
+impl<'c> Match<'c> {
+    fn target(self) -> Option<&'c CatalogueTarget> {
+        match self {
+            Match::Target(target) => Some(target),
+            Match::Forgotten | Match::Unassigned => None,
+        }
+    }
+}
+
+/// A [`Match`] that does not borrow the catalogue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    /// The index of the target in the catalogue.
+    Target(usize),
+    Forgotten,
+    Unassigned,
+}
+
+/// What an agent's `began` records say about one target name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Probing {
+    pub address: HostPort,
+    /// When the agent was given this target, if known.
+    pub since: Option<Wall>,
+}
+
+/// A callback that finds the latest `began` record for a name.
+type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
+
+/// The outcomes for the records with one target name.
+#[derive(Debug, Clone)]
+struct Slot {
+    name: Name,
+    probing: Probing,
+    /// Whether records were lost after `probing` was determined, which may have made it outdated.
+    is_doubtful: bool,
+    /// The outcome up to the first time in `later`.
+    first: Outcome,
+    later: Box<[(Wall, Outcome)]>,
+}
+
+impl Slot {
+    fn outcome(&self, at: Wall) -> Outcome {
+        let next = self.later.partition_point(|(from, _)| *from <= at);
+        next.checked_sub(1).map_or(self.first, |index| self.later[index].1)
+    }
+}
+
+/// Matches the records of one agent, which must be passed to [`Matcher::observe`] in order.
+///
+/// Only names that the catalogue has assigned to the agent use memory.
+#[derive(Debug, Default)]
+pub(crate) struct Matcher {
+    catalogue: Arc<Catalogue>,
+    agent: AgentNames,
+    slots: Vec<Slot>,
+    slot_indexes: ByName<usize>,
+    /// The slot of the latest record, which saves looking it up again.
+    latest_slot: usize,
+    /// The epoch and sequence number of the latest record.
+    position: Option<(Epoch, u64)>,
+    /// If the latest record is a `began`, its time and the slot that it replaced. Summarised results
+    /// from before that time are still being routed.
+    replaced: Option<(Wall, Slot)>,
+    /// Whether the latest record is a summary, which can precede the `began` record of its results.
+    is_in_summary: bool,
+}
+
+impl Matcher {
+    pub fn new(catalogue: Arc<Catalogue>, agent: AgentNames) -> Matcher {
+        Matcher { catalogue, agent, ..Matcher::default() }
+    }
+
+    /// Returns whether this matcher uses `catalogue`, and `agent` is its agent's current name.
+    pub fn is_for(&self, agent: &Name, catalogue: &Arc<Catalogue>) -> bool {
+        let name = self.agent.0.last().map(|(_, name)| name);
+        Arc::ptr_eq(&self.catalogue, catalogue) && name == Some(agent)
+    }
+
+    pub fn agent_names(&self) -> &AgentNames {
+        &self.agent
+    }
+
+    /// Returns whether `record` directly follows the latest one, without any loss of records.
+    pub fn continues(&self, epoch: Epoch, record: &Record) -> bool {
+        let expected = self.position.map(|(epoch, seq)| (epoch, seq.saturating_add(1)));
+        let is_gap = record.body.gap_reason().is_some_and(|why| why != GapReason::Summarised);
+        !is_gap && expected == Some((epoch, record.span().first))
+    }
+
+    /// Switches to another version of the catalogue, keeping the addresses seen so far.
+    pub fn set_catalogue(&mut self, catalogue: &Arc<Catalogue>, agent: AgentNames) {
+        self.catalogue = Arc::clone(catalogue);
+        self.agent = agent;
+        self.replaced = None;
+        for index in 0..self.slots.len() {
+            let Slot { name, probing, is_doubtful, .. } = self.slots[index].clone();
+            self.slots[index] =
+                Slot { is_doubtful, ..self.assignments(&name).slot(&name, probing) };
+        }
+    }
+
+    /// Returns the periods in which `target` was assigned to this agent.
+    pub fn assigned(&self, target: &CatalogueTarget) -> Spans {
+        self.catalogue.assigned(target, &self.agent)
+    }
+
+    /// Processes the next record, whose time on the manager's clock is `at`.
+    ///
+    /// Reading can start after the `began` record of a name. If that record could change the match,
+    /// `recall` is asked to find it. Otherwise the address is inferred from the time.
+    pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
+        if !self.continues(epoch, record) {
+            for slot in &mut self.slots {
+                slot.is_doubtful = true;
+            }
+        }
+        self.position = Some((epoch, record.seq));
+        self.replaced = None;
+        self.is_in_summary = matches!(record.body, Body::Summary { .. });
+
+        match &record.body {
+            Body::Result(sample) => self.ensure_slot(&sample.target, at, recall),
+            Body::Skip { target, .. } => self.ensure_slot(target, at, recall),
+            Body::Summary { of: summaries, .. } => {
+                for summary in summaries {
+                    self.ensure_slot(&summary.target, at, recall);
+                }
+            }
+            Body::Began { target, address, resumed, .. } => {
+                self.replaced = self.slot(target).map(|slot| (at, slot.clone()));
+                self.set_address(target, address, (!resumed).then_some(at));
+            }
+            Body::Ended { target, address } => self.set_address(target, address, None),
+            _ => {}
+        }
+    }
+
+    /// Returns what a record with this target name and time belongs to.
+    pub fn find(&self, name: &Name, at: Wall) -> Match<'_> {
+        let replaced =
+            self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
+        let slot = replaced.map(|(_, slot)| slot).or_else(|| self.slot(name));
+        let mut outcome = slot.map_or(Outcome::Unassigned, |slot| slot.outcome(at));
+        if self.is_in_summary && slot.is_some() && !matches!(outcome, Outcome::Target(_)) {
+            let assignments = self.assignments(name);
+            if let Some(assignment) = assignments.all.iter().find(|known| known.span.contains(at)) {
+                outcome = assignment.outcome(at);
+            }
+        }
+        self.to_match(outcome)
+    }
+
+    /// Returns the target that a record with this name and time counts for, if any.
+    pub fn target(&self, name: &Name, at: Wall) -> Option<&CatalogueTarget> {
+        self.find(name, at).target()
+    }
+
+    /// Like [`Matcher::target`], for a result that comes with its address.
+    pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
+        let outcome = match self.slot(name).filter(|slot| slot.probing.address == *address) {
+            Some(slot) => slot.outcome(at),
+            None => {
+                let probing = Probing { address: address.clone(), since: None };
+                self.assignments(name).outcome(&probing, at)
+            }
+        };
+        self.to_match(outcome).target()
+    }
+
+    fn to_match(&self, outcome: Outcome) -> Match<'_> {
+        match outcome {
+            Outcome::Target(index) => Match::Target(&self.catalogue.targets[index]),
+            Outcome::Forgotten => Match::Forgotten,
+            Outcome::Unassigned => Match::Unassigned,
+        }
+    }
+
+    fn slot(&self, name: &Name) -> Option<&Slot> {
+        let latest = self.slots.get(self.latest_slot).filter(|slot| slot.name == *name);
+        latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
+    }
+
+    /// Determines the address for `name` if it is not known.
+    fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
+        if let Some(&index) = self.slot_indexes.get(name) {
+            self.latest_slot = index;
+            if !self.slots[index].is_doubtful {
+                return;
+            }
+        }
+        let assignments = self.assignments(name);
+        let Some(nearest) = assignments.nearest(at) else { return };
+        let recalled = if assignments.is_ambiguous(nearest, at) {
+            recall(name, &self.catalogue)
+        } else {
+            None
+        };
+        let inferred = Probing { address: nearest.version.state.address.clone(), since: None };
+        let slot = assignments.slot(name, recalled.unwrap_or(inferred));
+        self.store(slot);
+    }
+
+    /// Records the address of a name. `since` is `None` if the record does not mark a new start.
+    fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
+        let known = self.slot(name).filter(|slot| slot.probing.address == *address);
+        let since = since.or(known.and_then(|slot| slot.probing.since));
+        let assignments = self.assignments(name);
+        if !assignments.all.is_empty() {
+            let slot = assignments.slot(name, Probing { address: address.clone(), since });
+            self.store(slot);
+        }
+    }
+
+    fn store(&mut self, slot: Slot) {
+        let index = *self.slot_indexes.entry(slot.name.clone()).or_insert(self.slots.len());
+        self.latest_slot = index;
+        if index == self.slots.len() {
+            self.slots.push(slot);
+        } else {
+            self.slots[index] = slot;
+        }
+    }
+
+    /// Collects the assignments of `name` to this agent, at any address.
+    fn assignments(&self, name: &Name) -> Assignments<'_> {
+        let catalogue = &*self.catalogue;
+        let migrated = Span { from: Wall(0), until: catalogue.started() };
+        let mut all = Vec::new();
+        for &index in catalogue.by_name.get(name).into_iter().flatten() {
+            let target = &catalogue.targets[index];
+            for version in target.versions.iter().filter(|version| version.state.name == *name) {
+                if migrated.contains(version.span.from) {
+                    let span =
+                        Span { until: version.span.until.min(migrated.until), ..version.span };
+                    all.push(Assignment { index, target, version, span });
+                }
+                for span in catalogue.assigned_in(version, &self.agent) {
+                    all.push(Assignment { index, target, version, span });
+                }
+            }
+        }
+        all.sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
+        Assignments { matcher: self, all }
+    }
+}
+
+/// A period in which an agent had to probe one version of a target.
+struct Assignment<'c> {
+    /// The index of `target` in the catalogue.
+    index: usize,
+    target: &'c CatalogueTarget,
+    version: &'c Version,
+    span: Span,
+}
+
+impl Assignment<'_> {
+    /// Returns the outcome of a record that belongs to this assignment.
+    fn outcome(&self, at: Wall) -> Outcome {
+        if self.version.is_forgotten || self.target.version_at(at).is_forgotten {
+            return Outcome::Forgotten;
+        }
+        Outcome::Target(self.index)
+    }
+
+    fn has_address(&self, probing: &Probing) -> bool {
+        self.version.state.address == probing.address
+    }
+}
+
+/// The assignments of one name to one agent, oldest first.
+struct Assignments<'m> {
+    matcher: &'m Matcher,
+    all: Vec<Assignment<'m>>,
+}
+
+impl<'m> Assignments<'m> {
+    /// Returns the latest assignment that began at or before `at`, or else the first.
+    fn nearest(&self, at: Wall) -> Option<&Assignment<'m>> {
+        self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
+    }
+
+    /// Returns whether a result at the time `at` could well belong elsewhere than to `nearest`.
+    fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
+        let recent =
+            Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
+        let mut others = self.all.iter().filter(|other| other.index != nearest.index);
+        let may_be_claimed =
+            !nearest.span.contains(at) && self.all.iter().any(|next| at < next.span.from);
+        may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
+    }
+
+    /// Computes the outcome for every time, so that each record needs only a lookup.
+    fn slot(&self, name: &Name, probing: Probing) -> Slot {
+        // The outcome can change only where an assignment or a version begins or ends.
+        let mut spans = Vec::new();
+        for (position, assignment) in self.all.iter().enumerate() {
+            spans.push(assignment.span);
+            if position == 0 || self.all[position - 1].index != assignment.index {
+                spans.extend(assignment.target.versions.iter().map(|version| version.span));
+                spans.extend(self.matcher.assigned(assignment.target).iter());
+            }
+        }
+        let mut times: Vec<Wall> = spans.iter().flat_map(|span| [span.from, span.until]).collect();
+        times.retain(|at| Wall(0) < *at && *at < NEVER);
+        times.sort_unstable();
+        times.dedup();
+
+        let first = self.outcome(&probing, Wall(0));
+        let mut later: Vec<(Wall, Outcome)> = Vec::new();
+        for at in times {
+            let outcome = self.outcome(&probing, at);
+            if outcome != later.last().map_or(first, |(_, last)| *last) {
+                later.push((at, outcome));
+            }
+        }
+        Slot { name: name.clone(), probing, is_doubtful: false, first, later: later.into() }
+    }
+
+    /// Applies the rules in the module documentation.
+    fn outcome(&self, probing: &Probing, at: Wall) -> Outcome {
+        if let Some(outcome) = self.migrated_outcome(probing, at) {
+            return outcome;
+        }
+        let mut previous = None;
+        let mut next = None;
+        for assignment in self.all.iter().filter(|assignment| assignment.has_address(probing)) {
+            if assignment.span.contains(at) {
+                return assignment.outcome(at);
+            }
+            if assignment.span.until <= at {
+                previous = Some(assignment);
+            } else {
+                next = next.or(Some(assignment));
+            }
+        }
+
+        let Some(previous) = previous else {
+            return next.map_or(Outcome::Unassigned, |next| next.outcome(at));
+        };
+        if self.matcher.assigned(previous.target).contains(at) {
+            return previous.outcome(at);
+        }
+        let is_new_start = probing.since.is_some_and(|since| since >= previous.span.until);
+        match next {
+            Some(next) if is_new_start => next.outcome(at),
+            _ if previous.version.is_forgotten => Outcome::Forgotten,
+            _ => Outcome::Unassigned,
+        }
+    }
+
+    /// Returns the outcome of a record from before the migration, if a migrated target had its name.
+    ///
+    /// Earlier addresses may be unknown, so the address only chooses between several targets.
+    fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
+        let catalogue = &self.matcher.catalogue;
+        if !catalogue.predates(at) {
+            return None;
+        }
+        let migrated =
+            self.all.iter().filter(|assignment| catalogue.predates(assignment.span.from));
+        let by_time = first_unfinished(migrated.clone(), at)?;
+        if by_time.version.is_forgotten {
+            return Some(Outcome::Forgotten);
+        }
+        let by_address = migrated.filter(|assignment| assignment.has_address(probing));
+        let chosen = first_unfinished(by_address, at).unwrap_or(by_time);
+        let is_removed = chosen.target.version_at(at).span.until <= at;
+        if is_removed && !chosen.version.is_forgotten { None } else { Some(chosen.outcome(at)) }
+    }
+}
+
+/// Returns the first assignment that ends after `at`, or else the last one.
+fn first_unfinished<'a, 'm>(
+    assignments: impl Iterator<Item = &'a Assignment<'m>> + Clone,
+    at: Wall,
+) -> Option<&'a Assignment<'m>> {
+    assignments.clone().find(|assignment| at < assignment.span.until).or_else(|| assignments.last())
+}

@@ -1,0 +1,311 @@
+//! Converts the `fleet.edits` file of earlier releases into catalogue entries.
+//!
+//! Each line of that file holds the values that were replaced by one edit, in the syntax of the
+//! fleet file. The conversion therefore starts from the fleet that the file belongs to and undoes
+//! the edits, newest first. The file records neither additions nor assignments, and it doesn't
+//! distinguish a changed target from one that was removed and added again.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use super::entry::{
+    self, Change, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
+};
+use super::identify::{GroupChange, renamed_groups};
+use super::update::{diff_windows, state_of, traits_of};
+use super::{Catalogue, FORGOTTEN};
+use crate::model::config::parse_context::parse;
+use crate::model::config::schema::{Entry, Keys, to_json_line};
+use crate::model::config::{
+    AGENTS_MAX, Defaults, Fleet, FleetAgent, FleetTarget, MAINTENANCE_MAX, Settings, TARGETS_MAX,
+};
+use crate::model::maintenance::Maintenance;
+use crate::model::{Name, Wall};
+
+/// One line of `fleet.edits`: the values that applied until an edit.
+#[derive(Debug, Clone, PartialEq, Default)]
+struct Edit {
+    until: Wall,
+    defaults: Option<Defaults>,
+    /// The targets that the edit changed or removed.
+    targets: Vec<FleetTarget>,
+    /// The agents whose anchors the edit changed.
+    agents: Vec<FleetAgent>,
+    maintenance: Option<Vec<Maintenance>>,
+    renamed: Vec<Rename>,
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+struct Rename {
+    was: Name,
+    /// The new name, or [`FORGOTTEN`] if the old one was removed with its data.
+    is: Name,
+}
+
+impl Entry for Edit {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.number("until", &mut self.until.0, 0..=Wall::LAST.0);
+        keys.key("defaults", &mut self.defaults, |cx| Some(cx.entry::<Defaults>()), to_json_line);
+        keys.entries("targets", &mut self.targets, TARGETS_MAX);
+        keys.entries("agents", &mut self.agents, AGENTS_MAX);
+        keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
+        keys.entries("renamed", &mut self.renamed, TARGETS_MAX);
+    }
+}
+
+impl Entry for Rename {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.require(&["was", "is"]);
+        keys.text("was", &mut self.was, "a name in quotes");
+        keys.text("is", &mut self.is, "a name in quotes");
+    }
+}
+
+impl Catalogue {
+    /// Creates a catalogue from the contents of `fleet.edits`, which may be empty, and the `fleet`
+    /// that resulted from those edits. Damaged lines are skipped.
+    ///
+    /// The next call to [`Catalogue::updated`] completes the migration. `load_zone` must fill in the
+    /// rules of a window's time zone.
+    pub(crate) fn migrate(
+        text: &str,
+        fleet: &Fleet,
+        now: Wall,
+        mut load_zone: impl FnMut(&mut Maintenance),
+    ) -> Catalogue {
+        let lines = text.lines();
+        let mut edits: Vec<Edit> =
+            lines.filter_map(|line| parse(line.as_bytes(), |cx| cx.entry()).ok()).collect();
+        let mut stamps = vec![Wall(0)];
+        for edit in &edits {
+            stamps.push(edit.until.max(Wall(stamps[stamps.len() - 1].0 + 1)).min(Wall::LAST));
+        }
+
+        // `changes[0]` is the oldest known state, and `changes[n]` is what the nth edit changed.
+        let mut state = FleetState::new(fleet);
+        let mut changes: Vec<Vec<Change>> = Vec::new();
+        for (index, edit) in edits.iter().enumerate().rev() {
+            changes.push(state.undo(edit, &edits[..index], stamps[index + 1]));
+        }
+        changes.push(state.into_changes());
+        changes.reverse();
+
+        let mut current_windows = fleet.maintenance.clone();
+        let earlier_windows =
+            edits.iter_mut().flat_map(|edit| edit.maintenance.iter_mut().flatten());
+        for window in earlier_windows.chain(&mut current_windows) {
+            load_zone(window);
+        }
+        add_windows(&edits, &current_windows, &mut changes);
+
+        let clocks = [Wall(0)].into_iter().chain(edits.iter().map(|edit| edit.until));
+        let mut entries = Vec::new();
+        for ((changes, stamp), clock) in changes.into_iter().zip(stamps).zip(clocks) {
+            entries.extend(changes.into_iter().map(|change| entry::Entry { stamp, clock, change }));
+        }
+        Catalogue::build(entries, now)
+    }
+}
+
+/// Adds the changes of maintenance windows to the `changes` of each edit.
+fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Change>]) {
+    let earlier = edits.iter().enumerate();
+    let earlier =
+        earlier.filter_map(|(index, edit)| Some((edit.maintenance.as_deref()?, index + 1)));
+    let mut numbered = Vec::new();
+    let mut next = 0;
+    let mut entered_in = 0;
+    for (windows, replaced_in) in earlier.chain([(current, 0)]) {
+        numbered = diff_windows(numbered, windows, next, &mut changes[entered_in]);
+        next += windows.len() as u64;
+        entered_in = replaced_in;
+    }
+}
+
+/// The fleet as it was between two edits.
+struct FleetState<'f> {
+    fleet: &'f Fleet,
+    defaults: Settings,
+    /// The targets in the order in which they were encountered. Each is `None` before it was added.
+    targets: Vec<(TargetId, Option<TargetState>)>,
+    /// The index in `targets` for each name.
+    holders: HashMap<Name, usize>,
+    anchors: BTreeMap<Name, Vec<TargetId>>,
+    interner: TraitsInterner,
+}
+
+impl<'f> FleetState<'f> {
+    fn new(fleet: &'f Fleet) -> FleetState<'f> {
+        let mut state = FleetState {
+            fleet,
+            defaults: rule_settings(fleet.defaults.settings),
+            targets: Vec::new(),
+            holders: HashMap::new(),
+            anchors: BTreeMap::new(),
+            interner: TraitsInterner::default(),
+        };
+        for target in &fleet.targets {
+            state.add_holder(&target.name, Wall(0));
+        }
+        for (index, target) in fleet.targets.iter().enumerate() {
+            state.targets[index].1 = Some(state.state_of(target));
+        }
+        for agent in &fleet.agents {
+            state.anchors.insert(agent.name.clone(), state.ids_of(&agent.anchors));
+        }
+        state
+    }
+
+    /// Creates a target without a state for `name`, and returns its ID.
+    fn add_holder(&mut self, name: &Name, stamp: Wall) -> TargetId {
+        let id = TargetId::derive(name, stamp);
+        self.holders.insert(name.clone(), self.targets.len());
+        self.targets.push((id, None));
+        id
+    }
+
+    fn id_of(&self, name: &Name) -> Option<TargetId> {
+        Some(self.targets[*self.holders.get(name)?].0)
+    }
+
+    fn ids_of(&self, names: &[Name]) -> Vec<TargetId> {
+        names.iter().filter_map(|name| self.id_of(name)).collect()
+    }
+
+    fn state_of(&mut self, target: &FleetTarget) -> TargetState {
+        let traits = traits_of(target, |name| self.id_of(name));
+        state_of(target, self.interner.intern(traits))
+    }
+
+    /// Goes back to the state before `edit`, and returns the changes that the edit made.
+    fn undo(&mut self, edit: &Edit, earlier: &[Edit], stamp: Wall) -> Vec<Change> {
+        // The states after the edit of the targets that it changed, by index.
+        let mut after = BTreeMap::new();
+        let mut changes = Vec::new();
+        self.undo_renames(edit, stamp, &mut after, &mut changes);
+        for target in &edit.targets {
+            if !self.holders.contains_key(&target.name) {
+                changes.push(Change::Removed(self.add_holder(&target.name, stamp)));
+            }
+        }
+        for target in &edit.targets {
+            let index = self.holders[&target.name];
+            let before = self.state_of(target);
+            if let Some(state) = self.targets[index].1.replace(before) {
+                after.entry(index).or_insert(state);
+            }
+        }
+
+        for (from, to) in self.renamed_groups(&after, edit, earlier) {
+            changes.insert(0, Change::GroupRenamed { from, to });
+        }
+        for (index, state) in after {
+            changes.push(Change::Target(self.targets[index].0, state));
+        }
+        if let Some(defaults) = &edit.defaults {
+            changes.push(Change::Defaults(Box::new(self.defaults)));
+            self.defaults = rule_settings(defaults.settings);
+        }
+        for agent in &edit.agents {
+            let anchors = self.anchors.insert(agent.name.clone(), self.ids_of(&agent.anchors));
+            changes.push(self.agent_change(agent.name.clone(), anchors.unwrap_or_default()));
+        }
+        changes
+    }
+
+    fn undo_renames(
+        &mut self,
+        edit: &Edit,
+        stamp: Wall,
+        after: &mut BTreeMap<usize, TargetState>,
+        changes: &mut Vec<Change>,
+    ) {
+        // Release all new names first, because two targets may have swapped theirs.
+        let mut renamed = Vec::new();
+        for Rename { was, is } in edit.renamed.iter().filter(|rename| rename.was != rename.is) {
+            if is.as_str() == FORGOTTEN {
+                renamed.push((was, None));
+            } else if let Some(index) = self.holders.remove(is) {
+                renamed.push((was, Some(index)));
+            }
+        }
+        for (was, index) in renamed {
+            // A target that has the old name was added by this edit at the earliest.
+            if let Some(successor) = self.holders.remove(was) {
+                after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
+            }
+            let Some(index) = index else {
+                let id = self.add_holder(was, stamp);
+                let traits = Arc::new(Traits::default());
+                let state = TargetState { name: was.clone(), address: Default::default(), traits };
+                self.targets[self.holders[was]].1 = Some(state);
+                changes.extend([Change::Removed(id), Change::ForgottenTarget(id)]);
+                continue;
+            };
+            self.holders.insert(was.clone(), index);
+            if let Some(state) = &mut self.targets[index].1 {
+                after.insert(index, state.clone());
+                state.name = was.clone();
+            }
+        }
+    }
+
+    /// Returns the old and new names of the groups that `edit` renamed. `after` holds the states
+    /// that the edit gave to its targets.
+    fn renamed_groups(
+        &self,
+        after: &BTreeMap<usize, TargetState>,
+        edit: &Edit,
+        earlier: &[Edit],
+    ) -> Vec<(Name, Name)> {
+        let mut moves = Vec::new();
+        for (index, new) in after {
+            let Some(old) = &self.targets[*index].1 else { continue };
+            let to = new.traits.group.as_ref();
+            if let Some(from) = old.traits.group.as_ref().filter(|from| Some(*from) != to) {
+                moves.push(GroupChange { from, to, has_same_address: old.address == new.address });
+            }
+        }
+        let renamed = renamed_groups(
+            &moves,
+            |group| self.is_gone(group, edit, after),
+            // Other targets in the new group may have been added later, so they prove nothing.
+            |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
+        );
+        renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()
+    }
+
+    /// Returns whether `edit` left `group` without targets, and the fleet doesn't define it.
+    fn is_gone(&self, group: &Name, edit: &Edit, after: &BTreeMap<usize, TargetState>) -> bool {
+        let states = self.targets.iter().filter_map(|(_, state)| state.as_ref());
+        let unedited = states.filter(|state| edit.targets.iter().all(|old| old.name != state.name));
+        let mut remaining = after.values().chain(unedited);
+        remaining.all(|state| state.traits.group.as_ref() != Some(group))
+            && self.fleet.groups.iter().all(|defined| defined.name != *group)
+    }
+
+    /// Returns the changes that create this state from nothing.
+    fn into_changes(self) -> Vec<Change> {
+        let mut changes = vec![Change::Defaults(Box::new(self.defaults))];
+        for group in self.fleet.groups.iter().filter(|group| !group.agents.is_empty()) {
+            changes.push(Change::Group(group.name.clone(), group.agents.clone()));
+        }
+        for (name, anchors) in &self.anchors {
+            changes.push(self.agent_change(name.clone(), anchors.clone()));
+        }
+        for (id, state) in self.targets {
+            changes.extend(state.map(|state| Change::Target(id, state)));
+        }
+        changes
+    }
+
+    fn agent_change(&self, name: Name, anchors: Vec<TargetId>) -> Change {
+        let is_implied =
+            self.fleet.agents.iter().any(|agent| agent.is_implied && agent.name == name);
+        Change::Agent(name, Membership { anchors, is_implied })
+    }
+}
+
+fn mentions_group(edit: &Edit, group: &Name) -> bool {
+    edit.targets.iter().any(|target| target.group.as_ref() == Some(group))
+}

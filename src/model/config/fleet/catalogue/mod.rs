@@ -1,0 +1,380 @@
+//! The catalogue: what every target was at each time, under an ID that never changes.
+//!
+//! Records and the fleet file know a target only by its name, and a name can move to another device
+//! or customer. Whenever a fleet is loaded, [`identify`] therefore decides which of its targets are
+//! already known, and [`update`] appends an [`entry`] for everything that changed. [`build`] turns
+//! the entries into the tables that this module queries, and [`matcher`] uses those to find the
+//! target of each record.
+//!
+//! The rest of the manager refers to a target by its *label*, a name that is unique within one
+//! catalogue. The label of a target in the fleet is its name. A removed target keeps its last name
+//! as its label, and gets a suffix if another target has taken that name.
+//!
+//! Nothing here does I/O or reads the clock.
+
+mod build;
+mod entry;
+mod identify;
+mod matcher;
+mod migrate;
+mod target;
+mod update;
+mod windows;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use super::{Fleet, Selection, Settings};
+use crate::base::text::replace_words;
+use crate::model::maintenance::{Pattern, Span, any_matches};
+use crate::model::stats::Spans;
+use crate::model::{ByName, Name, Wall};
+use entry::{Entry, Membership};
+use target::Version;
+use windows::ListedWindow;
+
+pub(crate) use build::former_name;
+pub(crate) use entry::TargetId;
+pub(crate) use matcher::{AgentNames, Match, Matcher, Probing};
+pub(crate) use target::CatalogueTarget;
+pub(crate) use windows::{MaintenancePeriod, Occurrences};
+
+/// The label of every target that was removed with its data.
+pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
+
+/// The end of a span that has not ended.
+const NEVER: Wall = Span::ALL.until;
+
+/// Values with the times from which they apply, oldest first.
+type Dated<T> = Vec<(Wall, T)>;
+
+/// The history of a fleet. The default value has no entries.
+#[derive(Debug, Clone, Default)]
+pub struct Catalogue {
+    /// The stored form, oldest first. All other fields are derived from it.
+    entries: Vec<Entry>,
+    /// The time since which assignments are recorded. Earlier entries were migrated.
+    started: Option<Wall>,
+    /// The period in which the clock must stay for the entries to keep their dates.
+    dated_for: Span,
+    /// All targets, including removed ones, in order of creation.
+    targets: Vec<CatalogueTarget>,
+    /// The index in `targets` for each ID. Merged targets share an index.
+    by_id: HashMap<TargetId, usize>,
+    /// The indexes of the targets that have each name as their label, or ever had it as their name.
+    by_name: ByName<Vec<usize>>,
+    defaults: Dated<Settings>,
+    /// The agents of each group.
+    groups: HashMap<Name, Dated<Vec<Name>>>,
+    /// The state of each agent, which is `None` while the agent is not in the fleet.
+    agents: BTreeMap<Name, Dated<Option<Membership>>>,
+    /// All maintenance windows, by number.
+    windows: BTreeMap<u64, ListedWindow>,
+    /// The forgotten names of agents, groups and receivers, each with the time at which the name
+    /// came into use again.
+    forgotten_names: HashMap<Name, Wall>,
+}
+
+impl PartialEq for Catalogue {
+    fn eq(&self, other: &Catalogue) -> bool {
+        self.entries == other.entries
+    }
+}
+
+impl Fleet {
+    /// Returns the fleet's catalogue. A fleet that was parsed without a data directory gets one in
+    /// which it has never changed.
+    pub(crate) fn catalogue(&self) -> Arc<Catalogue> {
+        if !self.catalogue.is_empty() {
+            return Arc::clone(&self.catalogue);
+        }
+        let migrated = Catalogue::migrate("", self, Wall::LAST, |_| {});
+        Arc::new(migrated).updated(self, Wall::LAST)
+    }
+
+    /// Records in the catalogue that this fleet applies from `now` on.
+    pub(crate) fn update_catalogue(&mut self, now: Wall) {
+        self.catalogue = self.catalogue.updated(self, now);
+    }
+}
+
+impl Catalogue {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Returns the stamp of the latest edit. State that refers to targets by name is saved with
+    /// this stamp, so that [`Catalogue::current_name`] can apply later edits to it.
+    pub(crate) fn stamp(&self) -> Wall {
+        self.entries.last().map_or(Wall(0), |entry| entry.stamp)
+    }
+
+    /// Returns whether the clock has been set in a way that changes the dates of entries.
+    /// [`Catalogue::updated`] corrects them.
+    pub(crate) fn is_misdated(&self, now: Wall) -> bool {
+        !self.is_empty() && !self.dated_for.contains(now)
+    }
+
+    /// Returns whether `at` precedes the catalogue, so that assignments are unknown.
+    pub(crate) fn predates(&self, at: Wall) -> bool {
+        at < self.started()
+    }
+
+    /// Returns whether `target` was in the fleet when the catalogue was migrated. Such a target is
+    /// assumed to have been there before.
+    pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
+        self.predates(target.added())
+            && self.started.is_none_or(|at| target.lifetime().contains(at))
+    }
+
+    /// Returns the time since which assignments are recorded.
+    pub(crate) fn started(&self) -> Wall {
+        self.started.unwrap_or(NEVER)
+    }
+
+    /// Returns whether any target has ever had this name.
+    pub(crate) fn knows(&self, name: &Name) -> bool {
+        self.by_name.contains_key(name)
+    }
+
+    /// Returns whether a pattern matches the label of any target, or a group that has any history.
+    pub(crate) fn matches_any(&self, patterns: &[Pattern]) -> bool {
+        self.targets().any(|target| {
+            let mut groups = target.groups().into_iter();
+            groups.any(|(_, group)| any_matches(patterns, (&target.label, group)))
+        })
+    }
+
+    /// Iterates over the targets, including removed ones but not forgotten ones.
+    pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &CatalogueTarget> {
+        self.targets.iter().filter(|target| !target.is_forgotten())
+    }
+
+    /// Returns the target with this label.
+    pub(crate) fn get(&self, label: &Name) -> Option<&CatalogueTarget> {
+        self.named(label).find(|target| target.label == *label)
+    }
+
+    pub(crate) fn by_id(&self, id: TargetId) -> Option<&CatalogueTarget> {
+        Some(&self.targets[*self.by_id.get(&id)?])
+    }
+
+    /// Returns the target that has this name in the fleet now.
+    pub(crate) fn listed(&self, name: &Name) -> Option<&CatalogueTarget> {
+        self.get(name).filter(|target| target.is_listed())
+    }
+
+    /// Iterates over the targets that have `name` as their label, or ever had it as their name.
+    fn named(&self, name: &Name) -> impl Iterator<Item = &CatalogueTarget> + use<'_> {
+        self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
+    }
+
+    /// Returns the target that had most recently been given `name` as of `stamp`.
+    pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
+        let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
+        let latest = versions.max_by_key(|(_, version)| (version.stamp, version.span.until));
+        latest.map(|(target, _)| target)
+    }
+
+    fn versions_named<'c>(
+        &'c self,
+        name: &Name,
+    ) -> impl Iterator<Item = (&'c CatalogueTarget, &'c Version)> {
+        let targets = self.named(name);
+        let versions = targets.flat_map(|target| target.versions.iter().map(move |v| (target, v)));
+        versions.filter(move |(_, version)| version.state.name == *name)
+    }
+
+    /// Returns the label of the target that was called `name` as of `stamp`. The result is
+    /// [`FORGOTTEN`] if that target was removed with its data, and `name` if there was none.
+    pub(crate) fn current_name(&self, name: &Name, stamp: Wall) -> Name {
+        match self.holder(name, stamp) {
+            Some(target) if target.latest().is_forgotten => build::forgotten_label(),
+            Some(target) => target.label.clone(),
+            None => name.clone(),
+        }
+    }
+
+    /// Returns whether `name`, as used at the time `at`, refers to something that has been
+    /// forgotten.
+    pub(crate) fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
+        if self.forgotten_names.get(name).is_some_and(|reused_at| at < *reused_at) {
+            return true;
+        }
+        let versions = self.versions_named(name).filter(|(_, version)| version.span.from <= at);
+        let latest = versions.max_by_key(|(_, version)| version.stamp);
+        latest.is_some_and(|(_, version)| version.is_forgotten)
+    }
+
+    /// Replaces the forgotten names in a text that was written at the time `at`.
+    pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
+        replace_words(text, |word| {
+            let name = word.parse().ok()?;
+            self.has_forgotten(&name, at).then_some("…")
+        })
+    }
+
+    /// Returns the labels of the targets that `target` has depended on, each with the period.
+    pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
+        let mut all: Vec<(&Name, Span)> = Vec::new();
+        for (index, version) in target.versions.iter().enumerate() {
+            // The first version also applies to the earlier results that the target claims.
+            let from = if index == 0 { Wall(0) } else { version.span.from };
+            for parent in self.labels(&version.state.traits.depends_on) {
+                match all.iter_mut().find(|(known, span)| *known == parent && span.until == from) {
+                    Some((_, span)) => span.until = version.span.until,
+                    None => all.push((parent, Span { from, ..version.span })),
+                }
+            }
+        }
+        all
+    }
+
+    /// Returns the periods in which an agent had anchors, oldest first, each with their labels.
+    pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
+        let mut all = Vec::new();
+        for (span, member) in self.presence(agent) {
+            if !member.anchors.is_empty() {
+                all.push((span, self.labels(&member.anchors).collect()));
+            }
+        }
+        all
+    }
+
+    fn labels<'c>(&'c self, ids: &[TargetId]) -> impl Iterator<Item = &'c Name> {
+        ids.iter().filter_map(|id| Some(&self.by_id(*id)?.label))
+    }
+
+    /// Returns the agents that `target` may have been assigned to. [`Catalogue::assigned`] has the
+    /// exact periods.
+    pub(crate) fn candidate_agents<'c>(
+        &'c self,
+        target: &'c CatalogueTarget,
+    ) -> BTreeSet<&'c Name> {
+        let mut candidates = BTreeSet::new();
+        for version in &target.versions {
+            self.visit_agents(version, |_, agents| match agents {
+                Some(agents) => candidates.extend(agents),
+                None => candidates.extend(self.agents.keys()),
+            });
+        }
+        candidates
+    }
+
+    /// Returns the periods in which `target` was assigned to an agent, without forgotten ones.
+    ///
+    /// Earlier assignments are unknown, so those at the migration are assumed to have always held.
+    pub(crate) fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
+        let mut spans = Vec::new();
+        for version in &target.versions {
+            spans.extend(self.assigned_in(version, agent));
+        }
+        if self.predates(target.added()) {
+            for span in spans.iter_mut().filter(|span| Some(span.from) == self.started) {
+                span.from = Wall(0);
+            }
+        }
+        Spans::new(spans).without(&target.forgotten())
+    }
+
+    /// Returns the parts of a version's span in which the target was assigned to an agent.
+    fn assigned_in(&self, version: &Version, agent: &AgentNames) -> Vec<Span> {
+        let recorded = Span { from: self.started(), until: NEVER };
+        let mut spans = Vec::new();
+        self.visit_agents(version, |span, agents| {
+            let Some(span) = span.overlap(recorded) else { return };
+            for (named, name) in agent.iter() {
+                if agents.is_some_and(|agents| !agents.contains(name)) {
+                    continue;
+                }
+                let Some(span) = span.overlap(named) else { continue };
+                for (present, member) in self.presence(name) {
+                    if agents.is_some() || !member.is_implied {
+                        spans.extend(present.overlap(span));
+                    }
+                }
+            }
+        });
+        spans
+    }
+
+    /// Calls `visit` for each part of a version's span with the target's agents at that time.
+    /// `None` stands for all agents.
+    fn visit_agents<'c>(
+        &'c self,
+        version: &'c Version,
+        mut visit: impl FnMut(Span, Option<&'c [Name]>),
+    ) {
+        let traits = &version.state.traits;
+        let group = traits.group.as_ref().and_then(|group| self.groups.get(group));
+        if traits.agents.is_some() || group.is_none() {
+            return visit(version.span, traits.agents.as_deref());
+        }
+        for (era, agents) in eras(group) {
+            if let Some(span) = era.overlap(version.span) {
+                visit(span, (!agents.is_empty()).then_some(agents));
+            }
+        }
+    }
+
+    /// Iterates over the periods in which an agent was in the fleet.
+    fn presence(&self, agent: &Name) -> impl Iterator<Item = (Span, &Membership)> + use<'_> {
+        let all = eras(self.agents.get(agent));
+        all.filter_map(|(span, member)| Some((span, member.as_ref()?)))
+    }
+
+    /// Returns whether a viewer of `part` may see that `agent` probed `target` during `period`.
+    ///
+    /// The viewer of a group sees only the agents that belonged to it. A group without agents of its
+    /// own has the agents that are in no group.
+    pub(crate) fn shows_agent(
+        &self,
+        part: &Selection,
+        target: &CatalogueTarget,
+        agent: &Name,
+        period: Span,
+    ) -> bool {
+        if part.has_part(target, None) {
+            return self.candidate_agents(target).contains(agent);
+        }
+        for (era, version) in target.eras() {
+            let Some(span) = era.overlap(period) else { continue };
+            if version.is_forgotten || !part.has_part(target, version.group.as_ref()) {
+                continue;
+            }
+            let group = version.state.traits.group.iter();
+            let mut members = group.flat_map(|group| self.members(group, span)).peekable();
+            let belongs = match members.peek() {
+                Some(_) => members.any(|member| member == agent),
+                None => {
+                    !self.is_in_any_group(agent, span)
+                        && self.candidate_agents(target).contains(agent)
+                }
+            };
+            if belongs {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn is_in_any_group(&self, agent: &Name, period: Span) -> bool {
+        self.groups.keys().any(|group| self.members(group, period).any(|member| member == agent))
+    }
+
+    /// Iterates over the agents that a group had during `period`, possibly with repeats.
+    fn members(&self, group: &Name, period: Span) -> impl Iterator<Item = &Name> + use<'_> {
+        let all = eras(self.groups.get(group));
+        all.filter(move |(era, _)| era.overlap(period).is_some()).flat_map(|(_, agents)| agents)
+    }
+}
+
+/// Iterates over dated values with the periods in which they applied.
+fn eras<T>(values: Option<&Dated<T>>) -> impl Iterator<Item = (Span, &T)> {
+    let values = values.map_or(&[][..], Vec::as_slice);
+    let ends = values.iter().skip(1).map(|(from, _)| *from).chain([NEVER]);
+    values.iter().zip(ends).map(|((from, value), until)| (Span { from: *from, until }, value))
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

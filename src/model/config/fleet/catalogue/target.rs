@@ -1,0 +1,163 @@
+//! One target in the catalogue: the sequence of its versions.
+
+use std::sync::Arc;
+
+use super::NEVER;
+use super::entry::{TargetId, TargetState};
+use crate::base::units::HostPort;
+use crate::model::maintenance::{Span, TargetAndGroup};
+use crate::model::stats::Spans;
+use crate::model::{Name, Rules, Versioned, Wall, Want};
+
+/// What a target was between two edits.
+#[derive(Debug, Clone)]
+pub(super) struct Version {
+    /// The period for which the fleet had this version.
+    pub span: Span,
+    /// The stamp of the edit that introduced this version.
+    pub stamp: Wall,
+    pub state: TargetState,
+    /// The group that this period counts for. It differs from the group in `state` if that group
+    /// was renamed, or if the target got its first group later.
+    pub group: Option<Name>,
+    pub is_forgotten: bool,
+}
+
+/// A target that is or was in the fleet.
+#[derive(Debug, Clone)]
+pub struct CatalogueTarget {
+    pub id: TargetId,
+    /// The name that is unique within the catalogue.
+    pub label: Name,
+    pub rules: Arc<Versioned<Rules>>,
+    /// The versions, oldest first. Never empty.
+    pub(super) versions: Vec<Version>,
+}
+
+impl CatalogueTarget {
+    pub(super) fn latest(&self) -> &Version {
+        self.versions.last().expect("a target has a version")
+    }
+
+    /// Returns the latest version that began at or before `at`, or else the first.
+    pub(super) fn version_at(&self, at: Wall) -> &Version {
+        let next = self.versions.partition_point(|version| version.span.from <= at);
+        &self.versions[next.saturating_sub(1)]
+    }
+
+    /// Divides all time among the versions, in the same way as [`CatalogueTarget::version_at`].
+    pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
+        self.versions.iter().enumerate().map(|(index, version)| {
+            let from = if index == 0 { Wall(0) } else { version.span.from };
+            let until = self.versions.get(index + 1).map_or(NEVER, |next| next.span.from);
+            (Span { from, until }, version)
+        })
+    }
+
+    /// Returns whether the target is in the fleet now.
+    pub fn is_listed(&self) -> bool {
+        self.latest().span.until == NEVER
+    }
+
+    /// Returns whether all of the target's history has been forgotten.
+    pub fn is_forgotten(&self) -> bool {
+        self.versions.iter().all(|version| version.is_forgotten)
+    }
+
+    /// Returns when the target was first added. For a migrated target, this is a lower bound.
+    pub fn added(&self) -> Wall {
+        self.versions[0].span.from
+    }
+
+    /// Returns when the target was last removed, or `None` if it is in the fleet.
+    pub fn removed(&self) -> Option<Wall> {
+        (!self.is_listed()).then(|| self.latest().span.until)
+    }
+
+    /// Returns the periods in which the target was in the fleet, without forgotten ones.
+    pub fn lifetime(&self) -> Spans {
+        Spans::new(self.remembered().map(|version| version.span).collect())
+    }
+
+    /// Returns the periods whose data has been forgotten.
+    pub fn forgotten(&self) -> Spans {
+        let forgotten = self.eras().filter(|(_, version)| version.is_forgotten);
+        Spans::new(forgotten.map(|(era, _)| era).collect())
+    }
+
+    fn remembered(&self) -> impl DoubleEndedIterator<Item = &Version> {
+        self.versions.iter().filter(|version| !version.is_forgotten)
+    }
+
+    /// Returns the latest version that has not been forgotten, if there is one.
+    fn last_remembered(&self) -> &Version {
+        self.remembered().next_back().unwrap_or(self.latest())
+    }
+
+    /// Returns the target's latest name.
+    pub fn name(&self) -> &Name {
+        &self.last_remembered().state.name
+    }
+
+    /// Returns the last name that the target had while it was in `group`.
+    pub fn name_in(&self, group: Option<&Name>) -> &Name {
+        let version = self.remembered().rfind(|version| version.group.as_ref() == group);
+        version.map_or(self.name(), |version| &version.state.name)
+    }
+
+    /// Returns the target's latest tags.
+    pub fn tags(&self) -> &[Name] {
+        &self.last_remembered().state.traits.tags
+    }
+
+    /// Returns the address that was probed at the time `at`, and the expected state of its port.
+    pub fn endpoint_at(&self, at: Wall) -> (&HostPort, Want) {
+        let state = &self.version_at(at).state;
+        (&state.address, state.traits.want)
+    }
+
+    pub fn is_heartbeat_at(&self, at: Wall) -> bool {
+        self.version_at(at).state.traits.is_heartbeat
+    }
+
+    /// Returns the name and group that the fleet file gave the target at the time `at`.
+    pub fn name_and_group_at(&self, at: Wall) -> TargetAndGroup<'_> {
+        let state = &self.version_at(at).state;
+        (&state.name, state.traits.group.as_ref())
+    }
+
+    /// Returns the group that the time `at` counts for.
+    pub fn group_at(&self, at: Wall) -> Option<&Name> {
+        self.version_at(at).group.as_ref()
+    }
+
+    /// Divides all time that has not been forgotten into consecutive periods, each with the group
+    /// that it counts for.
+    pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
+        let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
+        for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {
+            let group = version.group.as_ref();
+            match periods.last_mut() {
+                Some((last, known)) if *known == group && last.until == era.from => {
+                    last.until = era.until;
+                }
+                _ => periods.push((era, group)),
+            }
+        }
+        periods
+    }
+
+    /// Appends a version, which ends the current one. If this gives the target its first group, the
+    /// earlier versions count for that group too.
+    pub(super) fn push(&mut self, version: Version) {
+        if let Some(last) = self.versions.last_mut() {
+            last.span.until = last.span.until.min(version.span.from);
+        }
+        if version.group.is_some() && self.versions.iter().all(|known| known.group.is_none()) {
+            for known in &mut self.versions {
+                known.group.clone_from(&version.group);
+            }
+        }
+        self.versions.push(version);
+    }
+}

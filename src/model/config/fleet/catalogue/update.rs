@@ -1,0 +1,355 @@
+//! Appends entries for an edit of the fleet or for forgotten data, and drops obsolete entries.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use super::build::{dates, just_after};
+use super::entry::{
+    Change, Entry, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
+};
+use super::identify::{GroupChange, Identities, renamed_groups};
+use super::{Catalogue, NEVER};
+use crate::base::crc32::crc32;
+use crate::model::config::schema::to_json_line;
+use crate::model::config::{Exchange, Fleet, FleetTarget, Settings};
+use crate::model::maintenance::{Maintenance, Pattern, Span};
+use crate::model::{CheckKind, Name, Versioned, Wall};
+
+/// The IDs of a fleet's targets, by name.
+pub(super) type Ids<'f> = HashMap<&'f Name, TargetId>;
+
+/// The thing that an entry describes. A later entry with the same subject supersedes it.
+#[derive(PartialEq, Eq, Hash)]
+enum Subject<'e> {
+    Target(TargetId),
+    Defaults,
+    Group(&'e Name),
+    Agent(&'e Name),
+    Window(u64),
+}
+
+impl Catalogue {
+    /// Returns the catalogue with the entries that make it describe `fleet` from `now` on. If there
+    /// is nothing to change, the result is the same allocation.
+    pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
+        let identities = self.identify(fleet);
+        let mut ids = Ids::with_capacity(fleet.targets.len());
+        for (target, known) in fleet.targets.iter().zip(&identities.known) {
+            let id = match known {
+                Some(known) => known.id,
+                None => TargetId::derive(&target.name, self.next_stamp(now)),
+            };
+            ids.insert(&target.name, id);
+        }
+
+        let mut changes = Vec::new();
+        if self.started.is_none() {
+            changes.push(Change::Started);
+        }
+        let defaults = rule_settings(fleet.defaults.settings);
+        if self.defaults.last().map(|(_, known)| *known).unwrap_or_default() != defaults {
+            changes.push(Change::Defaults(Box::new(defaults)));
+        }
+        self.diff_groups(fleet, &identities, &mut changes);
+        self.diff_targets(fleet, &identities, &ids, &mut changes);
+        self.diff_agents(fleet, &ids, &mut changes);
+        self.diff_windows(fleet, &mut changes);
+
+        if changes.is_empty() && !self.is_misdated(now) && !self.has_early_clock(now) {
+            return Arc::clone(self);
+        }
+        Arc::new(self.appended(changes, now))
+    }
+
+    fn next_stamp(&self, now: Wall) -> Wall {
+        if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
+    }
+
+    /// Returns whether the latest edit was made while the clock was behind that of an earlier edit,
+    /// and the clock has caught up since.
+    fn has_early_clock(&self, now: Wall) -> bool {
+        let newest = self.dated_for.from;
+        newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
+    }
+
+    /// Returns the catalogue with `changes` appended as one edit.
+    fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
+        let mut entries = self.entries.clone();
+        // A host without a real-time clock may have loaded an edit before its clock was set. Dating
+        // that edit too early would discard results, so it applies from now.
+        let clocks = entries.iter().map(|entry| entry.clock);
+        let newest = clocks.filter(|clock| *clock <= now).max().unwrap_or_default();
+        for entry in entries.iter_mut().rev().take_while(|entry| entry.clock < newest) {
+            entry.clock = now;
+        }
+
+        let stamp = self.next_stamp(now);
+        entries.extend(changes.into_iter().map(|change| Entry { stamp, clock: now, change }));
+        Catalogue::build(entries, now)
+    }
+
+    fn diff_groups(&self, fleet: &Fleet, identities: &Identities<'_>, changes: &mut Vec<Change>) {
+        let mut moves = Vec::new();
+        for (target, known) in fleet.targets.iter().zip(&identities.known) {
+            let Some(known) = known.filter(|known| known.is_listed()) else { continue };
+            let last = known.latest();
+            if let Some(from) = last.group.as_ref().filter(|_| last.group != target.group) {
+                let has_same_address = last.state.address == target.address;
+                moves.push(GroupChange { from, to: target.group.as_ref(), has_same_address });
+            }
+        }
+        let renamed =
+            renamed_groups(&moves, |old| !has_group(fleet, old), |new| !self.has_group(new));
+        for (from, to) in renamed {
+            changes.push(Change::GroupRenamed { from: from.clone(), to: to.clone() });
+        }
+
+        let listed: HashMap<&Name, &[Name]> =
+            fleet.groups.iter().map(|group| (&group.name, &group.agents[..])).collect();
+        let names: BTreeSet<&Name> = listed.keys().copied().chain(self.groups.keys()).collect();
+        for name in names {
+            let agents = listed.get(name).copied().unwrap_or_default();
+            if self.current_members(name) != agents {
+                changes.push(Change::Group(name.clone(), agents.to_vec()));
+            }
+        }
+    }
+
+    fn current_members(&self, group: &Name) -> &[Name] {
+        let latest = self.groups.get(group).and_then(|members| members.last());
+        latest.map_or(&[], |(_, agents)| agents)
+    }
+
+    /// Returns whether a group has agents now, or any history.
+    fn has_group(&self, group: &Name) -> bool {
+        !self.current_members(group).is_empty() || self.group_names().contains(group)
+    }
+
+    /// Returns the groups that have any history.
+    fn group_names(&self) -> BTreeSet<&Name> {
+        let versions = self.targets.iter().flat_map(|target| &target.versions);
+        let remembered = versions.filter(|version| !version.is_forgotten);
+        remembered.filter_map(|version| version.group.as_ref()).collect()
+    }
+
+    fn diff_targets(
+        &self,
+        fleet: &Fleet,
+        identities: &Identities<'_>,
+        ids: &Ids<'_>,
+        changes: &mut Vec<Change>,
+    ) {
+        for known in self.targets.iter().filter(|known| known.is_listed()) {
+            if !identities.taken.contains(&known.id) {
+                changes.push(Change::Removed(known.id));
+            }
+        }
+        for &(earlier, into) in &identities.merges {
+            changes.push(Change::Merged { earlier, into });
+        }
+
+        let mut interner = TraitsInterner::default();
+        for (target, known) in fleet.targets.iter().zip(&identities.known) {
+            let traits = traits_of(target, |name| ids.get(name).copied());
+            let current =
+                known.filter(|known| known.is_listed()).map(|known| &known.latest().state);
+            let is_unchanged = current.is_some_and(|state| {
+                state.name == target.name
+                    && state.address == target.address
+                    && *state.traits == traits
+            });
+            if !is_unchanged {
+                changes.push(Change::Target(
+                    ids[&target.name],
+                    state_of(target, interner.intern(traits)),
+                ));
+            }
+        }
+    }
+
+    fn diff_agents(&self, fleet: &Fleet, ids: &Ids<'_>, changes: &mut Vec<Change>) {
+        let mut present = HashMap::new();
+        for (name, history) in &self.agents {
+            if let Some((_, Some(member))) = history.last() {
+                present.insert(name, member);
+            }
+        }
+        for agent in &fleet.agents {
+            let anchors = agent.anchors.iter().filter_map(|anchor| ids.get(anchor));
+            let member =
+                Membership { anchors: anchors.copied().collect(), is_implied: agent.is_implied };
+            if present.remove(&agent.name) != Some(&member) {
+                changes.push(Change::Agent(agent.name.clone(), member));
+            }
+        }
+        for name in self.agents.keys().filter(|name| present.contains_key(name)) {
+            changes.push(Change::AgentLeft(name.clone()));
+        }
+    }
+
+    fn diff_windows(&self, fleet: &Fleet, changes: &mut Vec<Change>) {
+        let current = self.windows.iter().filter(|(_, known)| known.listed.until == NEVER);
+        let current = current.map(|(number, known)| (*number, &*known.window)).collect();
+        let next = self.windows.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
+        diff_windows(current, &fleet.maintenance, next, changes);
+    }
+
+    /// Returns the catalogue after forgetting the removed targets and the groups that `patterns`
+    /// select, and the `names` of agents, groups and receivers.
+    pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
+        let mut changes = Vec::new();
+        let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
+            patterns.iter().partition(|pattern| pattern.as_str().contains('*'));
+        let exact: HashSet<&str> = exact.into_iter().map(Pattern::as_str).collect();
+        for target in self.targets().filter(|target| !target.is_listed()) {
+            let label = target.label.as_str();
+            if exact.contains(label) || globs.iter().any(|glob| glob.matches(label)) {
+                changes.push(Change::ForgottenTarget(target.id));
+            }
+        }
+        let mut names: BTreeSet<&Name> = names.iter().collect();
+        for group in self.group_names() {
+            if patterns.iter().any(|pattern| pattern.matches_group(group)) {
+                changes.push(Change::ForgottenGroup(group.clone()));
+                names.insert(group);
+            }
+        }
+        for name in names.into_iter().filter(|name| self.listed(name).is_none()) {
+            changes.push(Change::ForgottenName(name.clone()));
+        }
+        self.appended(changes, now)
+    }
+
+    /// Returns the catalogue without the entries that only describe times before `horizon`, or
+    /// `None` if there are no such entries.
+    pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
+        let old = dates(&self.entries, now).partition_point(|at| *at < horizon);
+        let mut superseded = HashSet::new();
+        let mut entries = Vec::new();
+        for entry in self.entries[..old].iter().rev() {
+            let is_needed = match subject(&entry.change) {
+                Some((subject, exists)) => superseded.insert(subject) && exists,
+                None => true,
+            };
+            if is_needed {
+                entries.push(entry.clone());
+            }
+        }
+        if entries.len() == old {
+            return None;
+        }
+        entries.reverse();
+        entries.extend_from_slice(&self.entries[old..]);
+        Some(Catalogue::build(entries, now))
+    }
+
+    /// Returns a catalogue in which the current rules, dependencies, anchors and maintenance windows
+    /// have always applied, for rehearsing them on past results.
+    pub(crate) fn with_current_rules(&self) -> Catalogue {
+        let mut catalogue = self.clone();
+        for target in &mut catalogue.targets {
+            target.rules = Arc::new(Versioned::new(target.rules.now, Vec::new()));
+            let depends_on = target.latest().state.traits.depends_on.clone();
+            for version in &mut target.versions {
+                if version.state.traits.depends_on != depends_on {
+                    Arc::make_mut(&mut version.state.traits).depends_on.clone_from(&depends_on);
+                }
+            }
+        }
+        for history in catalogue.agents.values_mut() {
+            if let Some((_, Some(member))) = history.last() {
+                *history = vec![(Wall(0), Some(member.clone()))];
+            }
+        }
+        catalogue.windows.retain(|_, window| window.listed.until == NEVER);
+        for window in catalogue.windows.values_mut() {
+            window.listed = Span::ALL;
+        }
+        catalogue
+    }
+}
+
+/// Returns the subject of a change and whether it exists afterwards, or `None` for a change that is
+/// never superseded.
+fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
+    Some(match change {
+        Change::Target(id, _) => (Subject::Target(*id), true),
+        Change::Removed(id) | Change::ForgottenTarget(id) | Change::Merged { earlier: id, .. } => {
+            (Subject::Target(*id), false)
+        }
+        Change::Defaults(_) => (Subject::Defaults, true),
+        Change::Group(name, agents) => (Subject::Group(name), !agents.is_empty()),
+        Change::Agent(name, _) => (Subject::Agent(name), true),
+        Change::AgentLeft(name) => (Subject::Agent(name), false),
+        Change::Window(number, _) => (Subject::Window(*number), true),
+        Change::WindowDeleted(number) => (Subject::Window(*number), false),
+        Change::Started
+        | Change::GroupRenamed { .. }
+        | Change::ForgottenGroup(_)
+        | Change::ForgottenName(_) => return None,
+    })
+}
+
+/// Appends the changes that turn the `current` windows into the `listed` ones, numbering new windows
+/// from `next`. Returns the listed windows with their numbers.
+pub(super) fn diff_windows<'w>(
+    mut current: Vec<(u64, &Maintenance)>,
+    listed: &'w [Maintenance],
+    mut next: u64,
+    changes: &mut Vec<Change>,
+) -> Vec<(u64, &'w Maintenance)> {
+    let mut numbered = Vec::new();
+    for window in listed {
+        if let Some(index) = current.iter().position(|(_, known)| is_same_window(known, window)) {
+            numbered.push((current.remove(index).0, window));
+            continue;
+        }
+        let stored = Maintenance { comment: None, ..window.clone() };
+        changes.push(Change::Window(next, Arc::new(stored)));
+        numbered.push((next, window));
+        next = next.saturating_add(1);
+    }
+    changes.extend(current.into_iter().map(|(number, _)| Change::WindowDeleted(number)));
+    numbered
+}
+
+fn is_same_window(a: &Maintenance, b: &Maintenance) -> bool {
+    (a.span, a.weekly, a.exclude, &a.zone, &a.targets)
+        == (b.span, b.weekly, b.exclude, &b.zone, &b.targets)
+}
+
+fn has_group(fleet: &Fleet, name: &Name) -> bool {
+    fleet.groups.iter().any(|group| group.name == *name)
+        || fleet.targets.iter().any(|target| target.group.as_ref() == Some(name))
+}
+
+pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState {
+    TargetState { name: target.name.clone(), address: target.address.clone(), traits }
+}
+
+pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<TargetId>) -> Traits {
+    let inherits_agents =
+        target.agents.is_none() && target.probers() == target.group_agents.as_deref();
+    Traits {
+        group: target.group.clone(),
+        agents: if inherits_agents { None } else { target.probers().map(<[Name]>::to_vec) },
+        settings: rule_settings(target.effective_settings(Settings::default())),
+        is_heartbeat: target.kind.is_heartbeat(),
+        want: target.want,
+        check: check_of(target),
+        depends_on: target.depends_on.iter().filter_map(id_of).collect(),
+        tags: target.tags.clone(),
+        was: target.was.clone(),
+    }
+}
+
+/// Returns the value of [`Traits::check`]. Only a checksum is stored, because a script may contain
+/// secrets.
+pub(super) fn check_of(target: &FleetTarget) -> u64 {
+    if target.exchange.script.is_none() && target.kind == CheckKind::Tcp {
+        return 0;
+    }
+    let exchange = Exchange { script: target.exchange.script.clone(), ..Exchange::default() };
+    let check = FleetTarget { exchange, kind: target.kind.clone(), ..FleetTarget::default() };
+    crc32(to_json_line(&check).as_bytes()).into()
+}

@@ -1,0 +1,178 @@
+//! The maintenance windows in the catalogue, and the periods in which they applied to a target.
+//!
+//! A window applies while it is in the fleet file, to the targets that its patterns match at the
+//! time. A one-off window states its own dates, so it also applies to the time before it was
+//! entered, unless a later edit corrected it.
+
+use std::collections::BTreeMap;
+use std::iter::successors;
+use std::sync::Arc;
+
+use super::Catalogue;
+use super::target::{CatalogueTarget, Version};
+use crate::model::Wall;
+use crate::model::config::Fleet;
+use crate::model::maintenance::{Maintenance, Pattern, Span, any_matches};
+
+/// A maintenance window, and the period for which it was in the fleet file.
+#[derive(Debug, Clone)]
+pub(super) struct ListedWindow {
+    pub window: Arc<Maintenance>,
+    pub listed: Span,
+    /// Whether the window was deleted, and then replaced by one that has the same patterns and
+    /// overlaps it in time.
+    is_corrected: bool,
+}
+
+impl ListedWindow {
+    pub fn new(window: Arc<Maintenance>, entered: Wall) -> ListedWindow {
+        ListedWindow { window, listed: Span { from: entered, ..Span::ALL }, is_corrected: false }
+    }
+}
+
+/// A period in which a maintenance window applied to a target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct MaintenancePeriod {
+    pub span: Span,
+    /// When the window was entered, or `Wall(0)` if it is as old as the catalogue. If this is later
+    /// than the start of `span`, the window was entered afterwards.
+    pub entered: Wall,
+    /// Whether reports exclude the period.
+    pub exclude: bool,
+}
+
+/// The occurrences of all maintenance windows within some period.
+pub(crate) struct Occurrences<'c>(Vec<(&'c ListedWindow, Vec<Span>)>);
+
+impl Catalogue {
+    pub(super) fn mark_corrected_windows(&mut self) {
+        let mut by_patterns: BTreeMap<Vec<Pattern>, Vec<&mut ListedWindow>> = BTreeMap::new();
+        for known in self.windows.values_mut().filter(|known| known.window.weekly.is_none()) {
+            by_patterns.entry(known.window.targets.clone()).or_default().push(known);
+        }
+        for mut windows in by_patterns.into_values() {
+            let mut later = &mut windows[..];
+            while let Some((old, rest)) = later.split_first_mut() {
+                old.is_corrected = rest.iter().any(|new| {
+                    new.listed.from >= old.listed.until
+                        && new.window.span.overlap(old.window.span).is_some()
+                });
+                later = rest;
+            }
+        }
+    }
+
+    /// Returns the occurrences within `period`. At most `limit` are returned for each window.
+    pub(crate) fn occurrences(&self, period: Span, limit: usize) -> Occurrences<'_> {
+        let mut all = Vec::new();
+        for known in self.windows.values() {
+            let is_retroactive = known.window.weekly.is_none() && !known.is_corrected;
+            let from = if is_retroactive { Wall(0) } else { known.listed.from };
+            let Some(within) = period.overlap(Span { from, ..known.listed }) else { continue };
+            let window = &known.window;
+            let spans = successors(window.next(within.from), |span| window.next(span.until));
+            let spans: Vec<Span> =
+                spans.map_while(|span| span.overlap(within)).take(limit).collect();
+            if !spans.is_empty() {
+                all.push((known, spans));
+            }
+        }
+        Occurrences(all)
+    }
+}
+
+impl Occurrences<'_> {
+    /// Returns the periods that apply to `target`, in the order in which they were entered.
+    pub fn of(&self, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
+        let mut periods: Vec<MaintenancePeriod> = Vec::new();
+        for (known, spans) in &self.0 {
+            let reach = Span { from: spans[0].from, until: spans[spans.len() - 1].until };
+            for (era, version) in target.eras() {
+                let Some(era) = era.overlap(reach) else { continue };
+                let Some(covered) = covered_part(known, target, version, era) else { continue };
+                for span in spans.iter().filter_map(|span| span.overlap(covered)) {
+                    let entered = known.listed.from;
+                    let exclude = known.window.exclude;
+                    push_period(&mut periods, MaintenancePeriod { span, entered, exclude });
+                }
+            }
+        }
+        periods
+    }
+}
+
+/// Appends a period, or extends the last one if an edit of the target has split them.
+fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) {
+    match periods.last_mut() {
+        Some(last)
+            if last.span.until == period.span.from
+                && (last.entered, last.exclude) == (period.entered, period.exclude) =>
+        {
+            last.span.until = period.span.until;
+        }
+        _ => periods.push(period),
+    }
+}
+
+/// Returns the part of `era`, in which `target` had `version`, for which a window covers the target.
+fn covered_part(
+    known: &ListedWindow,
+    target: &CatalogueTarget,
+    version: &Version,
+    era: Span,
+) -> Option<Span> {
+    let entered = known.listed.from;
+    let patterns = &known.window.targets;
+    let state = &version.state;
+    let covers_before =
+        era.from < entered && matches_afterwards(patterns, target, version, entered);
+    let covers_after =
+        entered < era.until && any_matches(patterns, (&state.name, state.traits.group.as_ref()));
+    match (covers_before, covers_after) {
+        (true, true) => Some(era),
+        (true, false) => era.overlap(Span { from: Wall(0), until: entered }),
+        (false, true) => era.overlap(Span { from: entered, ..Span::ALL }),
+        (false, false) => None,
+    }
+}
+
+/// Returns whether the patterns of a window that was `entered` afterwards cover an earlier version
+/// of a target.
+///
+/// The patterns use the names from when the window was entered. A group covers only the time that
+/// the target spent in it.
+fn matches_afterwards(
+    patterns: &[Pattern],
+    target: &CatalogueTarget,
+    version: &Version,
+    entered: Wall,
+) -> bool {
+    let named = target.version_at(entered);
+    let grouped = if named.group == version.group { named } else { version };
+    let is_removed = named.span.until <= entered;
+    patterns.iter().any(|pattern| {
+        if pattern.is_group() {
+            let group = grouped.state.traits.group.as_ref();
+            return group.is_some_and(|group| pattern.matches_group(group));
+        }
+        // The exact name of a removed target refers to the target that has taken that name.
+        pattern.matches(named.state.name.as_str())
+            && (!is_removed || pattern.as_str().contains('*'))
+    })
+}
+
+impl Fleet {
+    /// Returns the maintenance windows that were in the fleet file at the time `at`.
+    pub(crate) fn maintenance_at(&self, at: Wall) -> Vec<&Maintenance> {
+        if self.catalogue.is_empty() {
+            return self.maintenance.iter().collect();
+        }
+        let listed = self.catalogue.windows.values().filter(|known| known.listed.contains(at));
+        listed.map(|known| &*known.window).collect()
+    }
+
+    /// Returns whether the fleet has ever had a maintenance window.
+    pub(crate) fn has_had_maintenance(&self) -> bool {
+        !self.maintenance.is_empty() || !self.catalogue.windows.is_empty()
+    }
+}
