@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use std::net::Ipv4Addr;
 use std::str::FromStr;
 
 use super::heartbeat::PERIOD;
@@ -110,7 +111,8 @@ impl FromStr for TargetAddress {
         match scheme.to_ascii_lowercase().as_str() {
             "ping" | "icmp" => TargetAddress::ping(rest.strip_suffix('/').unwrap_or(rest)),
             "dns" => TargetAddress::dns(rest),
-            _ => Ok(text.parse::<HostPort>()?.into()),
+            _ if text.parse::<Ipv4Addr>().is_ok() => Err(format!("expected HOST:PORT such as \"{text}:443\", or \"ping://{text}\"")),
+_ => Ok(text.parse::<HostPort>()?.into()),
         }
     }
 }
