@@ -89,7 +89,9 @@ impl Session {
             let end = rest.find(|c| !is_of_a_host(c)).unwrap_or(rest.len());
             let (word, after) = rest.split_at(end);
             let is_address = word.parse::<Ipv4Addr>().is_ok();
-            let has_prefix_length = after.strip_prefix('/').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+            let has_prefix_length = after
+                .strip_prefix('/')
+                .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
             harmless += match () {
                 () if is_address && has_prefix_length => "127.0.0.0",
                 () if is_address || word.ends_with(".example.org") => &host,

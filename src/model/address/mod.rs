@@ -111,8 +111,10 @@ impl FromStr for TargetAddress {
         match scheme.to_ascii_lowercase().as_str() {
             "ping" | "icmp" => TargetAddress::ping(rest.strip_suffix('/').unwrap_or(rest)),
             "dns" => TargetAddress::dns(rest),
-            _ if text.parse::<Ipv4Addr>().is_ok() => Err(format!("expected HOST:PORT such as \"{text}:443\", or \"ping://{text}\"")),
-_ => Ok(text.parse::<HostPort>()?.into()),
+            _ if text.parse::<Ipv4Addr>().is_ok() => {
+                Err(format!("expected HOST:PORT such as \"{text}:443\", or \"ping://{text}\""))
+            }
+            _ => Ok(text.parse::<HostPort>()?.into()),
         }
     }
 }

@@ -31,13 +31,13 @@ pub(super) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
         &mut answer,
         |cx| {
             let answer = cx.string("a DNS record in quotes", |text| match &check {
-Some(check) => check.validate_answer(text),
-None => Ok(text.to_string()),
-})?;
-if check.is_none() {
-cx.problem("this key requires an address such as \"dns://10.0.0.2/example.org\"");
-}
-Some(answer)
+                Some(check) => check.validate_answer(text),
+                None => Ok(text.to_string()),
+            })?;
+            if check.is_none() {
+                cx.problem("this key requires an address such as \"dns://10.0.0.2/example.org\"");
+            }
+            Some(answer)
         },
         |text| quote(text),
     );

@@ -254,7 +254,7 @@ fn settings_are_shown_as_they_are_typed() {
     let got: Vec<String> =
         settings(&fleet.in_force(web)).iter().map(|s| s[..2].join("=")).collect();
     let expected = "name=web address=w:80 interval=2s timeout=1s retries=1 family=any want=open \
-        tls=- server_name=- cert=warn script=- slow=- loss=- down_after=3 up_after=2 retry_interval=1s \
+        tls=- server_name=- cert=warn script=- answer=- slow=- loss=- down_after=3 up_after=2 retry_interval=1s \
         down_when=majority cert_days=14 agents=- depends_on=- group=- tags=a,b was=-";
     assert_eq!(got.join(" ").replace(", ", ","), expected);
 }
@@ -340,7 +340,7 @@ fn only_the_first_problems_are_listed_and_the_others_counted() {
         (
             parse_fleet(format!(r#"{{{unknown}, "page": 7}}"#).as_bytes(), KeyRule::Waived)
                 .unwrap_err(),
-            "1:2: unknown key \"x\"; the keys here are agents, local, defaults, groups, targets, maintenance, alerts, export, page",
+            "1:2: unknown key \"x\"; the keys here are zone, agents, local, defaults, groups, targets, maintenance, alerts, export, page",
             "problems that are not listed: 80",
         ),
         (
