@@ -22,6 +22,7 @@ use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::tail::{Positions, Tail, positions};
+use crate::model::alert::{Condition, Subject, TimedCondition};
 use crate::model::config::{Match, Matcher, Selection};
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
@@ -74,7 +75,11 @@ fn progress_path(data: &Path, name: &Name) -> PathBuf {
 
 /// The running exports, by name.
 #[derive(Debug, Default)]
-pub struct Exports(Mutex<BTreeMap<Name, Arc<Export>>>);
+pub struct Exports {
+    running: Mutex<BTreeMap<Name, Arc<Export>>>,
+    /// Whether each export is enabled. This has its own lock, which is never held during disk I/O.
+    facts: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
+}
 
 #[derive(Debug)]
 struct Export {
@@ -91,7 +96,8 @@ impl Exports {
     /// A changed export resumes from its saved progress. The progress of a removed export is
     /// deleted.
     pub fn set_rules(&self, manager: &Arc<Shared>, rules: &[ExportRule]) -> Result<Vec<String>> {
-        let mut exports = lock(&self.0);
+        self.update_facts(rules, manager.now());
+        let mut exports = lock(&self.running);
         exports.retain(|_, export| {
             let is_unchanged = rules.contains(&export.rule);
             *lock(&export.stopped) = !is_unchanged;
@@ -116,9 +122,29 @@ impl Exports {
         Ok(notices)
     }
 
+    fn update_facts(&self, rules: &[ExportRule], now: Wall) {
+        let mut facts = lock(&self.facts);
+        let previous = std::mem::take(&mut *facts);
+        for rule in rules {
+            let (condition, problem) = match rule.check_environment(&environment::variable) {
+                Ok(()) => (Condition::Fine, String::new()),
+                Err(problem) => (Condition::Trouble, problem),
+            };
+            let subject = Subject::Export(rule.name.clone());
+            let known = previous.get(&subject).and_then(|(fact, _)| *fact);
+            let unchanged = known.filter(|known| known.condition == condition);
+            facts.insert(subject, (unchanged.or(Some(condition.since(now))), problem));
+        }
+    }
+
+    /// Returns the condition of each export for alert receivers, and the reason if it is disabled.
+    pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
+        lock(&self.facts).clone()
+    }
+
     /// Returns a snapshot of all exports, sorted by name.
     pub fn rows(&self) -> Vec<ExportRow> {
-        lock(&self.0)
+        lock(&self.running)
             .values()
             .map(|export| (export.rule.clone(), lock(&export.progress).clone()))
             .collect()

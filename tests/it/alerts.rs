@@ -528,3 +528,35 @@ fn a_manager_that_works_says_that_it_is_alive() {
     let body = until("a message", || sink.deliveries.try_recv().ok());
     assert!(body.contains(r#""kind":"alive","manager":"main","state":"alive""#), "{body}");
 }
+
+#[cfg(unix)]
+#[test]
+fn a_missing_variable_is_reported_until_the_manager_has_it() {
+    let site = Site::new(1);
+    let chat = r#"{"name":"chat","webhook":"${TCPMON_TEST_URL}","on":["certificate"]}"#;
+    let export = r#"{"name":"chat","influx":"${TCPMON_TEST_URL}"}"#;
+    let text = format!(r#"{{"alerts":[{},{chat}],"export":[{export}]}}"#, ops(""));
+    fs::write(site.path("fleet.json"), text).unwrap();
+    let received = |texts: &[&str]| {
+        until("the messages", || {
+            let got = fs::read_to_string(site.path("got")).ok()?;
+            texts.iter().all(|text| got.contains(text)).then_some(got.lines().count())
+        })
+    };
+
+    let mut manager = site.serve(&[]);
+    let problem = "the environment variable TCPMON_TEST_URL is not set";
+    manager.stderr.line(problem);
+    let count = received(&[
+        &format!("alert chat reaches nobody: {problem}"),
+        &format!("export chat is disabled: {problem}"),
+    ]);
+    assert_eq!(site.reading(&["status"]).matches(problem).count(), 2);
+    noted(&site, count);
+    manager.kill();
+
+    let url = format!("http://{}/", site.ports[0]);
+    let _manager = Running::start(site.manager(&["serve"]).env("TCPMON_TEST_URL", url));
+    received(&["alert chat works again", "export chat works again"]);
+    assert!(!site.reading(&["status"]).contains(problem));
+}

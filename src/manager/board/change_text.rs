@@ -15,7 +15,7 @@ use crate::base::units::{format_duration, format_latency, micros};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::model::alert::{Change, Condition};
+use crate::model::alert::{Change, Condition, Subject};
 use crate::model::stats::Ratio;
 use crate::model::{Rules, Wall};
 
@@ -31,12 +31,20 @@ impl Board {
         let condition = change.is.condition;
         let subject =
             if condition == Condition::Gone { None } else { self.find_subject(&change.subject) };
+        let is_export = matches!(change.subject, Subject::Export(_));
         match subject {
             None if condition == Condition::Alive => format!("manager {name} is alive"),
+            None if condition == Condition::Fine && is_export => {
+                format!("export {name} works again")
+            }
             None if condition == Condition::Fine => format!("alert {name} works again"),
             None if condition == Condition::Trouble => {
-                let reason = self.receivers.get(name).map_or("", |(_, reason)| reason);
-                with_cause(&format!("alert {name} reaches nobody"), reason)
+                let reason = self.receivers.get(&change.subject).map_or("", |(_, reason)| reason);
+                if is_export {
+                    with_cause(&format!("export {name} is disabled"), reason)
+                } else {
+                    with_cause(&format!("alert {name} reaches nobody"), reason)
+                }
             }
             None => format!("{name} was removed from the fleet"),
             Some(subject) if change.is_past() => {

@@ -47,6 +47,7 @@ use crate::model::{Epoch, Id, Name, Sample, Wall};
 use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
+use crate::model::alert::Subject;
 pub use crate::model::alert::{Condition, TimedCondition};
 use announce::AnnouncedTarget;
 pub use announce::FinishedOutage;
@@ -136,8 +137,8 @@ pub struct Board {
     /// Whether histories are still being replayed. Rounds are skipped meanwhile, so that nothing is
     /// decided from partial data.
     pub is_loading_history: bool,
-    /// The delivery condition of each alert receiver, if known, and the reason if it is failing.
-    pub receivers: BTreeMap<Name, (Option<TimedCondition>, String)>,
+    /// The condition of each alert receiver and export, if known, and the reason if it is failing.
+    pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
     /// The manager's name, or `None` while the manager is not storing incoming results.
     pub storing_manager: Option<Name>,
     /// The fleet's time zone.

@@ -42,8 +42,9 @@ impl Core {
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        let alerts = self.receivers.set_rules(self, &fleet);
+        // Exports come first, or a receiver could take one that is not yet known for removed.
         let exports = self.exports.set_rules(self, &fleet.export);
+        let alerts = self.receivers.set_rules(self, &fleet);
         for outcome in [alerts, exports] {
             let notices = outcome.unwrap_or_else(|error| vec![error.to_string()]);
             for notice in notices {

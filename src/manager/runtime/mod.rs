@@ -295,7 +295,8 @@ impl Core {
         let now = self.now();
         let fleet = self.fleet();
         let silences = self.silences();
-        let receivers = self.receivers.facts();
+        let mut receivers = self.receivers.facts();
+        receivers.extend(self.exports.facts());
 
         let mut board = self.board();
         board.receivers = receivers;

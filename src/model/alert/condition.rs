@@ -37,7 +37,10 @@ impl Condition {
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
                 "connected"
             }
-            (Condition::Fine, Subject::Certificate(_) | Subject::Receiver(_)) => "good",
+            (
+                Condition::Fine,
+                Subject::Certificate(_) | Subject::Receiver(_) | Subject::Export(_),
+            ) => "good",
             _ => self.as_str(),
         }
     }
@@ -49,9 +52,13 @@ impl Condition {
     /// Returns the kind of event that reports this condition of `subject`.
     pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
-            (Subject::Agent(_) | Subject::Coverage(_) | Subject::Receiver(_), _) => {
-                EventKind::Agent
-            }
+            (
+                Subject::Agent(_)
+                | Subject::Coverage(_)
+                | Subject::Receiver(_)
+                | Subject::Export(_),
+                _,
+            ) => EventKind::Agent,
             (Subject::Manager(_), _) => EventKind::Alive,
             (Subject::Certificate(_), _) => EventKind::Certificate,
             (Subject::Locations(_), _) => EventKind::Partly,

@@ -270,6 +270,8 @@ pub enum Subject {
     Manager(Name),
     /// Whether an alert receiver accepts messages.
     Receiver(Name),
+    /// Whether an export is disabled by a missing variable.
+    Export(Name),
     /// Whether an agent can check the targets that no other agent can.
     Coverage(Name),
 }
@@ -283,6 +285,7 @@ impl Subject {
             | Subject::Locations(name)
             | Subject::Manager(name)
             | Subject::Receiver(name)
+            | Subject::Export(name)
             | Subject::Coverage(name) => name,
         }
     }

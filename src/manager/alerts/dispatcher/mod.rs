@@ -12,7 +12,7 @@ use super::receiver::{Receiver, ReceiverState};
 use crate::base::error::Result;
 use crate::manager::board::BoardView;
 use crate::manager::shared::Shared;
-use crate::model::alert::{AlertRule, TimedCondition};
+use crate::model::alert::{AlertRule, Subject, TimedCondition};
 use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Attempt, Receipt, deliver};
@@ -94,9 +94,10 @@ impl Receivers {
     }
 
     /// Returns the delivery status of each receiver, as [`Receiver::fact`] reports it.
-    pub fn facts(&self) -> BTreeMap<Name, (Option<TimedCondition>, String)> {
+    pub fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         let all = self.running().into_iter();
-        all.map(|(name, running)| (name, lock(&running.receiver).fact())).collect()
+        all.map(|(name, running)| (Subject::Receiver(name), lock(&running.receiver).fact()))
+            .collect()
     }
 
     /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.

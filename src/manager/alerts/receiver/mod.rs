@@ -664,7 +664,7 @@ impl Receiver {
                 self.part.has_target(name)
             }
             Subject::Agent(name) => self.wants(EventKind::Agent) && self.part.has_agent(name),
-            Subject::Receiver(_) => {
+            Subject::Receiver(_) | Subject::Export(_) => {
                 self.wants(EventKind::Agent) && self.part == Selection::default()
             }
             Subject::Coverage(_) => self.wants(EventKind::Agent),

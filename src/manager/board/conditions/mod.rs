@@ -66,9 +66,7 @@ impl AlertSource for BoardView<'_> {
             Some(what) => self.board.fact(what),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
-                Subject::Receiver(name) if self.board.receivers.contains_key(name) => {
-                    self.board.receivers[name].0
-                }
+                _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
                 _ => Some(Condition::Gone.since(self.now)),
             },
         }
@@ -108,9 +106,9 @@ impl AlertSource for BoardView<'_> {
                 subjects.push(Subject::Agent(agent.name.clone()));
             }
         }
-        for (name, (fact, _)) in &board.receivers {
+        for (subject, (fact, _)) in &board.receivers {
             if is_failing(*fact) {
-                subjects.push(Subject::Receiver(name.clone()));
+                subjects.push(subject.clone());
             }
         }
         if let Some(name) = self.alive() {
@@ -222,7 +220,10 @@ impl Board {
             Subject::Certificate(name) => SubjectIndex::Certificate(self.plan.target_index(name)?),
             Subject::Agent(name) => SubjectIndex::Agent(*self.agent_nos.get(name)?),
             Subject::Locations(name) => SubjectIndex::PartialOutage(self.plan.target_index(name)?),
-            Subject::Manager(_) | Subject::Receiver(_) | Subject::Coverage(_) => return None,
+            Subject::Manager(_)
+            | Subject::Receiver(_)
+            | Subject::Export(_)
+            | Subject::Coverage(_) => return None,
         })
     }
 

@@ -286,7 +286,7 @@ impl Menu<'_> {
             ["agent", _, _] => {
                 add_line(fleet, command)?;
             }
-            ["alert", name, url, ref form @ ..] if url.contains("://") => {
+            ["alert", name, url, ref form @ ..] if url.contains("://") || url.starts_with("${") => {
                 add_alert(fleet, name, url, form)?;
             }
             ["maintenance", pattern, ref when @ ..] if find("maintenance").is_err() => {

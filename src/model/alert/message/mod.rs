@@ -23,12 +23,13 @@ impl Subject {
 }
 
 type Constructor = fn(Name) -> Subject;
-const KINDS: [(&str, Constructor); 7] = [
+const KINDS: [(&str, Constructor); 8] = [
     ("target", Subject::Target),
     ("certificate", Subject::Certificate),
     ("places", Subject::Locations),
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
+    ("export", Subject::Export),
     // Coverage events have `agent` as well, so this key must be tried first.
     ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
