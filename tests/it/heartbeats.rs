@@ -61,7 +61,7 @@ fn wait_for_state(site: &Site, name: &str, state: &str) {
     });
 }
 
-fn wait_for_status(site: &Site, words: &[&str], text: &str) -> String {
+fn wait_for_output(site: &Site, words: &[&str], text: &str) -> String {
     until(text, || Some(site.reading(words)).filter(|status| status.contains(text)))
 }
 
@@ -77,7 +77,7 @@ fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
     let url = Url::find(&site.reading(&["add", "backup=heartbeat:1d"])).unwrap();
     url.call("/start");
     assert_eq!(Url::of(&site, "backup"), url);
-    let status = wait_for_status(&site, &["status"], "waiting for the first heartbeat");
+    let status = wait_for_output(&site, &["status"], "waiting for the first heartbeat");
     assert!(status.contains("heartbeat:1d  waiting"), "{status}");
     wait_for_state(&site, "backup", "unknown");
     get(url.server, "/target/backup").has("backup is waiting").has("every 1d, grace 2h24m");
@@ -109,6 +109,9 @@ fn a_missed_call_is_an_outage_until_the_next_one() {
     manager.stderr.line("sync down from local: no heartbeat within the period of 5s ");
     url.call("");
     manager.stderr.line("sync up from local after ");
+
+    let report = wait_for_output(&site, &["report", "--json"], r#""outages":1"#);
+    assert!(report.contains(r#""p50_us":null"#) && !report.contains(r#""ok":0"#), "{report}");
 }
 
 #[test]
@@ -178,7 +181,7 @@ fn an_agent_receives_calls_while_the_manager_is_stopped() {
         ),
     );
     let mut manager = serve_http(&site);
-    wait_for_status(&site, &["status", "till"], "waiting for the first heartbeat");
+    wait_for_output(&site, &["status", "till"], "waiting for the first heartbeat");
     let [till, books] = ["till", "books"].map(|name| Url::of(&site, name));
     agent.stdout.line(&format!("http on {}", till.server));
     get(books.server, &till.path).status(404);

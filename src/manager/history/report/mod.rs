@@ -48,6 +48,8 @@ pub struct ProbeCounts {
     pub estimated: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,
+    /// The number of successful results that have no latency, as those of heartbeats.
+    untimed: u64,
     /// The share of connections that needed a retransmission.
     pub loss: Ratio,
 }
@@ -56,8 +58,10 @@ impl ResultAccumulator for ProbeCounts {
     fn add(&mut self, _at: Wall, _now: Wall, answered_us: Option<u64>, is_estimate: bool) {
         self.probes += 1;
         self.estimated += u64::from(is_estimate);
-        if let Some(us) = answered_us {
-            self.latencies.add(us);
+        match answered_us {
+            Some(0) => self.untimed += 1,
+            Some(us) => self.latencies.add(us),
+            None => {}
         }
     }
 
@@ -71,11 +75,16 @@ impl ProbeCounts {
         self.probes += other.probes;
         self.estimated += other.estimated;
         self.latencies.merge(&other.latencies);
+        self.untimed += other.untimed;
         self.loss = [self.loss, other.loss].into_iter().sum();
     }
 
+    fn succeeded(&self) -> u64 {
+        self.latencies.count() + self.untimed
+    }
+
     fn failed(&self) -> Ratio {
-        Ratio(self.probes - self.latencies.count(), self.probes)
+        Ratio(self.probes - self.succeeded(), self.probes)
     }
 
     /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.

@@ -188,7 +188,7 @@ fn write_numbers(o: &mut Object<'_>, name: &Name, numbers: &ReportStats) {
     let [p50, p95, p99, max] = counted.quantiles();
     o.field("name", name)
         .u64("probes", counted.probes)
-        .u64("ok", counted.latencies.count())
+        .u64("ok", counted.succeeded())
         .f64("uptime", uptime.share().fraction())
         .f64("observed", numbers.observed().fraction())
         .f64("loss", counted.loss.fraction())
