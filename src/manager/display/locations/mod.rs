@@ -183,9 +183,13 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
 /// Returns the status of `target` from `agent`, or `None` if that agent doesn't probe it.
 fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let row = target.rows.iter().find(|row| row.agent == agent.name)?;
-    if agent.is_lost {
-        let text = if agent.is_connected() { "no network" } else { "away" };
-        return Some(Cell::with_text(StateClass::Unreachable, text));
+    if agent.is_lost && !agent.is_connected() {
+        return Some(Cell::with_text(StateClass::Unreachable, "away"));
+    }
+    // An agent whose line is down still has valid results for the targets on its LAN.
+    let has_no_state = matches!(row.state, State::Unknown | State::Stale);
+    if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
+        return Some(Cell::with_text(StateClass::Unreachable, "no network"));
     }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
     if limitations.is_some_and(|limitations| limitations.withholds(target.name)) {
