@@ -285,7 +285,8 @@ impl<T> PathMonitor<T> {
         if scope == AddressScope::Own {
             return;
         }
-        if known_scope.is_none() || contact == Contact::ManagerUnanswered {
+        let is_new_manager = known_scope.is_none() && contact != Contact::AgentMessage;
+        if is_new_manager || contact == Contact::ManagerUnanswered {
             self.evaluate_at = Some(Mono(0));
         }
         if contact != Contact::ManagerUnanswered {

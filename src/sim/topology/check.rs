@@ -67,7 +67,8 @@ fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
             let cause = site_cause(report, at);
             let is_down = is_reported_down(report, server, at);
             has_appeared |= is_down || cause.is_some();
-            if is_settled(world, at) && !is_right(world, server, at, cause, is_down) {
+            let must_be_right = is_settled(world, at) && is_visible_for_long(world, server, at);
+            if must_be_right && !is_right(world, server, at, cause, is_down) {
                 let at = seconds(wall(at));
                 let name = &server.name;
                 return Err(format!("at {at}, {name} down: {is_down}, site down: {cause:?}"));
@@ -114,6 +115,17 @@ fn is_right(
 fn is_settled(world: &World, at: Mono) -> bool {
     let edges = world.faults.iter().flat_map(|fault| [fault.from, fault.until]);
     edges.into_iter().all(|edge| edge.since(at).max(at.since(edge)) > EDGE)
+}
+
+/// Returns whether the obstacle on the way to `server` remains the nearest one for a minute around
+/// `at`. A shorter glimpse between two other faults need not contain enough probes for an outage.
+fn is_visible_for_long(world: &World, server: &Server, at: Mono) -> bool {
+    let obstacle = world.obstacle(server.object, at);
+    let now_s = at.0 / 1_000_000;
+    let is_same = |other_s: &u64| world.obstacle(server.object, second(*other_s)) == obstacle;
+    let before = (0..now_s).rev().take_while(is_same).count();
+    let after = (now_s..END_S).take_while(is_same).count();
+    (before + after) as u64 >= REPORTED_FROM.as_secs()
 }
 
 fn is_only_fault_so_far(world: &World, at: Mono) -> bool {

@@ -14,11 +14,11 @@ use std::time::Duration;
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// So many hosts do not fail together by chance.
+/// Minimum number of unresponsive hosts that indicates a network failure.
 pub const HOSTS_MIN: usize = 3;
-/// If nothing has answered for so long, it does not matter who was not probed since.
+/// The longest time to wait for a response from another host.
 const DOUBT_MAX: Duration = Duration::from_secs(15);
-/// Most results that wait. So many do not fall silent by chance either.
+/// The number of held results at which the rule stops waiting for a response.
 const WAITING_MAX: usize = 4096;
 
 /// A probe that nothing answered, not even with a refusal.
@@ -34,9 +34,9 @@ pub struct Silence<K> {
 #[derive(Debug)]
 struct Waiting<K, T> {
     silence: Silence<K>,
-    /// The network may have failed only for a moment: the target's next result tells.
+    /// Whether the network may have failed briefly, so that the target's next result decides.
     is_doubted: bool,
-    /// It is that next result.
+    /// Whether this is the next result after a doubted one.
     is_next: bool,
     is_asked: bool,
     /// Whether the network worked, once that is known.
@@ -45,7 +45,7 @@ struct Waiting<K, T> {
 }
 
 impl<K, T> Waiting<K, T> {
-    /// Whether it waits for an answer of others.
+    /// Returns whether the result is waiting for a response from another host.
     fn is_open(&self) -> bool {
         self.worked.is_none() && !self.is_doubted
     }
@@ -54,35 +54,35 @@ impl<K, T> Waiting<K, T> {
 /// What is known of the network up to some distance.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
-    /// When the latest probe began that something answered there or farther away.
+    /// The start of the latest probe that was answered at this distance or beyond.
     heard: Option<Mono>,
-    /// Since when nothing does.
+    /// When the network failed, if it is down.
     fails: Option<Mono>,
-    /// What was silent before then says nothing of a target.
+    /// Probes that started before this time may have failed because of the network.
     doubted_until: Mono,
 }
 
 /// What is known of a host's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
-    /// Since when nothing answers any more.
+    /// When the network failed, if it is down.
     pub fails: Option<Mono>,
-    /// A result waits for others to answer.
+    /// Whether a result is waiting for a response from another host.
     pub is_open: bool,
-    /// Something has answered since the start.
+    /// Whether any host has ever responded.
     pub has_worked: bool,
 }
 
-/// The network as the results of a host show it: see the module text. `K` names a target, and `T` is a result.
+/// Infers the state of an agent's network from its results. `K` names a target, and `T` is a result.
 #[derive(Debug)]
 pub struct Network<K, T> {
     /// By distance.
     ways: [Route; 3],
     /// Oldest first.
     waiting: Vec<Waiting<K, T>>,
-    /// Targets whose silence is known to be their own.
+    /// The targets whose failures are known not to be caused by the network.
     known_silent: HashSet<K>,
-    /// How often what waits was changed.
+    /// Counts the changes to the held results.
     pub changes: u64,
 }
 
@@ -94,7 +94,7 @@ impl<K, T> Default for Network<K, T> {
 }
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
-    /// Something at this distance answered a probe that began then, or sent a message.
+    /// Records a response from this distance to a probe that started at `began`.
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for way in &mut self.ways[..=distance as usize] {
@@ -115,14 +115,14 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // Whether it works farther away is open again, too.
+            // The state of the network at greater distances is uncertain again too.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
         }
     }
 
-    /// A target has answered. What is still in doubt of it was the network.
+    /// Records that a target has responded, which attributes its undecided failures to the network.
     pub fn answers(&mut self, target: &K) {
         self.known_silent.remove(target);
         for waiting in self.waiting.iter_mut().filter(|w| w.silence.target == *target) {
@@ -153,8 +153,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         });
     }
 
-    /// Decides whether the targets or the network were silent, if nobody is left who could answer. `may_answer` says
-    /// whether somebody is, at this distance or farther away.
+    /// Decides the held results if no host is left that could respond. `may_answer` returns whether
+    /// such a host exists at a given distance or beyond.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
@@ -163,7 +163,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // Up to here it works.
+                // The network works up to this distance.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -174,7 +174,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // Before it is known whether it works up to here, nothing can be told of what is farther away.
+            // Greater distances can only be judged once this one is decided.
             return;
         }
     }
@@ -217,7 +217,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         new.collect()
     }
 
-    /// Forgets targets. Returns their results that wait.
+    /// Forgets targets, and returns their held results.
     pub fn forget(&mut self, is_gone: impl Fn(&K) -> bool) -> Vec<T> {
         self.known_silent.retain(|target| !is_gone(target));
         let all = std::mem::take(&mut self.waiting).into_iter();
@@ -234,7 +234,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.iter().any(|waiting| waiting.silence.target == *target)
     }
 
-    /// Whether a result waits for others to answer.
+    /// Returns whether any result is waiting for a response from another host.
     pub fn is_open(&self) -> bool {
         self.waiting.iter().any(Waiting::is_open)
     }
@@ -248,7 +248,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
     }
 }
 
-/// How many hosts these are on.
+/// Returns the number of distinct hosts that the results belong to.
 fn hosts<'w, K: 'w, T: 'w>(waiting: impl Iterator<Item = &'w Waiting<K, T>>) -> usize {
     waiting.map(|waiting| waiting.silence.host).collect::<HashSet<u64>>().len()
 }
