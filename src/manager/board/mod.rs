@@ -19,6 +19,7 @@ mod conditions;
 mod dirty_set;
 mod downtime;
 mod event;
+mod guesses;
 mod link_state;
 mod live_row;
 mod networks;
@@ -106,6 +107,7 @@ struct LiveAgent {
     /// When the agent last reconnected or regained its uplink, or the manager woke from sleep.
     resumed_at: Wall,
     site: LiveSite,
+    guess: Option<guesses::Guess>,
 }
 
 /// The current state of all targets, rows and agents, and the most recent events.

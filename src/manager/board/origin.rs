@@ -44,6 +44,23 @@ impl Origin {
         self.is_translated || (scope == AddressScope::Public && !is_neighbour)
     }
 
+    /// Returns whether the agent is in another place than the manager: in another network, or in
+    /// another subnet of the same one.
+    pub fn is_apart_from_manager(self) -> bool {
+        self.is_outside() || subnet(self.agent) != subnet(self.manager)
+    }
+
+    /// Returns whether two agents are in different places.
+    pub fn is_apart_from(self, other: Origin) -> bool {
+        if self.agent.is_loopback() {
+            return other.is_apart_from_manager();
+        }
+        if other.agent.is_loopback() {
+            return self.is_apart_from_manager();
+        }
+        self.network() != other.network() || subnet(self.agent) != subnet(other.agent)
+    }
+
     pub fn network(self) -> Network {
         match self.agent {
             _ if !self.is_outside() => Network::Home,

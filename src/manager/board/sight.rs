@@ -203,7 +203,10 @@ impl Board {
     /// An agent that was away counts as away until its results arrive again, because a link can be
     /// good enough to connect but too poor to deliver data.
     pub(super) fn announce_agent(&mut self, index: AgentNo, now: Wall) {
-        if self.awaits_results(index, now) || self.awaits_cause(index, now) {
+        let is_undecided = self.awaits_results(index, now)
+            || self.awaits_cause(index, now)
+            || self.awaits_witness(index, now);
+        if is_undecided {
             return;
         }
         let before = self.agents[index].announced.map(|was| was.condition);
@@ -325,6 +328,15 @@ impl LiveRow {
             return format!("agent {}: {}", self.agent, Blindness::Exhausted.description()).into();
         }
         self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether the latest probe got no response, regardless of whom the agent blamed.
+    pub(super) fn is_unresponsive(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| match last.why {
+            Some(FailureKind::Timeout | FailureKind::Unreachable) => true,
+            Some(FailureKind::Local) => last.text.starts_with(NO_NETWORK_PREFIX),
+            _ => false,
+        })
     }
 
     fn latest_probe(&self, state: State) -> LatestProbe {

@@ -305,7 +305,11 @@ impl Core {
         let has_events = rounds.run_round(&mut board, &muted, now, |look: &BoardView<'_>| {
             self.receivers.observe(&self.options.name, look)
         });
+        let overruled = board.overrule_guesses(now);
         drop(board);
+        for link in overruled.iter().filter_map(|agent| self.link_named(agent)) {
+            link.overrule_guess();
+        }
         if has_events {
             self.notifier.notify();
         }

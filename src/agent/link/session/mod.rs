@@ -134,6 +134,13 @@ impl Session {
             Message::Resume(cursors) => self.handle_resume(cursors),
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
+            Message::Overrule => {
+                // A manager that may only read must not influence the results.
+                if self.rights >= Rights::Own {
+                    self.agent.prober.overrule_guess();
+                }
+                Ok(())
+            }
             Message::Bye { text } => {
                 lock(&self.agent.managers).handle_bye(self.serial);
                 Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)))

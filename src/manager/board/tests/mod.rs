@@ -7,6 +7,7 @@ mod heartbeats;
 mod places;
 mod rows;
 mod sight;
+mod sites;
 mod uplink;
 
 use super::*;

@@ -182,6 +182,18 @@ impl Link {
         self.notifier.notify();
     }
 
+    /// Tells the agent that its line works, contrary to its guess.
+    pub(crate) fn overrule_guess(&self) {
+        let mut inner = lock(&self.inner);
+        // An older agent would reject the message, and may have connected since the decision.
+        let is_guessing = inner.shown.connected && inner.shown.path.is_some();
+        if is_guessing && !inner.outbox.contains(&Message::Overrule) {
+            inner.outbox.push_back(Message::Overrule);
+        }
+        drop(inner);
+        self.notifier.notify();
+    }
+
     /// Records that the board is given record `seq`. Returns false if it has already seen it.
     pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
         let cursors = &mut lock(&self.inner).board_cursors;

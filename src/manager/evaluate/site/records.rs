@@ -114,7 +114,12 @@ impl SiteRecords {
             Body::Start { .. } => run.has_start = true,
             Body::Clock { boot, up_ms } => run.apply_clock(boot, *up_ms, at),
             Body::Began { interval, resumed: true, .. } => run.resume_target(*interval),
-            Body::Path { path, .. } => run.apply_path(path, at, offset_ms, &mut self.outages),
+            Body::Path { path, .. } => {
+                if let Some(guess) = run.line.take_if(|_| path.overruled) {
+                    self.excused.retain(|period| period.last < guess.from);
+                }
+                run.apply_path(path, at, offset_ms, &mut self.outages);
+            }
             Body::Skip { why: SkipReason::Stall, .. } => {
                 if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT {
                     self.outages.push(SiteOutage::new(pause, SiteCause::Unknown));

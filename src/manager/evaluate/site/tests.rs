@@ -327,6 +327,14 @@ fn anchors_replace_guesses_but_not_measurements() {
             |s| s.guess(110).path(170, None, None).context.anchored.push(Span::ALL),
             "",
         ),
+        (
+            "an overruled guess",
+            |s| {
+                s.guess(110).records.excuse(at(110), Duration::from_secs(10));
+                s.state(115, PathState { overruled: true, ..PathState::default() });
+            },
+            "",
+        ),
         ("anchors down", |s| s.context.anchors_down.push(span(20, 80)), "line 20-80"),
         (
             "anchors down behind a dead gateway",

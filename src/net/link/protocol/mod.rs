@@ -288,6 +288,8 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
+    /// From a manager: the agent is wrong to guess that its line is down.
+    Overrule,
     /// The reason why the sender is closing the session.
     Bye {
         text: String,
@@ -337,6 +339,7 @@ impl Message {
                 .field("hash", hash)
                 .field("problems", problems)
                 .field("current", current),
+            Message::Overrule => o.str("msg", "overrule"),
             Message::Bye { text } => o.str("msg", "bye").field("text", text),
         };
     }

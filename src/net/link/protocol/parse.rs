@@ -55,6 +55,7 @@ fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String
             problems: bounded_field(value, "problems", PROBLEMS_MAX as u64)?,
             current: value.field("current")?,
         },
+        "overrule" => Message::Overrule,
         "bye" => Message::Bye { text: value.field("text")? },
         _ => return Ok(None),
     }))

@@ -92,6 +92,7 @@ fn every_message() -> Vec<Message> {
             problems: vec!["targets[0]: no".into()],
             current: Some(revision()),
         },
+        Message::Overrule,
         Message::Bye { text: "enough".into() },
     ]
 }

@@ -1,0 +1,139 @@
+//! Overrules agents that wrongly guess that their line is down.
+//!
+//! An agent without reference points blames its line when several addresses stop responding
+//! together. If an agent in another place loses the same targets while both stay connected, the
+//! targets are at fault instead. The manager tells the agent so, rather than correcting its results
+//! afterwards, because each record then keeps its own verdict.
+
+use std::time::Duration;
+
+use super::live_row::LiveRow;
+use super::{Board, Condition, LiveAgent};
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::model::config::BUILT_IN;
+use crate::model::{Name, PathEvidence, Wall};
+
+/// The minimum number of targets that two agents must both have lost.
+const SHARED_MIN: usize = 2;
+/// Time between reviews of a guess that has not been overruled.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between repetitions of an overruling, which the agent heeds only for a limited time.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
+/// How long the announcement of a guess waits for the results of agents in other places.
+const WITNESS_WITHIN: Duration = Duration::from_secs(10);
+
+/// An agent's guess that its line is down.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Guess {
+    /// When the line seemed to fail.
+    since: Wall,
+    /// When the manager learned of the guess.
+    reported_at: Wall,
+    review_at: Wall,
+    is_overruled: bool,
+}
+
+impl LiveAgent {
+    /// Returns since when the agent guesses that its line is down, if it does.
+    fn guessed_since(&self, now: Wall) -> Option<Wall> {
+        let fault = self.connected_link()?.path?.line?;
+        (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
+    }
+
+    /// Returns whether two agents are in different places, judging by their sites and addresses.
+    fn is_apart_from(&self, other: &LiveAgent) -> bool {
+        let have_sites = !self.groups.is_empty() && !other.groups.is_empty();
+        if have_sites && !self.groups.iter().any(|group| other.groups.contains(group)) {
+            return true;
+        }
+        match (self.origin(), other.origin()) {
+            (Some(ours), Some(theirs)) => ours.is_apart_from(theirs),
+            (Some(remote), None) => {
+                other.name.as_str() == BUILT_IN && remote.is_apart_from_manager()
+            }
+            (None, Some(_)) => other.is_apart_from(self),
+            (None, None) => false,
+        }
+    }
+}
+
+impl Board {
+    /// Returns the agents that must be told now that their line works. Call this in every round.
+    pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
+        let mut overruled = Vec::new();
+        for index in AgentNo::all(&self.agents) {
+            let Some(mut guess) = self.current_guess(index, now) else {
+                self.agents[index].guess = None;
+                continue;
+            };
+            let is_due = now >= guess.review_at || guess.review_at.since(now) > REPEAT_INTERVAL;
+            if is_due {
+                guess.is_overruled = self.has_witness(index, guess.since);
+                let pause = if guess.is_overruled { REPEAT_INTERVAL } else { REVIEW_INTERVAL };
+                guess.review_at = now.after(pause);
+                if guess.is_overruled {
+                    overruled.push(self.agents[index].name.clone());
+                }
+            }
+            self.agents[index].guess = Some(guess);
+        }
+        overruled
+    }
+
+    /// Returns the guess that an agent holds, or would make again if it were no longer overruled.
+    fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
+        let agent = &self.agents[index];
+        let Some(since) = agent.guessed_since(now) else {
+            let is_guessing = agent.connected_link()?.path?.guessing;
+            return agent.guess.filter(|guess| guess.is_overruled && is_guessing);
+        };
+        let new = Guess { since, reported_at: now, review_at: now, is_overruled: false };
+        Some(Guess { since, ..agent.guess.unwrap_or(new) })
+    }
+
+    /// Returns whether the announcement that an agent has lost its network should wait, because it
+    /// is a guess that may be overruled shortly.
+    pub(super) fn awaits_witness(&self, index: AgentNo, now: Wall) -> bool {
+        let agent = &self.agents[index];
+        if agent.guessed_since(now).is_none() || agent.has_condition(Condition::UplinkDown) {
+            return false;
+        }
+        let is_recent =
+            agent.guess.is_none_or(|guess| now.since(guess.reported_at) < WITNESS_WITHIN);
+        is_recent && !self.is_rehearsal && self.witnesses(index).next().is_some()
+    }
+
+    /// Returns the connected agents that are in another place than this one.
+    fn witnesses(&self, index: AgentNo) -> impl Iterator<Item = AgentNo> {
+        let agent = &self.agents[index];
+        AgentNo::all(&self.agents).filter(move |other| {
+            let other = &self.agents[*other];
+            other.connected_link().is_some() && agent.is_apart_from(other)
+        })
+    }
+
+    /// Returns whether an agent in another place has lost most of the targets that it shares with
+    /// this agent's losses. Only results that arrived after `since` count, because they prove that
+    /// the other agent stayed connected.
+    fn has_witness(&self, index: AgentNo, since: Wall) -> bool {
+        let mut lost = vec![0; self.agents.len()];
+        let mut reached = vec![0; self.agents.len()];
+        for own in RowNo::all(&self.rows) {
+            if self.plan.agents[own] != index || !is_lost(&self.rows[own]) {
+                continue;
+            }
+            for other in self.plan.rows_of(self.plan.target_of(own)) {
+                let row = &self.rows[other];
+                if row.last_seen >= Some(since) {
+                    let counts = if is_lost(row) { &mut lost } else { &mut reached };
+                    counts[self.plan.agents[other]] += 1;
+                }
+            }
+        }
+        self.witnesses(index).any(|other| lost[other] >= SHARED_MIN && lost[other] > reached[other])
+    }
+}
+
+fn is_lost(row: &LiveRow) -> bool {
+    !row.is_stale && row.is_unresponsive()
+}

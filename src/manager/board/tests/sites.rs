@@ -1,0 +1,318 @@
+//! Tests what is announced about a site's outages, and which targets are ambiguous between networks.
+
+use super::*;
+use crate::model::maintenance::Span;
+use crate::model::{PathEvidence, PathFault, PathState};
+
+const MANAGER: &str = "192.168.1.5";
+const GUESSING: Option<PathState> =
+    Some(PathState { lan: None, line: None, guessing: true, overruled: false });
+
+fn origin(agent: &str) -> Origin {
+    Origin::new(agent.parse().unwrap(), MANAGER.parse().unwrap(), None)
+}
+
+fn line_down(since: u64, evidence: PathEvidence) -> PathState {
+    let line = Some(PathFault { since: at(since), evidence });
+    PathState { line, guessing: evidence == PathEvidence::Guess, ..PathState::default() }
+}
+
+impl Play {
+    /// Gives the targets these addresses, in fleet file order.
+    fn at_addresses(mut self, hosts: &[&str]) -> Play {
+        for (target, host) in self.fleet.targets.iter_mut().zip(hosts) {
+            target.address = format!("{host}:80").parse().unwrap();
+        }
+        self.show(0);
+        self
+    }
+
+    /// Changes the state of an agent's link.
+    fn change_link(&mut self, agent: &str, second: u64, change: impl FnOnce(&mut LinkState)) {
+        let known = self.board.agent_mut(&name(agent)).unwrap();
+        let mut link = known.link.clone().unwrap();
+        change(&mut link);
+        self.board.set_link(&name(agent), link, at(second));
+        self.settle(second);
+    }
+
+    fn locate(&mut self, agent: &str, address: &str) {
+        self.change_link(agent, 0, |link| link.origin = Some(origin(address)));
+    }
+
+    /// The manager last hears from the agent at second 100, and notices that 30 seconds later.
+    fn lose(&mut self, agent: &str) {
+        self.change_link(agent, 130, |link| {
+            link.connected = false;
+            link.since = at(130);
+            link.last_seen = Some(at(100));
+            link.last_error = "silent for 30 s".to_string();
+        });
+    }
+
+    /// The agent reconnects at second 290, with this many records to deliver in `epoch`.
+    fn regain(&mut self, agent: &str, epoch: Epoch, backlog: u64, path: Option<PathState>) {
+        let backlog_end = Some((epoch, self.seq + backlog));
+        self.change_link(agent, 290, |link| {
+            *link = LinkState {
+                connected: true,
+                since: at(290),
+                to_fetch: backlog,
+                origin: link.origin,
+                backlog_end,
+                path,
+                ..LinkState::default()
+            };
+        });
+    }
+
+    /// Delivers a record from second `made` at second `now`.
+    fn deliver(&mut self, epoch: Epoch, made: u64, body: Body, now: u64) {
+        self.seq += 1;
+        let record = Record { seq: self.seq, at: at(made), body };
+        self.board.record(&name("a"), epoch, &record, |at| at, at(now));
+        self.settle(now);
+    }
+
+    /// Returns the events about agent `a` since the last call.
+    fn about_agent(&mut self) -> Vec<String> {
+        let events = self.board.events.drain(..).map(|event| event.text.clone());
+        events.filter(|text| text.starts_with("agent a ")).collect()
+    }
+}
+
+fn answer(second: u64) -> Body {
+    record(0, second, "web", 1_000, None).body
+}
+
+fn path_record(path: PathState) -> Body {
+    Body::Path { boot: "one".into(), up_ms: 0, path }
+}
+
+/// Returns a board whose agent `a` has probed `web` at `host` until it was lost.
+fn lost_branch(agents: &[&str], host: &str) -> Play {
+    let mut play = Play::new(agents, &["web"], MAJORITY).only("web", "a").at_addresses(&[host]);
+    play.locate("a", "198.51.100.2");
+    play.deliver(E, 0, Body::Clock { boot: "one".into(), up_ms: 0 }, 0);
+    play.rows(80, "a", "+ + +");
+    play.lose("a");
+    play.about_agent();
+    play
+}
+
+#[test]
+fn a_return_is_announced_with_its_cause_and_timed_from_the_last_contact() {
+    let mut play = lost_branch(&["a"], "10.0.0.7");
+    play.regain("a", E, 4, Some(PathState::default()));
+    play.deliver(E, 110, answer(110), 290);
+    play.deliver(E, 130, path_record(line_down(102, PathEvidence::Provider)), 290);
+    assert_eq!(play.about_agent(), [""; 0]);
+    play.deliver(E, 280, path_record(PathState::default()), 291);
+    play.deliver(E, 285, answer(285), 291);
+    assert_eq!(
+        play.about_agent(),
+        [
+            "agent a is back after 3m10s: its line was down (the router answered, the provider did not)"
+        ]
+    );
+    assert_eq!(play.board.take_unexplained_absence(&name("a")), None);
+}
+
+#[test]
+fn a_restart_is_attributed_to_the_host_or_the_agent() {
+    for (boot, cause) in [
+        ("two", "its host was off or rebooted"),
+        ("one", "the agent was stopped while its host kept running"),
+    ] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        play.regain("a", Epoch(2), 3, None);
+        play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
+        play.deliver(Epoch(2), 288, Body::Clock { boot: boot.into(), up_ms: 9_000 }, 290);
+        play.deliver(Epoch(2), 289, answer(289), 290);
+        assert_eq!(play.about_agent(), [format!("agent a is back after 3m10s: {cause}")]);
+    }
+}
+
+#[test]
+fn a_slow_backlog_delays_the_return_only_briefly() {
+    let mut play = lost_branch(&["a"], "10.0.0.7");
+    play.regain("a", E, 3, Some(PathState::default()));
+    play.deliver(E, 110, answer(110), 305);
+    assert_eq!(play.about_agent(), ["agent a connected after 3m"]);
+    play.deliver(E, 130, path_record(line_down(102, PathEvidence::Provider)), 400);
+    play.deliver(E, 280, path_record(PathState::default()), 400);
+    assert!(play.about_agent()[0].starts_with("agent a has caught up: its line was down"));
+}
+
+#[test]
+fn an_absence_without_a_recorded_cause_counts_only_if_the_site_is_the_sole_suspect() {
+    let nothing: fn(&mut Play) = |_| {};
+    for (what, host, path, meanwhile, is_outage) in [
+        ("it can't measure its line", "10.0.0.7", GUESSING, nothing, true),
+        ("an older agent", "10.0.0.7", None, nothing, true),
+        ("it measured its line", "10.0.0.7", Some(PathState::default()), nothing, false),
+        ("a public target answered", "203.0.113.7", None, nothing, false),
+        ("the manager slept", "10.0.0.7", GUESSING, |play| play.board.wake(at(200)), false),
+        ("all agents were lost", "10.0.0.7", GUESSING, |play| play.lose("b"), false),
+    ] {
+        let mut play = lost_branch(&["a", "b"], host);
+        meanwhile(&mut play);
+        play.regain("a", E, 18, path);
+        for second in (110..290).step_by(10) {
+            play.deliver(E, second, answer(second), 290);
+        }
+        let expected = is_outage.then_some(Span { from: at(100), until: at(290) });
+        assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
+        let text = if is_outage {
+            "agent a is back after 3m10s: the cause is unknown"
+        } else {
+            "agent a connected after 3m"
+        };
+        assert_eq!(play.about_agent(), [text], "{what}");
+    }
+}
+
+#[test]
+fn an_agent_that_neither_delivered_nor_probed_was_down() {
+    let mut play = lost_branch(&["a"], "10.0.0.7");
+    play.regain("a", E, 1, Some(PathState::default()));
+    play.deliver(E, 289, answer(289), 290);
+    assert_eq!(play.about_agent(), ["agent a is back after 3m10s: the cause is unknown"]);
+}
+
+#[test]
+fn a_connected_agent_names_the_part_of_its_network_that_is_down() {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    play.rows(10, "a", "+ o");
+    play.about_agent();
+    let down = line_down(20, PathEvidence::Provider);
+    play.change_link("a", 25, |link| (link.offline, link.path) = (Some(at(20)), Some(down)));
+    play.deliver(E, 25, path_record(down), 25);
+    play.change_link("a", 60, |link| (link.offline, link.path) = (Some(Wall(0)), None));
+    let evidence = "(the router answered, the provider did not)";
+    assert_eq!(
+        play.about_agent(),
+        [
+            format!("agent a lost its network: its line is down {evidence}; no answer from web"),
+            format!("agent a has its network again after 40s: its line was down {evidence}"),
+        ]
+    );
+}
+
+fn describe(found: &[ProbedFrom]) -> Vec<String> {
+    found.iter().map(|entry| format!("{}: {}", entry.target, entry.agents.join(" "))).collect()
+}
+
+#[test]
+fn only_private_targets_that_are_up_are_kept_from_an_agent_in_another_network() {
+    let mut play = Play::new(&["a", "b"], &["dead", "nas", "self", "till", "www"], r#""all""#)
+        .at_addresses(&["192.168.1.9", "192.168.1.10", "127.0.0.1", "192.168.1.11", "203.0.113.1"]);
+    play.locate("a", "192.168.1.6");
+    play.locate("b", "198.51.100.2");
+    play.rows(10, "a", "x++x+ x++x+ x++x+");
+    play.rows(10, "b", "xx+++ xx+++ xx+++");
+    for (address, expected) in [
+        ("192.168.1.7", &[][..]),
+        ("198.51.100.9", &["nas: a", "self: a b", "till: b"]),
+        ("198.51.100.2", &["nas: a", "self: a b"]),
+    ] {
+        assert_eq!(describe(&play.board.targets_to_pin(origin(address))), expected, "{address}");
+    }
+}
+
+#[test]
+fn a_private_address_is_ambiguous_only_between_networks() {
+    let mut play = Play::new(&["a", "b"], &["nas", "own", "www"], MAJORITY)
+        .at_addresses(&["nas.example.org", "192.168.1.11", "203.0.113.1"])
+        .only("own", "a");
+    for agent in ["a", "b"] {
+        let mut record = record(1, 10, "nas", 1_000, None);
+        if let Body::Result(sample) = &mut record.body {
+            sample.addr = Some(Box::new("192.168.1.10:80".parse().unwrap()));
+        }
+        play.board.record(&name(agent), E, &record, |at| at, at(10));
+    }
+    play.locate("a", "192.168.1.6");
+    for (address, expected) in [("10.8.0.2", &[][..]), ("198.51.100.2", &["nas: a b"])] {
+        play.locate("b", address);
+        assert_eq!(describe(&play.board.ambiguous_targets()), expected, "{address}");
+    }
+}
+
+#[test]
+fn packet_loss_is_not_averaged_over_sites() {
+    let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
+    for round in 0..10 {
+        for agent in ["a", "b", "c"] {
+            let is_lost = agent == "b" && round % 5 == 4;
+            play.sees(10 * round, agent, "web", if is_lost { 1_001_000 } else { 1_000 }, None);
+        }
+    }
+    let snapshot = play.board.snapshot(at(90));
+    assert_eq!(snapshot.targets()[0].loss.short_percent().unwrap(), "20%");
+    let notes: Vec<_> = snapshot.agents.iter().map(AgentStatus::describe_loss).collect();
+    assert_eq!(notes, [None, Some("20% packet loss".to_string()), None]);
+}
+
+/// Returns a board on which agent `a` has guessed at second 45 that its line is down. `rows` are the
+/// results of agent `b`, from second 10 on.
+fn guessing_agent(address: &str, rows: &str) -> Play {
+    let mut play = Play::new(&["a", "b"], &["crm", "mail", "www"], MAJORITY).at_addresses(&[
+        "203.0.113.1",
+        "203.0.113.2",
+        "203.0.113.3",
+    ]);
+    play.locate("a", "10.1.0.2");
+    play.locate("b", address);
+    play.rows(10, "b", rows);
+    play.rows(10, "a", "+++ +++ +++ ooo");
+    play.about_agent();
+    play.change_link("a", 45, |link| {
+        link.offline = Some(at(35));
+        link.path = Some(line_down(35, PathEvidence::Guess));
+    });
+    play
+}
+
+#[test]
+fn a_guess_is_overruled_if_an_agent_elsewhere_loses_the_same_targets() {
+    for (what, address, rows, expected) in [
+        ("both guess", "10.2.0.2", "+++ +++ +++ ooo", "a"),
+        ("the other one is certain", "198.51.100.2", "+++ +++ +++ xxx", "a"),
+        ("they share a LAN", "10.1.0.3", "+++ +++ +++ ooo", ""),
+        ("the other one reaches them", "10.2.0.2", "+++ +++ +++ +++", ""),
+        ("it reaches most of them", "10.2.0.2", "+++ +++ +++ x++", ""),
+        ("it has not delivered since", "10.2.0.2", "xxx xxx xxx", ""),
+    ] {
+        let mut play = guessing_agent(address, rows);
+        assert_eq!(play.board.overrule_guesses(at(45)).join(" "), expected, "{what}");
+    }
+}
+
+#[test]
+fn an_overruled_guess_is_never_announced_and_stays_overruled_while_the_targets_are_lost() {
+    let mut play = guessing_agent("10.2.0.2", "+++ +++ +++ ooo");
+    assert_eq!(play.board.overrule_guesses(at(45)).len(), 1);
+    play.change_link("a", 46, |link| (link.offline, link.path) = (Some(Wall(0)), GUESSING));
+    assert_eq!(play.board.overrule_guesses(at(46)).len(), 0);
+    for (second, rows, expected) in [(50, "xxx", 1), (60, "xxx", 1), (70, "+++", 0), (80, "xxx", 0)]
+    {
+        play.rows(second, "a", rows);
+        play.rows(second, "b", rows);
+        assert_eq!(play.board.overrule_guesses(at(second)).len(), expected, "{second}");
+    }
+    assert_eq!(play.about_agent(), [""; 0]);
+}
+
+#[test]
+fn a_guess_that_nobody_overrules_is_announced() {
+    for (address, announced_at) in [("10.1.0.3", 45), ("10.2.0.2", 55)] {
+        let mut play = guessing_agent(address, "+++ +++ +++ +++");
+        let first = (45..70).find(|second| {
+            play.board.overrule_guesses(at(*second));
+            play.settle(*second);
+            !play.about_agent().is_empty()
+        });
+        assert_eq!(first, Some(announced_at), "{address}");
+    }
+}
