@@ -249,7 +249,12 @@ pub(crate) mod in_root {
     }
 
     pub mod units {
-        pub use crate::base::time_zone::{parse_human_time, parse_human_time as parse_moment};
+        pub use parse_human_time as parse_moment;
+
+        pub fn parse_human_time(text: &str, now: Wall) -> Result<Wall, String> {
+            crate::base::time_zone::Zone::default().parse_time(text, now)
+        }
+
         pub use crate::base::units::*;
         pub use crate::base::units::{
             AddressFilter as Reach, AddressScope as Distance, civil_from_days as civil,

@@ -17,7 +17,7 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 17] = [
+const PARTS: [(&str, Measure); 18] = [
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
@@ -32,6 +32,7 @@ const PARTS: [(&str, Measure); 17] = [
     ("sizes", manager::sizes),
     ("judge", manager::judge),
     ("history", manager::history),
+    ("month", manager::month),
     ("edits", edits::edits),
     ("rehearse", manager::rehearse),
     ("web", web::web),

@@ -284,6 +284,21 @@ pub fn history(dir: &Dir, table: &mut Table) {
     table.at_most("ten million records: start until the page is complete", "s", 10.0, seconds);
 }
 
+/// The printable report on a month of 200 targets that are probed every minute.
+pub fn month(dir: &Dir, table: &mut Table) {
+    const DAYS: u64 = 31;
+    let waiting = [Waiting::new(0)];
+    let (manager, data) = serve(dir, &waiting, &targets(200), "1m");
+    fill(dir, &waiting, &targets(200), 200 * DAYS * 24 * 60, DAYS * 24);
+    drop(manager);
+    age(&data);
+    let began = clock::mono();
+    let html = run(dir, &["report", "--format", "html", "--since", "32d"]).wait();
+    let seconds = clock::mono().since(began).as_secs_f64();
+    assert_eq!(html.matches("class=\"strip\"").count(), 200, "every target has a strip");
+    table.at_most("a month of 200 targets: report as HTML", "s", 3.0, seconds);
+}
+
 /// Thirty days of 50 targets every 10 s, of which some fail now and then.
 pub fn rehearse(dir: &Dir, table: &mut Table) {
     const RECORDS: u64 = 50 * 30 * 86_400 / 10;

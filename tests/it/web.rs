@@ -4,6 +4,7 @@
 mod outages;
 mod probes;
 mod public;
+mod report;
 mod silences;
 
 use std::collections::BTreeSet;

@@ -17,8 +17,9 @@ use std::sync::Arc;
 use self::posix::Rule;
 use crate::base::units::Wall;
 
+pub(crate) use calendar::{Date, Month};
 pub(crate) use local_time::LocalTime;
-pub use parse::parse_human_time;
+
 pub(crate) use posix::number;
 
 const UTC: &str = "UTC";

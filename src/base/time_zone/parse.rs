@@ -5,11 +5,6 @@ use crate::base::units::{Wall, parse_human_duration, parse_utc};
 
 const DATE_LEN: usize = "YYYY-MM-DD".len();
 
-/// Parses a point in time like `Zone::parse_time`, in UTC.
-pub fn parse_human_time(text: &str, now: Wall) -> Result<Wall, String> {
-    Zone::default().parse_time(text, now)
-}
-
 impl Zone {
     /// Parses a point in time as a user would type it.
     ///

@@ -158,3 +158,24 @@ fn a_misleading_rule_gets_a_name_that_the_fleet_file_accepts() {
         assert_eq!(reread.local(Wall(0)).offset_s(), zone.local(Wall(0)).offset_s());
     }
 }
+
+#[test]
+fn months_begin_at_local_midnight() {
+    let berlin: Zone = BERLIN.parse().unwrap();
+    // Here the clocks skip the midnight at which October 2023 begins.
+    let asuncion: Zone = "<-04>4<-03>,M10.1.0/0,M3.4.0/0".parse().unwrap();
+    for (zone, text, start, end) in [
+        (&berlin, "2026-10", "2026-09-30T22:00Z", "2026-10-31T23:00Z"),
+        (&berlin, "2026-12", "2026-11-30T23:00Z", "2026-12-31T23:00Z"),
+        (&berlin, "2028-02", "2028-01-31T23:00Z", "2028-02-29T23:00Z"),
+        (&asuncion, "2023-10", "2023-10-01T04:00Z", "2023-11-01T03:00Z"),
+    ] {
+        let month = Month::parse(text).unwrap();
+        assert_eq!([month.start(zone), month.next().start(zone)], [utc(start), utc(end)], "{text}");
+        assert_eq!(month.next().previous().to_string(), text);
+        assert_eq!(zone.local(utc(end).offset_by(-1)).date().month(), month);
+    }
+    for bad in ["", "2026", "2026-13", "2026-00", "26-11", "2026-11-01", "2026-+1", "November"] {
+        assert_eq!(Month::parse(bad), None, "{bad}");
+    }
+}

@@ -1,7 +1,7 @@
 //! Tests of parsing and formatting durations, sizes, times and counts.
 
 use super::*;
-use crate::base::time_zone::parse_human_time;
+use crate::base::time_zone::Zone;
 
 #[test]
 fn seconds_have_decimals_and_no_signs() {
@@ -192,7 +192,7 @@ fn sizes_are_read_and_written() {
 #[test]
 fn a_moment_is_a_duration_ago_or_a_utc_time() {
     let now = Wall(1_795_552_862_345);
-    let at = |text| parse_human_time(text, now);
+    let at = |text| Zone::default().parse_time(text, now);
     assert_eq!(at("1h"), Ok(Wall(now.0 - 3_600_000)));
     assert_eq!(at("90000d"), Ok(Wall(0)));
     assert_eq!([at("1 week"), at("2 weeks ago")], [at("7d"), at("14d")]);

@@ -1,9 +1,12 @@
 //! `tcpmon-manager report`: the availability and latency of each target over a period.
 
-use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, JSON, SINCE, UNTIL};
+use std::io::{self, Write};
+
+use crate::base::time_zone::Zone;
+use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::history::report::run_selected;
-use crate::manager::silences::select_past;
+use crate::manager::history::report::{Format, ReportRequest, build};
+use crate::manager::silences::{resolve_patterns, select_past};
 use crate::manager::store::invitations;
 use crate::model::config::PATTERNS_MAX;
 use crate::model::maintenance::Span;
@@ -14,9 +17,23 @@ pub const PROGRAM: Program = Program {
     name: "tcpmon-manager report",
     about: "Reports the availability and latency of each target.",
     usage: &[
-        "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [--zone ZONE] [--json] [--config FILE] [--data DIR]",
+        "tcpmon-manager report [PATTERN...] [--month MONTH] [--format FORMAT] [OPTIONS]",
+        "tcpmon-manager report [PATTERN...] [--since WHEN] [--until WHEN] [OPTIONS]",
     ],
-    opts: &[SINCE, UNTIL, ZONE, CONFIG_IN_USE, DATA, JSON],
+    opts: &[
+        "--month MONTH  a calendar month such as 2026-11, or last",
+        SINCE,
+        UNTIL,
+        ZONE,
+        "--format FORMAT  text, json, csv for a spreadsheet, or html for a printable page (default: \
+         text)",
+        "--json  the same as --format json",
+        "--outages  with --format csv, print a row for each outage instead of each target",
+        "--unobserved RULE  down counts the time without results as downtime, and ignore leaves it \
+         out of the uptime (default: ignore)",
+        CONFIG_IN_USE,
+        DATA,
+    ],
     more: "\
 The report covers every target, group and tag, or those that match a PATTERN
 (see silence --help):
@@ -25,6 +42,7 @@ The report covers every target, group and tag, or those that match a PATTERN
   OUTAGES   number of outages, according to the target's rules
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
+TIME divides each target's time into up, down, excluded and unobserved.
 FAILED PROBES lists targets that had failures but no outage.
 SITE shows how long each agent's line, LAN, host or process was down.
 --json adds the results of each agent.",
@@ -32,11 +50,50 @@ SITE shows how long each agent's line, LAN, host or process was down.
 };
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
+    let format = requested_format(args)?;
+    let unobserved = args.value("--unobserved", str::parse)?;
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
     let fleet = invitations::load_active_fleet(&data, &path)?;
-    let (since, until) = args::period(args, clock::wall(), &command_zone(args, &fleet)?)?;
+    let period = requested_period(args, &command_zone(args, &fleet)?)?;
     let part = select_past(args.positionals(), &fleet)?;
-    let report = run_selected(&data, &fleet.into(), Span { from: since, until }, &part)?;
-    Ok(if args.flag("--json") { report.json() } else { report.text() })
+    let patterns = resolve_patterns(args.positionals(), &fleet)?;
+    let request = ReportRequest { unobserved, ..period.for_customer(&fleet, &patterns) };
+
+    let report = build(&data, &fleet.into(), request, &part)?;
+    if format == Format::Csv && !report.is_final() {
+        // A CSV file has no place for this.
+        let _ = writeln!(io::stderr(), "{}", report.describe_finality());
+    }
+    Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
+}
+
+fn requested_format(args: &Args) -> Result<Format, String> {
+    let format = match (args.parsed("--format", str::parse)?, args.flag("--json")) {
+        (None | Some(Format::Json), true) => Format::Json,
+        (Some(other), true) => {
+            return Err(format!("--json can't be combined with --format {other}"));
+        }
+        (format, false) => format.unwrap_or(Format::Text),
+    };
+    if args.flag("--outages") && format != Format::Csv {
+        return Err(
+            "--outages needs --format csv; the other formats always list the outages".into()
+        );
+    }
+    Ok(format)
+}
+
+/// Returns a request for the period that `--month`, or `--since` and `--until`, specify.
+fn requested_period(args: &Args, zone: &Zone) -> Result<ReportRequest, EarlyExit> {
+    let now = clock::wall();
+    let Some(month) = args.parsed("--month", |text| ReportRequest::for_month(text, now, zone))?
+    else {
+        let (from, until) = args::period(args, now, zone)?;
+        return Ok(ReportRequest::new(Span { from, until }, now, zone.clone()));
+    };
+    if args.flag("--since") || args.flag("--until") {
+        return Err(EarlyExit::Usage("--month can't be combined with --since or --until".into()));
+    }
+    Ok(month)
 }

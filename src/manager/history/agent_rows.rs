@@ -254,6 +254,11 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         has_changed || was_stale != is_stale
     }
 
+    /// Returns when the latest probe started.
+    pub(super) fn last_probe(&self) -> Option<Wall> {
+        self.timeline.last
+    }
+
     /// Returns the row's timeline as of `now`.
     pub fn timeline(&self, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::record_router::host_id;
 use crate::manager::silences::EXCLUDED_MAX;
-use crate::model::ByName;
 use crate::model::config::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
+use crate::model::{ByName, Wall};
 
 /// The window and the per-target settings with which histories are replayed.
 #[derive(Default)]
@@ -20,6 +20,8 @@ pub struct Scope {
     pub read: Span,
     /// The maximum number of state changes kept per row.
     pub changes_max: usize,
+    /// Whether segments that begin after `read` may be skipped.
+    pub(crate) skips_later_records: bool,
     /// The targets by label, including those that were removed after the start of `read`.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
@@ -51,7 +53,28 @@ impl Scope {
                     .insert(target.label.clone(), ScopeTarget::new(target, &occurrences, window)?);
             }
         }
-        Ok(Scope { window, read, changes_max, targets, catalogue })
+        Ok(Scope { window, read, changes_max, skips_later_records: false, targets, catalogue })
+    }
+
+    /// Adapts the scope to a report that is made at `now`.
+    ///
+    /// The results just after the window can still change the states within it, for example by showing
+    /// that a dependency had failed. Evaluating them too makes adjacent reports add up.
+    pub(crate) fn for_report(mut self, now: Wall) -> Scope {
+        let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
+        self.read.until = settled_at.min(now).max(self.window.until);
+        // Before the catalogue, only later records show that a target had not been added yet.
+        self.skips_later_records = !self.catalogue.predates(self.window.from);
+        self
+    }
+
+    /// Returns the period for which the histories must be replayed.
+    pub(super) fn replayed(&self) -> Span {
+        if self.skips_later_records {
+            self.read
+        } else {
+            Span { from: self.read.from, ..Span::ALL }
+        }
     }
 }
 

@@ -17,6 +17,7 @@ use super::scope::Scope;
 use super::sites::{SavedSites, SiteReport};
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
+use crate::base::json::Object;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
@@ -33,7 +34,7 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
 
-/// The maximum number of outages in a list. The oldest ones are dropped.
+/// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
 
 /// An outage of a target, with its cause and the agents that observed it.
@@ -51,6 +52,20 @@ pub struct Outage {
     pub cause: Option<Failure>,
     /// The agents that saw the target down, sorted by name.
     pub agents: Vec<Name>,
+}
+
+impl Outage {
+    /// Writes the fields that reports and the API have in common.
+    pub(crate) fn write(&self, o: &mut Object<'_>) {
+        let cause = self.cause.as_ref();
+        o.field("target", &self.target)
+            .field("from", &self.from)
+            .or_null("until", self.until)
+            .field("duration_ms", &self.ms)
+            .or_null("why", cause.map(|cause| cause.why))
+            .str("cause", cause.map_or("", |cause| &cause.text))
+            .field("agents", &self.agents);
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +137,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             {
                 walk.site.add_earlier_run(epoch, end);
             }
-            replay::replay(&dir, &clocks, past.scope.read.from, |epoch, record| {
+            replay::replay_period(&dir, &clocks, past.scope.replayed(), |epoch, record| {
                 walk.apply(&past.scope, &clocks, epoch, &record, now);
                 on_record(&walk.matcher, &agent, (id, epoch), &record);
             })?;
@@ -225,6 +240,25 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     fn assigned(&self, target: &CatalogueTarget, agent: &Name) -> Spans {
         let renamed = Spans::new(self.renamed_agents.get(agent).cloned().unwrap_or_default());
         self.scope.catalogue.assigned(target, &AgentNames::only(agent)).without(&renamed)
+    }
+
+    /// Returns the periods in which `agent` was assigned to the target or probed it.
+    pub(super) fn expected_from(&self, target: &Name, agent: &Name) -> Spans {
+        let mut periods = Vec::from(self.scheduled(target, Some(agent), &Selection::default()));
+        if let Some(known) = self.scope.catalogue.get(target) {
+            periods.extend(self.assigned(known, agent).iter());
+        }
+        Spans::new(periods)
+    }
+
+    /// Returns the periods whose records the manager has deleted or `agent` has lost.
+    pub(super) fn missing_records(&self, agent: &Name) -> Spans {
+        let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
+        let mut periods: Vec<Span> = walks.flat_map(|walk| walk.site.lost_periods()).collect();
+        periods.extend(
+            self.certain_from.get(agent).map(|until| Span { from: Wall(0), until: *until }),
+        );
+        Spans::new(periods)
     }
 
     /// Returns the timeline of a row, merged from all histories with the agent's name.
@@ -399,13 +433,24 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         part: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
+        self.newest_outages(OUTAGES_MAX, window, part, is_shown)
+    }
+
+    /// Like [`HistoryWindow::outages`], but returns up to `limit` outages.
+    pub(super) fn newest_outages(
+        &self,
+        limit: usize,
+        window: Span,
+        part: &Selection,
+        is_shown: impl Fn(&Name) -> bool,
+    ) -> Vec<Outage> {
         let mut all: Vec<(DownSpan, &Name)> = Vec::new();
         for name in self.scope.targets.keys().filter(|name| is_shown(name)) {
             let outages = self.uptime(name, None, window, part).outages;
             all.extend(outages.into_iter().map(|outage| (outage, name)));
         }
         all.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
-        all.truncate(OUTAGES_MAX);
+        all.truncate(limit);
         all.into_iter()
             .map(|(outage, target)| self.describe_outage(outage, target, window, part))
             .collect()

@@ -15,6 +15,7 @@ mod outages;
 mod page;
 mod public_names;
 mod query;
+mod report;
 mod sites;
 mod status_page;
 mod target_page;
@@ -348,6 +349,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
         }
         ("", "") | ("target", _) => page::document(web, &view, &Query::from_request(request)),
         ("badge", file) => api::badge(web, &view, file),
+        ("report", "") if !path.ends_with('/') => report::page(web, &view, request),
         ("feed.atom", "") => outages::feed(web, &view),
         _ if view.is_public() => Err(not_found()),
         ("metrics", part @ ("" | "short")) => Ok(metrics::render(web, &view, part.is_empty())),

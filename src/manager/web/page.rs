@@ -31,12 +31,16 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// The content security policy, which allows only the inline style and script, and requests to the
 /// same origin.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
-    // These are hash sources (CSP Level 3, section 2.3.1).
-    let [style, script] = [STYLE, SCRIPT].map(|text| base64(&sha256(text.as_bytes())));
+    let [style, script] = [STYLE, SCRIPT].map(hash_source);
     format!(
-        "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+        "default-src 'none'; style-src {style}; script-src {script}; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     )
 });
+
+/// Returns the source expression that allows an inline style or script (CSP Level 3, section 2.3.1).
+pub fn hash_source(text: &str) -> String {
+    format!("'sha256-{}'", base64(&sha256(text.as_bytes())))
+}
 
 /// The rendered content of a page, without the surrounding document.
 #[derive(Debug, Default)]
@@ -98,7 +102,9 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     // This is the relative path to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
     let footer_links: &[(&str, &str)] = if !view.is_public() {
-        &[("api/v1/status", "API"), ("metrics", "metrics")]
+        &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
+    } else if view.grant != Grant::Public {
+        &[("report", "monthly report"), ("login", "log in")]
     } else if web.access.has_login() {
         &[("login", "log in")]
     } else {
@@ -176,8 +182,12 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
 
 /// Sets the body of `reply` to an HTML document, and adds the security headers.
 fn with_html(reply: Reply, text: String) -> Reply {
-    let reply = reply.with_body(HTML, text).with_header("Content-Security-Policy", POLICY.as_str());
-    reply.with_header("X-Frame-Options", "DENY")
+    with_policy(reply.with_body(HTML, text), &POLICY)
+}
+
+/// Adds a content security policy to `reply`, and forbids framing.
+pub fn with_policy(reply: Reply, policy: &str) -> Reply {
+    reply.with_header("Content-Security-Policy", policy).with_header("X-Frame-Options", "DENY")
 }
 
 /// Streams the changed cells as JSON once a second. The first event contains every cell, because

@@ -67,7 +67,7 @@ impl DisplayNames {
         let fleet = Fleet {
             zone: Some(fleet.zone_of(Some(group))),
             targets: members.cloned().collect(),
-            page: PageSettings { title: Some(group.to_string()), ..PageSettings::default() },
+            page: PageSettings { title: Some(fleet.title_of(group)), ..PageSettings::default() },
             defaults: fleet.defaults.clone(),
             catalogue: Arc::clone(&fleet.catalogue),
             ..Fleet::default()

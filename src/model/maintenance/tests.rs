@@ -1,7 +1,7 @@
 //! Tests target patterns and weekly maintenance windows.
 
 use super::*;
-use crate::base::time_zone::parse_human_time;
+
 use crate::base::units::timestamp;
 
 #[test]
@@ -43,7 +43,7 @@ fn a_weekly_time_gives_its_current_or_next_occurrence() {
         ("Sat,Sun 00:00-24:00", "2026-11-25", "2026-11-28T00:00", "2026-11-29T00:00"),
         ("Wed 00:00-00:00", "2026-11-25", "2026-11-25T00:00", "2026-11-26T00:00"),
     ] {
-        let at = parse_human_time(at, Wall(0)).unwrap();
+        let at = Zone::default().parse_timestamp(at).unwrap();
         let span = weekly.parse::<Weekly>().unwrap().next(at, None).unwrap();
         let got = [span.from, span.until].map(|at| timestamp(at)[..16].to_string());
         assert_eq!(got, [from, until], "{weekly}");
@@ -119,7 +119,7 @@ fn local_times_are_right_on_the_days_when_clocks_change() {
         ),
     ] {
         let clock = Zone::from_posix_rule(zone).unwrap();
-        let [from, until] = [from, until].map(|at| parse_human_time(at, Wall(0)).unwrap());
+        let [from, until] = [from, until].map(|at| Zone::default().parse_timestamp(at).unwrap());
         let span = clock.span(Span { from, until });
         let [from, until] = [span.from, span.until].map(timestamp);
         let got = format!("{} {} to {}", &from[..10], &from[11..16], &until[11..16]);

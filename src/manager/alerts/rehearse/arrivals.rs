@@ -162,7 +162,12 @@ impl AgentHistory {
         scope: &'s Scope<'s, '_>,
         span: Span,
     ) -> Result<impl Iterator<Item = Result<Arrival>>> {
-        let records = replay::read_ahead(scope, &self.dir, &self.clocks, span.from)?;
+        let records = replay::read_ahead(
+            scope,
+            &self.dir,
+            &self.clocks,
+            Span { from: span.from, ..Span::ALL },
+        )?;
         let mut latest_arrival = span.from;
         Ok(records.filter_map(move |entry| {
             let (epoch, record) = match entry {

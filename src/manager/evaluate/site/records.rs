@@ -149,6 +149,17 @@ impl SiteRecords {
         periods.map(|period| Span { from: period.first, until: period.last.after(period.interval) })
     }
 
+    /// Returns the periods whose records the agent lost or dropped before it could deliver them.
+    pub fn lost_periods(&self) -> Vec<Span> {
+        let mut periods = self.lost.clone();
+        for run in self.runs.iter().filter(|run| run.lost_count > 0) {
+            let next_start =
+                self.runs.iter().map(|next| next.first).filter(|at| *at > run.last).min();
+            periods.extend(next_start.map(|until| Span { from: run.last, until }));
+        }
+        periods
+    }
+
     /// Drops all but the newest `limit` entries of each list.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.runs, limit);

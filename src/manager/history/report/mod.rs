@@ -7,14 +7,25 @@
 //! A target's probe statistics are summed over its rows. Its period is the part of the window in
 //! which an agent was scheduled to probe it. Gaps without results in that period lower `observed`
 //! and affect nothing else. Outages come from the target's timeline, as they do in the live view.
+//!
+//! [`build`] computes one [`Report`], and every format is rendered from that value.
 
-mod print;
+mod account;
+mod csv;
+mod html;
+mod json;
+mod ledger;
+mod request;
+mod text;
+mod wording;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::account::{Accountant, MaintenanceEntry, PartialOutage, PendingAgent, merge_maintenance};
+use self::ledger::{Ledger, TimeTotals};
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::history::scope::Scope;
@@ -26,6 +37,9 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans};
 use crate::model::{Certificate, Name, Wall};
 
+pub(crate) use html::STYLE;
+pub(crate) use request::{Format, ReportRequest, UnobservedRule};
+
 /// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
@@ -36,6 +50,10 @@ pub struct ReportStats {
     pub uptime: Uptime,
     /// The time for which probing was scheduled.
     pub scheduled_ms: u64,
+    /// The use of the time for which the targets existed. It is empty for a single agent's row.
+    pub(crate) time: TimeTotals,
+    /// The part of the excluded time whose maintenance window was entered afterwards.
+    pub(crate) excluded_afterwards_ms: u64,
     /// The most recently seen certificate. For several rows, this is the [`worst`] one.
     pub certificate: Option<Certificate>,
 }
@@ -103,6 +121,8 @@ impl ReportStats {
         self.counted.merge(&other.counted);
         self.uptime.merge(&other.uptime);
         self.scheduled_ms += other.scheduled_ms;
+        self.time.merge(&other.time);
+        self.excluded_afterwards_ms += other.excluded_afterwards_ms;
         self.certificate = worst(self.certificate.iter().chain(&other.certificate)).cloned();
     }
 }
@@ -117,6 +137,8 @@ pub struct TargetReport {
     pub(crate) removed: bool,
     /// When the target existed within the report's window and groups.
     pub(crate) existed: Spans,
+    /// The use of the time in `existed`.
+    ledger: Ledger,
     /// The last group that the target had within the report.
     pub group: Option<Name>,
     pub tags: Vec<Name>,
@@ -128,6 +150,7 @@ pub struct TargetReport {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
+    pub(crate) request: ReportRequest,
     pub since: Wall,
     pub until: Wall,
     /// The targets in fleet file order, followed by the removed ones.
@@ -143,23 +166,36 @@ pub struct Report {
     /// Agents with deleted records in the report's window, each with the time of its oldest
     /// remaining record.
     pub deleted: Vec<(Name, Wall)>,
+    /// The failures that only some of a target's agents saw, oldest first.
+    partial_outages: Vec<PartialOutage>,
+    /// The maintenance, oldest first.
+    maintenance: Vec<MaintenanceEntry>,
+    /// Whether any agent may still deliver results for the period.
+    has_missing_results: bool,
+    /// Those of these agents that the reader may know about, sorted by name.
+    pending: Vec<PendingAgent>,
 }
 
-/// Builds the report for `since..until` from the histories in the data directory `data`.
+/// Builds the whole fleet's report for `since..until`, as of `until`.
 pub fn run(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Result<Report> {
-    run_selected(data, fleet, Span { from: since, until }, &Selection::default())
+    let request = ReportRequest::new(Span { from: since, until }, until, fleet.zone_of(None));
+    build(data, fleet, request, &Selection::default())
 }
 
-/// Like [`run`], but covers only the targets, groups and agents in `part`.
-pub(crate) fn run_selected(
+/// Builds a report on the targets, groups and agents in `part`, from the histories in the data
+/// directory `data`.
+pub(crate) fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
-    window: Span,
+    request: ReportRequest,
     part: &Selection,
 ) -> Result<Report> {
-    let scope = Scope::new(window, fleet, usize::MAX)?;
-    let mut past = HistoryWindow::read(data, fleet, scope, window.until, |_, _, _, _| {})?;
-    past.update_timelines(window.until);
+    let window = request.period;
+    let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
+    let evaluated_at = scope.read.until;
+    let mut past = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
+    past.update_timelines(evaluated_at);
+    let accountant = Accountant::new(&past, part, evaluated_at);
 
     let catalogue = &past.scope.catalogue;
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
@@ -167,8 +203,8 @@ pub(crate) fn run_selected(
     let mut targets = Vec::new();
     let mut groups: BTreeMap<Name, ReportStats> = BTreeMap::new();
     for known in listed.chain(removed) {
-        if let Some(target) = target_report(&past, known, part) {
-            add_to_groups(&mut groups, &past, known, &target, part);
+        if let Some(target) = target_report(&past, &accountant, known, part) {
+            add_to_groups(&mut groups, &past, &accountant, known, &target, part);
             targets.push(target);
         }
     }
@@ -176,11 +212,16 @@ pub(crate) fn run_selected(
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
-    let mut sites = past.sites(window, window.until);
+    let mut sites = past.sites(window, evaluated_at);
     sites.retain(|site| part.has_agent(&site.name) || agents.contains(&site.name));
     let mut deleted = past.deleted();
     deleted.retain(|(agent, _)| part.has_agent(agent) || agents.contains(agent));
+    let mut pending = accountant.all_pending_agents(&targets);
+    let has_missing_results = !pending.is_empty();
+    pending.retain(|agent| part.has_agent(&agent.name) || agents.contains(&agent.name));
+    let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
     Ok(Report {
+        request,
         since: window.from,
         until: window.until,
         groups: groups.into_iter().collect(),
@@ -188,11 +229,51 @@ pub(crate) fn run_selected(
         outages: list_outages(&past, &targets, part),
         sites,
         deleted,
+        partial_outages: accountant.all_partial_outages(&targets),
+        maintenance: merge_maintenance(maintenance.collect()),
+        has_missing_results,
+        pending,
         targets,
     })
 }
 
 impl Report {
+    /// Returns the uptime of a row, a target or a total, under the report's rule for unobserved time.
+    fn uptime_of(&self, stats: &ReportStats) -> Ratio {
+        let Ratio(up_ms, observed_ms) = stats.uptime.share();
+        match self.request.unobserved {
+            UnobservedRule::Ignore => Ratio(up_ms, observed_ms),
+            // A single agent is responsible only for the time in which it was scheduled to probe.
+            UnobservedRule::Down => {
+                Ratio(up_ms, (observed_ms + stats.time.unobserved_ms).max(stats.scheduled_ms))
+            }
+        }
+    }
+
+    /// Removes what a group's page hides: agents and their sites, error messages, certificates, and
+    /// the operator's comments.
+    pub(crate) fn without_private_details(mut self) -> Report {
+        for target in &mut self.targets {
+            target.agents.clear();
+            target.all.certificate = None;
+        }
+        for (_, total) in self.groups.iter_mut().chain(&mut self.tags) {
+            total.certificate = None;
+        }
+        for outage in &mut self.outages {
+            outage.cause = None;
+            outage.agents.clear();
+        }
+        for entry in &mut self.maintenance {
+            entry.comment = None;
+        }
+        self.sites.clear();
+        self.partial_outages.clear();
+        self.deleted.clear();
+        self.pending.clear();
+        self
+    }
+
     /// Returns the share of an agent's connections to the report's targets that lost a packet.
     pub(crate) fn loss_at(&self, site: &Name) -> Ratio {
         let rows = self.targets.iter().flat_map(|target| &target.agents);
@@ -209,6 +290,7 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
 /// Returns the report of a target, or `None` if it did not exist within the window and `part`.
 fn target_report(
     past: &HistoryWindow<ProbeCounts>,
+    accountant: &Accountant<'_>,
     target: &CatalogueTarget,
     part: &Selection,
 ) -> Option<TargetReport> {
@@ -237,16 +319,19 @@ fn target_report(
             catalogue.predates(window.from) || !past.scheduled(label, Some(agent), part).is_empty();
         took_part && (part.has_agent(agent) || catalogue.shows_agent(part, target, agent, *window))
     });
-    Some(TargetReport {
+    let mut report = TargetReport {
         name: name.clone(),
         label: label.clone(),
         removed: !target.is_listed(),
+        ledger: accountant.ledger(label, &existed),
         existed,
         group: group.cloned(),
         tags: target.tags().to_vec(),
-        all,
+        all: ReportStats::default(),
         agents,
-    })
+    };
+    report.all = accountant.with_time(all, &report, &report.existed);
+    Some(report)
 }
 
 /// Returns a target's overall statistics, and those of each agent.
@@ -291,6 +376,7 @@ fn availability(
 fn add_to_groups(
     totals: &mut BTreeMap<Name, ReportStats>,
     past: &HistoryWindow<ProbeCounts>,
+    accountant: &Accountant<'_>,
     known: &CatalogueTarget,
     target: &TargetReport,
     part: &Selection,
@@ -306,7 +392,13 @@ fn add_to_groups(
         if groups.len() == 1 {
             total.merge(&target.all);
         } else {
-            total.merge(&statistics(past, &target.label, &Selection::of_group(group)).0);
+            let own_part = Selection::of_group(group);
+            let (stats, _) = statistics(past, &target.label, &own_part);
+            total.merge(&accountant.with_time(
+                stats,
+                target,
+                &past.existed(&target.label, &own_part),
+            ));
         }
     }
 }
@@ -340,7 +432,8 @@ fn list_outages(
 ) -> Vec<Outage> {
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
-    let mut outages = past.outages(past.scope.window, part, |label| by_label.contains_key(label));
+    let mut outages = past
+        .newest_outages(usize::MAX, past.scope.window, part, |label| by_label.contains_key(label));
     for outage in &mut outages {
         let target = by_label[&outage.target];
         outage.target = target.name.clone();

@@ -14,6 +14,7 @@ use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::history::read_agent_name;
 use crate::manager::store::run_log;
+use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, NameInterner, Wall};
 use crate::sys::files;
@@ -42,10 +43,21 @@ pub fn replay(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
+    each: impl FnMut(Epoch, Record),
+) -> Result<()> {
+    replay_period(dir, clocks, Span { from: since, ..Span::ALL }, each)
+}
+
+/// Like [`replay`], but also skips the segments after `period`, except for the first of them. That
+/// one shows how a gap at the end of the period ended.
+pub(crate) fn replay_period(
+    dir: &Path,
+    clocks: &Clocks,
+    period: Span,
     mut each: impl FnMut(Epoch, Record),
 ) -> Result<()> {
     thread::scope(|scope| {
-        for found in read_ahead(scope, dir, clocks, since)? {
+        for found in read_ahead(scope, dir, clocks, period)? {
             let (epoch, record) = found?;
             each(epoch, record);
         }
@@ -53,18 +65,18 @@ pub fn replay(
     })
 }
 
-/// Like [`replay`], but returns an iterator that a background thread fills. The last item may be an
+/// Like `replay_period`, but returns an iterator that a background thread fills. The last item may be an
 /// error.
 pub fn read_ahead<'s>(
     scope: &'s Scope<'s, '_>,
     dir: &'s Path,
     clocks: &'s Clocks,
-    since: Wall,
+    period: Span,
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
     let read = move |send: &dyn Fn(Vec<Result<(Epoch, Record)>>)| {
         let mut batch = Vec::with_capacity(BATCH_RECORDS);
         let mut seen = NameInterner::default();
-        let outcome = lines(dir, clocks, since, |epoch, line| {
+        let outcome = lines_within(dir, clocks, period, |epoch, line| {
             if let Ok(record) = Record::parse_checked(line, &mut seen) {
                 batch.push(Ok((epoch, record)));
             }
@@ -94,6 +106,15 @@ pub fn lines(
     dir: &Path,
     clocks: &Clocks,
     since: Wall,
+    each: impl FnMut(Epoch, &[u8]),
+) -> Result<()> {
+    lines_within(dir, clocks, Span { from: since, ..Span::ALL }, each)
+}
+
+fn lines_within(
+    dir: &Path,
+    clocks: &Clocks,
+    period: Span,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
     // Epochs are numbered in order of arrival, which can differ from the order in which they ran.
@@ -105,16 +126,33 @@ pub fn lines(
     }
     dated.sort_by_key(|(start, _)| *start);
     let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
+    let mut needed = count_until(dir, &epochs.concat(), clocks, period.until);
 
-    for (segments, first) in epochs.iter().zip(first_since(dir, &epochs, clocks, since)) {
+    for (segments, first) in epochs.iter().zip(first_since(dir, &epochs, clocks, period.from)) {
         let epoch = segments[0].epoch;
-        walk(dir, &segments[first..], |found| {
+        let end = needed.min(segments.len());
+        needed -= end;
+        walk(dir, &segments[first.min(end)..end], |found| {
             if let Item::Line(_, line) = found {
                 each(epoch, line);
             }
         })?;
     }
     Ok(())
+}
+
+/// Returns how many of `segments` must be read to see all records before `until`, and one segment of
+/// later records.
+fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wall) -> usize {
+    if until == Span::ALL.until {
+        return segments.len();
+    }
+    // A segment is later only if both of its ends are, because a clock may have been set back.
+    let later = segments.iter().rev().take_while(|segment| {
+        let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
+        times.iter().all(|at| *at > Some(until.after(SLACK)))
+    });
+    segments.len() - later.count().saturating_sub(1)
 }
 
 /// Returns, for each epoch, the index of the first segment that may have records from `since` on.

@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::slice;
 
 use super::heartbeats::DEFAULT_RECEIVER;
+use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{BUILT_IN, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 use crate::base::text::replace_words;
@@ -25,6 +26,7 @@ pub struct FleetGroup {
     pub name: Name,
     pub agents: Vec<Name>,
     pub token_file: Option<String>,
+    pub title: Option<String>,
     pub zone: Option<Zone>,
 }
 
@@ -37,6 +39,10 @@ impl Entry for FleetGroup {
         keys.string_list("agents", &mut self.agents, AGENTS_MAX, "a name in quotes");
         keys.describe("a private file with a token that shows only this group's status page");
         keys.path("token_file", &mut self.token_file);
+        keys.describe("the customer's name, for the group's reports and page; by default `name`");
+        keys.validated_string("title", &mut self.title, "text in quotes", |text| {
+            check_single_line(text, TITLE_LEN_MAX)
+        });
         keys.describe(
             "the time zone of the group's reports, page and alerts; by default the fleet's",
         );
@@ -210,6 +216,12 @@ impl Fleet {
             let agents = group.map(|group| group.agents.clone());
             target.group_agents = agents.filter(|agents| !agents.is_empty());
         }
+    }
+
+    /// Returns the heading of a group's page and reports.
+    pub(crate) fn title_of(&self, group: &Name) -> String {
+        let entry = self.groups.iter().find(|entry| entry.name == *group);
+        entry.and_then(|entry| entry.title.clone()).unwrap_or_else(|| group.to_string())
     }
 
     /// Returns the names of the groups that `agent` is a member of.

@@ -98,7 +98,7 @@ impl Entry for Defaults {
 }
 
 /// Maximum length of the page title, in bytes.
-const TITLE_LEN_MAX: usize = 100;
+pub(super) const TITLE_LEN_MAX: usize = 100;
 /// Maximum length of the note below the title, in bytes.
 const NOTE_LEN_MAX: usize = 500;
 
@@ -129,7 +129,7 @@ impl Entry for PageSettings {
     }
 }
 
-fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {
+pub(super) fn check_single_line(text: &str, len_max: usize) -> Result<String, String> {
     if text.len() > len_max || text.contains(char::is_control) {
         return Err(format!("expected one line of at most {len_max} bytes"));
     }

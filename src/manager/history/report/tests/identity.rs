@@ -40,7 +40,7 @@ fn summary(data: &Path, fleet: &Fleet, group: Option<&str>) -> Vec<String> {
     made::note(data);
     let part = group.map(|group| Selection::of_group(&made::name(group))).unwrap_or_default();
     let window = Span { from: SINCE, until: NOW };
-    let report = run_selected(data, &Arc::new(fleet.clone()), window, &part).unwrap();
+    let report = run_selected(data, fleet, window, &part);
 
     let mut lines = Vec::new();
     for TargetReport { name, group, removed, existed, all, .. } in &report.targets {

@@ -1,5 +1,6 @@
 //! Reports on synthetic histories, for which the correct statistics are known.
 
+mod accounting;
 mod clocks;
 mod identity;
 mod list;
@@ -41,6 +42,12 @@ fn fleet() -> Fleet {
 fn run(data: &Path, fleet: &Fleet, since: Wall, until: Wall) -> Result<Report> {
     made::note(data);
     super::run(data, &Arc::new(fleet.clone()), since, until)
+}
+
+/// Reports on a part of the fleet, as of the end of `window`.
+fn run_selected(data: &Path, fleet: &Fleet, window: Span, part: &Selection) -> Report {
+    let request = ReportRequest::new(window, window.until, fleet.zone_of(None));
+    build(data, &Arc::new(fleet.clone()), request, part).unwrap()
 }
 
 fn history(data: &Path, id: u64, agent: &str) -> Writing {

@@ -78,13 +78,7 @@ fn a_report_for_a_group_has_no_other_site() {
     fleet.add_to_group(&made::name("attic"), &made::name("home"));
     fleet.add_to_group(&made::name("cellar"), &made::name("shop"));
     let shop = fleet.select(&["group:shop".parse().unwrap()]);
-    let report = run_selected(
-        data.path(),
-        &Arc::new(fleet.clone()),
-        Span { from: SINCE, until: NOW },
-        &shop,
-    )
-    .unwrap();
+    let report = run_selected(data.path(), &fleet, Span { from: SINCE, until: NOW }, &shop);
     assert!(report.json().contains("cellar") && !report.json().contains("attic"));
 }
 

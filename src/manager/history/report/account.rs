@@ -1,0 +1,355 @@
+//! Derives from the history what a report must say besides uptime: why time was unobserved, which
+//! failures only some agents saw, which maintenance applied, and whose results are missing.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::ledger::{Explanation, Ledger, UnobservedCause};
+use super::{ProbeCounts, ReportStats, TargetReport};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::row::stale_after;
+use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
+use crate::manager::evaluate::timeline::StateChange;
+use crate::manager::history::window::HistoryWindow;
+use crate::model::config::Selection;
+use crate::model::maintenance::{Span, any_matches};
+use crate::model::stats::Spans;
+use crate::model::{Failure, Name, Wall};
+
+/// How long after a period's end a probe that began within the period may still be stored.
+const STORED_WITHIN: Duration = Duration::from_secs(120);
+
+/// An agent that may still deliver results for the report's period.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PendingAgent {
+    pub name: Name,
+    /// The time of its latest stored record, or `None` if it has none near the period.
+    pub delivered_until: Option<Wall>,
+}
+
+/// A period in which one agent saw a target down while the target counted as up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PartialOutage {
+    pub target: Name,
+    pub agent: Name,
+    pub span: Span,
+    /// The failure, if known. Its text is untrusted and not escaped.
+    pub cause: Option<Failure>,
+}
+
+/// One occurrence of a maintenance window.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct MaintenanceEntry {
+    pub span: Span,
+    pub exclude: bool,
+    /// When the window was entered, if that was after it had begun.
+    pub entered_afterwards: Option<Wall>,
+    /// The window's comment, which is not escaped.
+    pub comment: Option<String>,
+    /// The report's targets that the window covers.
+    pub targets: Vec<Name>,
+    /// The downtime within the window, summed over `targets`.
+    pub down_ms: u64,
+}
+
+/// Answers questions about the selected part of one history window. A target is identified by its
+/// label in the catalogue.
+pub(super) struct Accountant<'w> {
+    past: &'w HistoryWindow<ProbeCounts>,
+    part: &'w Selection,
+    /// The timeline of each agent's site.
+    sites: BTreeMap<&'w Name, SiteTimeline>,
+}
+
+impl<'w> Accountant<'w> {
+    pub fn new(
+        past: &'w HistoryWindow<ProbeCounts>,
+        part: &'w Selection,
+        now: Wall,
+    ) -> Accountant<'w> {
+        let mut sites = BTreeMap::new();
+        for target in past.scope.targets.keys() {
+            for agent in past.agents_of(target) {
+                sites.entry(agent).or_insert_with(|| past.site(agent, now));
+            }
+        }
+        Accountant { past, part, sites }
+    }
+
+    /// Returns the use of the time for which a target `existed`.
+    pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
+        let excluded = &self.past.scope.targets[target].excluded;
+        Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
+    }
+
+    /// Completes `stats` with the use of a target's time within `periods`.
+    pub fn with_time(
+        &self,
+        mut stats: ReportStats,
+        target: &TargetReport,
+        periods: &Spans,
+    ) -> ReportStats {
+        for span in periods.iter() {
+            stats.time.merge(&target.ledger.totals(span));
+        }
+
+        // This is the excluded time that no window covered when it happened.
+        let scoped = &self.past.scope.targets[&target.label];
+        let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
+        let timely = excluding
+            .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
+        let late = scoped.excluded.intersection(periods).without(&Spans::new(timely.collect()));
+        stats.excluded_afterwards_ms += late.total_ms();
+        stats
+    }
+
+    /// Returns the maintenance that applied to a target, with one entry for each occurrence.
+    pub fn maintenance(&self, target: &TargetReport) -> Vec<MaintenanceEntry> {
+        let down = periods_in(&self.changes(&target.label, None), &[State::Down]);
+        let mut entries = Vec::new();
+        for period in &self.past.scope.targets[&target.label].maintenance {
+            for span in target.existed.within(period.span) {
+                entries.push(MaintenanceEntry {
+                    span,
+                    exclude: period.exclude,
+                    entered_afterwards: Some(period.entered).filter(|entered| *entered > span.from),
+                    comment: self.comment(target, span, period.exclude),
+                    targets: vec![target.name.clone()],
+                    down_ms: down.overlap_ms(span.from, span.until),
+                });
+            }
+        }
+        entries
+    }
+
+    /// Returns the comment of the window that covers a target during `span`. The catalogue has no
+    /// comments, so the window must still be in the fleet file.
+    fn comment(&self, target: &TargetReport, span: Span, exclude: bool) -> Option<String> {
+        let fleet = &self.past.fleet;
+        let window = fleet.maintenance.iter().find(|window| {
+            let occurrence = window.next(span.from).and_then(|next| next.overlap(span));
+            window.exclude == exclude
+                && occurrence == Some(span)
+                && any_matches(&window.targets, (&target.label, target.group.as_ref()))
+        })?;
+        Some(self.part.redact(window.comment.as_ref()?, |name| fleet.target(name).is_some()))
+    }
+
+    fn changes(&self, target: &Name, agent: Option<&Name>) -> Cow<'w, [StateChange]> {
+        self.past.changes(target, agent, self.past.scope.window.from, self.part)
+    }
+
+    /// Returns the possible causes of a target's unobserved time, the most certain first.
+    fn explanations(&self, target: &Name) -> Vec<Explanation> {
+        let line = self.site_outages(target, &[SiteCause::Lan, SiteCause::Line]);
+        let known = [
+            (UnobservedCause::Host, self.site_outages(target, &[SiteCause::Host])),
+            (UnobservedCause::Agent, self.site_outages(target, &[SiteCause::Agent])),
+            (UnobservedCause::Line, line),
+        ];
+        let unknown = self.site_outages(target, &[SiteCause::Unknown]);
+        let stopped = self.stopped_periods(target);
+
+        let mut explanations = Vec::new();
+        for (cause, periods) in &known {
+            explanations.push(explanation(*cause, periods.clone(), None));
+        }
+        explanations.extend([
+            explanation(UnobservedCause::History, self.missing_history(target), Some(State::Stale)),
+            explanation(UnobservedCause::Pending, self.undelivered(target), None),
+            // If the agent recorded inconclusive results in such an outage, it blamed its network.
+            explanation(UnobservedCause::Line, unknown.clone(), Some(State::Unknown)),
+        ]);
+        // A target's gap is longer than its site's outage, because it lasts from probe to probe.
+        let margin = self.margin(target);
+        for (cause, periods) in &known {
+            explanations.push(explanation(*cause, widened(periods, margin), None));
+        }
+        explanations.extend([
+            explanation(UnobservedCause::Agent, stopped.clone(), None),
+            explanation(UnobservedCause::Agent, widened(&unknown, margin), Some(State::Stale)),
+            explanation(UnobservedCause::Agent, widened(&stopped, margin), Some(State::Stale)),
+        ]);
+        explanations
+    }
+
+    /// Returns by how much a target's timeline may lag behind or run ahead of another one.
+    fn margin(&self, target: &Name) -> Duration {
+        let Span { from, until } = self.past.scope.window;
+        let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
+        let interval = rules.map(|rules| rules.at(from).interval.max(rules.at(until).interval));
+        stale_after(interval.unwrap_or_default())
+    }
+
+    /// Returns the outages with one of `causes` at the sites that were probing the target.
+    fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
+        let mut periods = Vec::new();
+        for agent in self.past.agents_of(target) {
+            let outages = self.sites[agent].outages.iter();
+            let outages = outages.filter(|outage| causes.contains(&outage.cause));
+            let outages = Spans::new(outages.map(|outage| outage.span()).collect());
+            periods.extend(outages.intersection(&self.past.expected_from(target, agent)).iter());
+        }
+        Spans::new(periods)
+    }
+
+    /// Returns the periods in which the target had agents, but none of them was running.
+    fn stopped_periods(&self, target: &Name) -> Spans {
+        let mut assigned = Vec::new();
+        let mut running = Vec::new();
+        for agent in self.past.agents_of(target) {
+            let periods = self.past.expected_from(target, agent);
+            let site_running = Spans::new(self.sites[agent].running.clone());
+            running.extend(site_running.intersection(&periods).iter());
+            assigned.extend(periods.iter());
+        }
+        Spans::new(assigned).without(&Spans::new(running))
+    }
+
+    /// Returns the periods whose records the manager has deleted, or an agent has lost.
+    fn missing_history(&self, target: &Name) -> Spans {
+        let mut periods = Vec::new();
+        for agent in self.past.agents_of(target) {
+            let missing = widened(&self.past.missing_records(agent), self.margin(target));
+            periods.extend(missing.intersection(&self.past.expected_from(target, agent)).iter());
+        }
+        Spans::new(periods)
+    }
+
+    /// Returns the time for which one of the target's agents has yet to deliver results.
+    fn undelivered(&self, target: &Name) -> Spans {
+        let pending = self.pending_agents(target);
+        let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
+        let period = from.map(|from| Span { from: from.before(self.margin(target)), ..Span::ALL });
+        Spans::new(period.into_iter().collect())
+    }
+
+    /// Returns the agents that may still deliver results for any of `targets`, sorted by name.
+    pub fn all_pending_agents(&self, targets: &[TargetReport]) -> Vec<PendingAgent> {
+        let existing = targets.iter().filter(|target| !target.existed.is_empty());
+        let mut pending: Vec<_> =
+            existing.flat_map(|target| self.pending_agents(&target.label)).collect();
+        pending.sort_by(|a, b| a.name.cmp(&b.name));
+        pending.dedup();
+        pending
+    }
+
+    /// Returns the agents in the fleet whose results for the target may not have reached the end of
+    /// the period.
+    fn pending_agents(&self, target: &Name) -> Vec<PendingAgent> {
+        let window = self.past.scope.window;
+        let mut pending = Vec::new();
+        for agent in self.past.agents_of(target) {
+            if !self.past.fleet.agents.iter().any(|known| known.name == *agent) {
+                continue;
+            }
+            let assigned = self.past.expected_from(target, agent);
+            let Some(end) = assigned.iter().filter_map(|span| span.overlap(window)).last() else {
+                continue;
+            };
+
+            // Records arrive in order, so a later record proves that the earlier ones have arrived.
+            let delivered_until = self.sites[agent].running.last().map(|span| span.until);
+            let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
+            let is_complete = last_probe.max() >= Some(end.until)
+                || delivered_until >= Some(end.until.after(STORED_WITHIN))
+                || (end.until < window.until && delivered_until >= Some(end.until));
+            if !is_complete {
+                pending.push(PendingAgent { name: agent.clone(), delivered_until });
+            }
+        }
+        pending
+    }
+
+    /// Returns the partial outages of `targets`, oldest first.
+    pub fn all_partial_outages(&self, targets: &[TargetReport]) -> Vec<PartialOutage> {
+        let mut outages = Vec::new();
+        for target in targets {
+            for (agent, _) in &target.agents {
+                outages.extend(self.partial_outages(target, agent));
+            }
+        }
+        outages.sort_by_key(|outage| outage.span);
+        outages
+    }
+
+    /// Returns the periods in which `agent` saw a target down although the target counted as up.
+    /// Excluded maintenance is left out.
+    fn partial_outages(&self, target: &TargetReport, agent: &Name) -> Vec<PartialOutage> {
+        let label = &target.label;
+        let failures = periods_in(&self.changes(label, Some(agent)), &[State::Down]);
+        let changes = self.changes(label, None);
+        let up = periods_in(&changes, &[State::Up, State::Slow]);
+        let down = periods_in(&changes, &[State::Down]);
+        let counted = target.existed.clone().without(&self.past.scope.targets[label].excluded);
+
+        let mut outages = Vec::new();
+        for span in failures.intersection(&up).iter() {
+            // Agents notice the start and the end of a real outage at slightly different times.
+            let adjoins_outage =
+                down.contains(span.until) || down.contains(span.from.offset_by(-1));
+            if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
+                continue;
+            }
+            let causes = self.past.rows_of(label, agent).flat_map(|row| &row.causes);
+            let cause = causes.filter(|(at, _)| *at <= span.from).max_by_key(|(at, _)| *at);
+            for span in counted.within(span) {
+                outages.push(PartialOutage {
+                    target: target.name.clone(),
+                    agent: agent.clone(),
+                    span,
+                    cause: cause.map(|(_, failure)| failure.clone()),
+                });
+            }
+        }
+        outages
+    }
+}
+
+fn explanation(cause: UnobservedCause, periods: Spans, state: Option<State>) -> Explanation {
+    Explanation { cause, periods, state }
+}
+
+/// Extends each of the `periods` by `margin` at both ends.
+fn widened(periods: &Spans, margin: Duration) -> Spans {
+    let spans = periods
+        .iter()
+        .map(|span| Span { from: span.from.before(margin), until: span.until.after(margin) });
+    Spans::new(spans.collect())
+}
+
+/// Returns the periods in which a timeline with these `changes` was in one of the `states`.
+fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
+    let mut periods = Vec::new();
+    for (index, (from, state)) in changes.iter().enumerate() {
+        if states.contains(state) {
+            let until = changes.get(index + 1).map_or(Span::ALL.until, |(at, _)| *at);
+            periods.push(Span { from: *from, until });
+        }
+    }
+    Spans::new(periods)
+}
+
+/// Joins the entries that describe the same occurrence for different targets, and sorts them by
+/// time.
+pub(super) fn merge_maintenance(mut entries: Vec<MaintenanceEntry>) -> Vec<MaintenanceEntry> {
+    entries.sort_by(|a, b| a.occurrence().cmp(&b.occurrence()));
+    entries.dedup_by(|next, previous| {
+        let is_same = next.occurrence() == previous.occurrence();
+        // Two windows may cover one target at the same time.
+        if is_same && previous.targets.last() != next.targets.last() {
+            previous.targets.append(&mut next.targets);
+            previous.down_ms += next.down_ms;
+        }
+        is_same
+    });
+    entries
+}
+
+impl MaintenanceEntry {
+    /// Returns a key that is equal for all targets of one occurrence, and sorts by time.
+    fn occurrence(&self) -> impl Ord {
+        (self.span, self.exclude, self.entered_afterwards, &self.comment)
+    }
+}

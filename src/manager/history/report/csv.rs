@@ -1,0 +1,135 @@
+//! Formats a report as CSV (RFC 4180) for spreadsheets.
+//!
+//! Each row is one object of the JSON report, and each column is one of its keys. The two formats
+//! therefore can't disagree.
+
+use super::Report;
+use crate::base::json::{self, Field, Kind, Value};
+use crate::base::text;
+
+const TARGET_COLUMNS: &[&str] = &[
+    "name",
+    "group",
+    "tags",
+    "uptime",
+    "observed",
+    "up_ms",
+    "down_ms",
+    "excluded_ms",
+    "unobserved_ms",
+    "excluded_afterwards_ms",
+    "outages",
+    "longest_outage_ms",
+    "mttr_ms",
+    "probes",
+    "ok",
+    "loss",
+    "p50_us",
+    "p95_us",
+    "p99_us",
+    "max_us",
+    "removed",
+];
+const OUTAGE_COLUMNS: &[&str] = &[
+    "target",
+    "from_local",
+    "until_local",
+    "zone",
+    "duration_ms",
+    "why",
+    "cause",
+    "agents",
+    "from",
+    "until",
+];
+/// Without a byte order mark, Excel reads the file in a legacy encoding.
+const BYTE_ORDER_MARK: char = '\u{feff}';
+/// The characters that start a formula. Some locales also accept the full-width forms.
+const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+
+impl Report {
+    /// Formats the report with one row per target.
+    pub(super) fn targets_csv(&self) -> String {
+        self.csv("targets", TARGET_COLUMNS)
+    }
+
+    /// Formats the report with one row per outage, newest first.
+    pub(crate) fn outages_csv(&self) -> String {
+        self.csv("outages", OUTAGE_COLUMNS)
+    }
+
+    fn csv(&self, list: &str, columns: &[&str]) -> String {
+        let text = self.json();
+        let document = json::parse(text.as_bytes()).expect("a report is valid JSON");
+        let mut out = format!("{BYTE_ORDER_MARK}{}\r\n", columns.join(","));
+        document.get(list).expect("a report has this list").each_item(|row| {
+            let cells = columns.iter().map(|key| row.get(key).map(cell).unwrap_or_default());
+            out += &cells.collect::<Vec<String>>().join(",");
+            out += "\r\n";
+        });
+        out
+    }
+}
+
+/// Formats a JSON value as a cell. A list of names is separated by spaces, and null is empty.
+fn cell(value: Value<'_>) -> String {
+    if let Some(text) = value.str() {
+        return text_cell(&text);
+    }
+    if let Ok(names) = Vec::<String>::read(&value) {
+        return text_cell(&names.join(" "));
+    }
+    match value.kind() {
+        // JSON has an exponent in very small numbers.
+        Kind::Number(digits) if digits.contains('e') => {
+            digits.parse::<f64>().map(|number| number.to_string()).unwrap_or_default()
+        }
+        Kind::Number(digits) => digits.to_string(),
+        Kind::Bool(flag) => flag.to_string(),
+        _ => String::new(),
+    }
+}
+
+/// Quotes text, and puts an apostrophe before anything that could start a formula.
+///
+/// A spreadsheet that expects semicolons ignores the quotes and splits the text at any semicolon,
+/// so a formula could also start there.
+fn text_cell(text: &str) -> String {
+    let mut out = String::from('"');
+    let mut may_start_cell = true;
+    for char in text::escape(text).chars() {
+        if may_start_cell && FORMULA_STARTS.contains(&char) {
+            out.push('\'');
+        }
+        if char == '"' {
+            out.push('"');
+        }
+        out.push(char);
+        let is_skipped = char == '"' || char.is_whitespace();
+        may_start_cell = matches!(char, ';' | ',') || (may_start_cell && is_skipped);
+    }
+    out + "\""
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cells_are_plain_numbers_or_text_that_is_no_formula() {
+        for (value, expected) in [
+            ("0.9995", "0.9995"),
+            ("2e-6", "0.000002"),
+            ("2592000000", "2592000000"),
+            ("null", ""),
+            (r#"["-a","b"]"#, r#""'-a b""#),
+            (r#""web-1""#, r#""web-1""#),
+            (r#""=1+1""#, r#""'=1+1""#),
+            (r#"" @SUM(A1)""#, r#"" '@SUM(A1)""#),
+            (r#""\t+1\r\n""#, r#""\x09+1\x0d\x0a""#),
+            (r#""got \"a\";\"=2*3\", -1""#, r#""got ""a"";""'=2*3"", '-1""#),
+        ] {
+            assert_eq!(cell(json::parse(value.as_bytes()).unwrap()), expected);
+        }
+    }
+}

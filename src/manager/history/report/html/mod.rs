@@ -1,0 +1,236 @@
+//! Formats a report as one self-contained HTML document that prints well on A4 and Letter.
+//!
+//! The document has a summary, a table with a day-by-day strip for each target, and then the lists.
+//! It contains no script and loads nothing.
+
+mod lists;
+mod strip;
+
+use std::collections::BTreeMap;
+
+use self::strip::{Calendar, legend};
+use super::wording::length_text;
+use super::{Report, ReportStats, TargetReport, UnobservedRule};
+use crate::base::text::escape_html;
+use crate::base::units::{format_count, pluralize};
+use crate::model::Name;
+use crate::model::stats::{Ratio, percent};
+
+/// The document's only style sheet.
+pub(crate) const STYLE: &str = include_str!("report.css");
+/// Marks a figure that a maintenance window changed afterwards.
+const LATE_MARK: &str = "†";
+
+impl Report {
+    /// Formats the report as HTML. `navigation` is markup that is shown above it, but not printed.
+    pub(crate) fn html(&self, navigation: &str) -> String {
+        let customer = self.request.customer.as_deref();
+        let period = self.period_title();
+        let mut main = self.summary_html();
+        main += &self.targets_html();
+        main += &self.lists_html();
+
+        format!(
+            include_str!("report.html"),
+            style = STYLE,
+            navigation = navigation,
+            kind =
+                if customer.is_some() { "<p class=\"kind\">Availability report</p>" } else { "" },
+            heading = escape_html(customer.unwrap_or("Availability report")),
+            period = period,
+            exact_period = escape_html(&self.describe_period()),
+            main = main,
+            method = self.describe_method(),
+            created = self.local(self.request.now).date_and_minute(),
+            version = env!("CARGO_PKG_VERSION"),
+        )
+    }
+
+    /// Names the period in words: `November 2026`, or `1 Dec 2026 to 7 Dec 2026`.
+    fn period_title(&self) -> String {
+        if let Some(month) = self.request.month {
+            return month.in_words();
+        }
+        let first = self.local(self.since).date();
+        let last = self.local(self.until.offset_by(-1)).date();
+        if first == last {
+            return first.in_words();
+        }
+        format!("{} to {}", first.in_words(), last.in_words())
+    }
+
+    fn describe_method(&self) -> &'static str {
+        match self.request.unobserved {
+            UnobservedRule::Ignore => {
+                "Uptime is the share of the observed time in which a target was up. Excluded \
+                 maintenance and unobserved time count neither as up nor as down."
+            }
+            UnobservedRule::Down => {
+                "Uptime is the share of the time in which a target was known to be up. Excluded \
+                 maintenance does not count."
+            }
+        }
+    }
+
+    /// Formats the key figures of all targets together, and the notes that qualify them.
+    fn summary_html(&self) -> String {
+        let total = sum_of(&self.targets);
+        let with_outages = self.targets.iter().filter(|target| target.all.time.down_ms > 0);
+        let targets = pluralize(self.targets.len(), "target");
+        let outages_note = match with_outages.count() {
+            0 => "on any target".to_string(),
+            count => format!("on {} of {targets}", format_count(count as u64)),
+        };
+        let sum_note = if self.targets.len() > 1 { "summed over all targets" } else { "in total" };
+        let unobserved = Ratio(total.time.unobserved_ms, total.time.total_ms()).short_percent();
+        let unobserved_note = format!("{} of the time", unobserved.as_deref().unwrap_or("0%"));
+
+        let figures = [
+            figure("Uptime", &self.uptime_html(&total), &format!("of {targets}")),
+            figure("Outages", &format_count(self.outages.len() as u64), &outages_note),
+            figure("Downtime", &length_or(total.time.down_ms, "None"), sum_note),
+            figure("Unobserved", &length_or(total.time.unobserved_ms, "None"), &unobserved_note),
+        ];
+
+        let finality = escape_html(&self.describe_finality());
+        let class = if self.is_final() { "final" } else { "open" };
+        let mut notes = format!("<li class=\"{class}\">{finality}</li>");
+        if total.excluded_afterwards_ms > 0 {
+            notes += &format!(
+                "<li class=\"late\">Figures marked {LATE_MARK} leave out maintenance that was \
+                 entered afterwards. It is listed below.</li>"
+            );
+        }
+        for caveat in self.caveats() {
+            notes += &format!("<li>{}</li>", escape_html(&caveat));
+        }
+        format!("<dl class=\"figures\">{}</dl><ul class=\"notes\">{notes}</ul>", figures.concat())
+    }
+
+    /// Formats the table of targets. If there are several groups, each gets a row with its totals.
+    fn targets_html(&self) -> String {
+        if self.targets.is_empty() {
+            return section("Targets", "<p class=\"none\">No target existed in this period.</p>");
+        }
+        // Targets without a group come last.
+        let mut by_group: BTreeMap<(bool, Option<&Name>), Vec<&TargetReport>> = BTreeMap::new();
+        for target in &self.targets {
+            by_group
+                .entry((target.group.is_none(), target.group.as_ref()))
+                .or_default()
+                .push(target);
+        }
+
+        // A group also has totals if all of its targets have moved to another one.
+        for (group, _) in &self.groups {
+            by_group.entry((false, Some(group))).or_default();
+        }
+
+        let calendar = Calendar::new(self);
+        let mut bodies = String::new();
+        for ((_, group), targets) in &by_group {
+            bodies += "<tbody>";
+            if by_group.len() > 1 {
+                bodies += &self.group_row(*group, targets);
+            }
+            for target in targets {
+                bodies += &format!(
+                    "<tr><th scope=\"row\">{}{}</th>{}<td>{}</td></tr>\n",
+                    target.name,
+                    if target.removed { " <i>(removed)</i>" } else { "" },
+                    self.figure_cells(&target.all),
+                    calendar.strip(&target.ledger)
+                );
+            }
+            bodies += "</tbody>";
+        }
+
+        let head = format!(
+            "<th>Target</th><th>Uptime</th><th>Outages</th><th>Down</th><th>Excluded</th>\
+             <th>Unobserved</th><th>{}</th>",
+            calendar.axis()
+        );
+        let table =
+            format!("<table class=\"targets\"><thead><tr>{head}</tr></thead>{bodies}</table>");
+        section("Targets", &(legend() + &table))
+    }
+
+    fn group_row(&self, group: Option<&Name>, targets: &[&TargetReport]) -> String {
+        let total = match self.groups.iter().find(|(name, _)| Some(name) == group) {
+            Some((_, total)) => total.clone(),
+            None => sum_of(targets.iter().copied()),
+        };
+        format!(
+            "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
+            group.map_or("No group", Name::as_str),
+            self.figure_cells(&total),
+            pluralize(targets.len(), "target")
+        )
+    }
+
+    fn figure_cells(&self, stats: &ReportStats) -> String {
+        let outages = match stats.uptime.outages.len() {
+            0 => DASH.to_string(),
+            count => format_count(count as u64),
+        };
+        let cells = [
+            self.uptime_html(stats),
+            outages,
+            length_or(stats.time.down_ms, DASH),
+            length_or(stats.time.excluded_ms, DASH),
+            length_or(stats.time.unobserved_ms, DASH),
+        ];
+        cells.map(|cell| format!("<td>{cell}</td>")).concat()
+    }
+
+    fn uptime_html(&self, stats: &ReportStats) -> String {
+        let mark = if stats.excluded_afterwards_ms > 0 { LATE_MARK } else { "" };
+        format!("{}<sup>{mark}</sup>", percent_html(self.uptime_of(stats)))
+    }
+}
+
+/// The content of a cell that has no value.
+const DASH: &str = "<i>–</i>";
+
+fn sum_of<'r>(targets: impl IntoIterator<Item = &'r TargetReport>) -> ReportStats {
+    let mut total = ReportStats::default();
+    for target in targets {
+        total.merge(&target.all);
+    }
+    total
+}
+
+fn section(title: &str, content: &str) -> String {
+    format!("<section><h2>{title}</h2>{content}</section>\n")
+}
+
+fn figure(label: &str, value: &str, note: &str) -> String {
+    format!("<div><dt>{label}</dt><dd><strong>{value}</strong>{note}</dd></div>")
+}
+
+/// Formats a share with two decimals. It is cut, not rounded, so only a full share is 100%.
+fn percent_html(share: Ratio) -> String {
+    match share.hundredths() {
+        None => DASH.to_string(),
+        Some(10_000) => "100%".to_string(),
+        Some(hundredths) => format!("{}%", percent(hundredths)),
+    }
+}
+
+/// Formats a duration in at most two units, such as `3 h 12 min`.
+fn length_html(ms: u64) -> String {
+    if (1..1_000).contains(&ms) {
+        return "&lt; 1 s".to_string();
+    }
+    let text = length_text(ms);
+    let parts = text.split_inclusive(char::is_alphabetic).map(|part| {
+        let (number, unit) = part.split_at(part.len() - 1);
+        format!("{number} {}", if unit == "m" { "min" } else { unit })
+    });
+    parts.collect::<Vec<String>>().join(" ")
+}
+
+/// Like [`length_html`], but returns `if_zero` for an empty duration.
+fn length_or(ms: u64, if_zero: &str) -> String {
+    if ms == 0 { if_zero.to_string() } else { length_html(ms) }
+}

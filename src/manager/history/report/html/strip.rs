@@ -1,0 +1,173 @@
+//! The day-by-day strips of the HTML report, in the colours and bar heights of the status page.
+
+use std::collections::BTreeMap;
+
+use crate::base::time_zone::Date;
+use crate::base::units::pluralize;
+use crate::manager::history::report::ledger::{Ledger, TimeTotals};
+use crate::manager::history::report::{Report, UnobservedRule};
+use crate::model::maintenance::Span;
+
+/// Maximum number of days in a strip. Of a longer period, only the last days are drawn.
+const DAYS_MAX: usize = 366;
+/// Minimum number of positions in a strip, so that a short period doesn't get huge bars.
+const POSITIONS_MIN: usize = 14;
+/// Maximum number of dates above the strips.
+const LABELS_MAX: usize = 5;
+/// The horizontal distance between two bars, in the units of the drawing.
+const PITCH: usize = 4;
+/// A day with less unobserved time, such as that of an ordinary restart, is drawn as if it had none.
+const UNOBSERVED_MIN_MS: u64 = 30_000;
+
+/// The appearance of one day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Bar {
+    Up,
+    Outage,
+    /// Down for at least a tenth of the time.
+    Down,
+    Maintenance,
+    PartlyUnobserved,
+    Unobserved,
+}
+
+impl Bar {
+    const ALL: [Bar; 6] =
+        [Bar::Up, Bar::Outage, Bar::Down, Bar::Maintenance, Bar::PartlyUnobserved, Bar::Unobserved];
+
+    /// Returns the bar for a day, or `None` if the target did not exist then.
+    fn for_day(time: TimeTotals, rule: UnobservedRule) -> Option<Bar> {
+        let down_ms = match rule {
+            UnobservedRule::Ignore => time.down_ms,
+            UnobservedRule::Down => time.down_ms + time.unobserved_ms,
+        };
+        if time.total_ms() == 0 {
+            None
+        } else if down_ms > 0 && down_ms * 10 >= time.up_ms + down_ms {
+            Some(Bar::Down)
+        } else if down_ms > 0 {
+            Some(Bar::Outage)
+        } else if time.unobserved_ms == time.total_ms() {
+            Some(Bar::Unobserved)
+        } else if time.unobserved_ms >= UNOBSERVED_MIN_MS {
+            Some(Bar::PartlyUnobserved)
+        } else if time.excluded_ms > 0 {
+            Some(Bar::Maintenance)
+        } else {
+            Some(Bar::Up)
+        }
+    }
+
+    fn css_class(self) -> char {
+        match self {
+            Bar::Up => 'u',
+            Bar::Outage => 'p',
+            Bar::Down => 'd',
+            Bar::Maintenance => 'm',
+            Bar::PartlyUnobserved => 'o',
+            Bar::Unobserved => 'x',
+        }
+    }
+
+    fn meaning(self) -> &'static str {
+        match self {
+            Bar::Up => "up",
+            Bar::Outage => "outage",
+            Bar::Down => "down a tenth of the day or more",
+            Bar::Maintenance => "maintenance",
+            Bar::PartlyUnobserved => "partly unobserved",
+            Bar::Unobserved => "unobserved",
+        }
+    }
+}
+
+/// The local days that the strips of a report show.
+pub(super) struct Calendar {
+    days: Vec<(Date, Span)>,
+    rule: UnobservedRule,
+}
+
+impl Calendar {
+    /// Covers the report's month, or else its period from when the first target existed.
+    pub fn new(report: &Report) -> Calendar {
+        let zone = &report.request.zone;
+        let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
+        let (from, until) = match report.request.month {
+            Some(month) => (report.since, month.next().start(zone)),
+            None => (existed_from.unwrap_or(report.since), report.until),
+        };
+
+        let mut days = Vec::new();
+        let mut date = zone.local(until.offset_by(-1)).date();
+        loop {
+            let span = Span { from: date.start(zone), until: date.next().start(zone) };
+            days.push((date, span));
+            if span.from <= from || days.len() == DAYS_MAX {
+                break;
+            }
+            date = date.previous();
+        }
+        days.reverse();
+        Calendar { days, rule: report.request.unobserved }
+    }
+
+    fn positions(&self) -> usize {
+        self.days.len().max(POSITIONS_MIN)
+    }
+
+    /// Draws the dates that stand above the strips, a whole number of weeks apart.
+    pub fn axis(&self) -> String {
+        let step = self.positions().div_ceil(7 * LABELS_MAX) * 7;
+        let mut labels = String::new();
+        for (index, (date, _)) in self.days.iter().enumerate().step_by(step) {
+            let x = index as f64 * 100.0 / self.positions() as f64;
+            // A label any further right would be clipped.
+            if x < 86.0 {
+                labels += &format!("<text x=\"{x:.1}%\" y=\"11\">{}</text>", date.day_and_month());
+            }
+        }
+        format!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{labels}</svg>")
+    }
+
+    /// Draws a target's strip, with one dashed path for each kind of bar.
+    pub fn strip(&self, ledger: &Ledger) -> String {
+        let mut paths = BTreeMap::<Bar, String>::new();
+        let mut failed_days = 0;
+        let days = self.days.iter().map(|(_, span)| Bar::for_day(ledger.totals(*span), self.rule));
+        let mut x = 0;
+        for run in days.collect::<Vec<_>>().chunk_by(|a, b| a == b) {
+            let width = run.len() * PITCH;
+            if let Some(bar) = run[0] {
+                *paths.entry(bar).or_default() += &format!("M{x} 10h{width}");
+            }
+            if matches!(run[0], Some(Bar::Outage | Bar::Down)) {
+                failed_days += run.len();
+            }
+            x += width;
+        }
+
+        let mut content = String::new();
+        for (bar, data) in paths {
+            content += &format!("<path class=\"{}\" d=\"{data}\"/>", bar.css_class());
+        }
+        format!(
+            "<svg role=\"img\" aria-label=\"{} with downtime\" class=\"strip\" viewBox=\"0 0 {} 20\" \
+             preserveAspectRatio=\"none\">{content}</svg>",
+            pluralize(failed_days, "day"),
+            self.positions() * PITCH,
+        )
+    }
+}
+
+/// Formats the list that explains the bars.
+pub(super) fn legend() -> String {
+    let mut items = String::new();
+    for bar in Bar::ALL {
+        items += &format!(
+            "<li><svg aria-hidden=\"true\" viewBox=\"0 0 6 20\"><path class=\"{}\" d=\"M0 10h6\"/></svg>{}</li>",
+            bar.css_class(),
+            bar.meaning()
+        );
+    }
+    format!("<ul class=\"legend\">{items}</ul>")
+}

@@ -1,0 +1,123 @@
+//! Formats a report as JSON.
+
+use super::account::{MaintenanceEntry, PartialOutage};
+use super::wording::span_ms;
+use super::{Report, ReportStats, TargetReport};
+use crate::base::json::{Object, document};
+use crate::manager::history::window::Outage;
+use crate::model::maintenance::Span;
+use crate::model::{Name, Wall};
+
+impl Report {
+    pub fn json(&self) -> String {
+        document(|o| {
+            o.field("since", &self.since).field("until", &self.until);
+            o.objects("targets", &self.targets, |o, target| self.write_target(o, target));
+            o.objects("groups", &self.groups, |o, (name, sum)| self.write_totals(o, name, sum));
+            o.objects("tags", &self.tags, |o, (name, sum)| self.write_totals(o, name, sum));
+            o.objects("sites", &self.sites, |o, site| {
+                site.write(o);
+                o.f64("loss", self.loss_at(&site.name).fraction());
+            });
+            self.write_lists(o);
+
+            o.str("zone", self.request.zone.name())
+                .field("month", &self.request.month.map(|month| month.to_string()))
+                .field("customer", &self.request.customer)
+                .field("unobserved_rule", &self.request.unobserved)
+                .field("final", &self.is_final());
+            o.objects("pending", &self.pending, |o, agent| {
+                o.field("agent", &agent.name).or_null("delivered_until", agent.delivered_until);
+            });
+        })
+    }
+
+    fn write_lists(&self, o: &mut Object<'_>) {
+        o.objects("outages", &self.outages, |o, outage| self.write_outage(o, outage));
+        o.objects("partial_outages", &self.partial_outages, write_partial_outage);
+        o.objects("maintenance", &self.maintenance, write_maintenance);
+
+        let unobserved = self.targets.iter().flat_map(|target| {
+            target.ledger.unobserved().map(move |period| (&target.name, period))
+        });
+        o.objects("unobserved", unobserved, |o, (target, (span, cause))| {
+            o.field("target", target);
+            write_span(o, span);
+            o.field("cause", &cause);
+        });
+    }
+
+    fn write_target(&self, o: &mut Object<'_>, target: &TargetReport) {
+        self.write_totals(o, &target.name, &target.all);
+        let tags = Some(target.tags.clone()).filter(|tags| !tags.is_empty());
+        o.field("group", &target.group).field("tags", &tags);
+        o.field("removed", &target.removed.then_some(true));
+        o.objects("agents", &target.agents, |o, (agent, stats)| self.write_stats(o, agent, stats));
+    }
+
+    /// Writes the statistics of a target, a group or a tag, with the use of its time.
+    fn write_totals(&self, o: &mut Object<'_>, name: &Name, stats: &ReportStats) {
+        self.write_stats(o, name, stats);
+        o.u64("up_ms", stats.time.up_ms)
+            .u64("down_ms", stats.time.down_ms)
+            .u64("excluded_ms", stats.time.excluded_ms)
+            .u64("unobserved_ms", stats.time.unobserved_ms)
+            .u64("excluded_afterwards_ms", stats.excluded_afterwards_ms);
+    }
+
+    fn write_stats(&self, o: &mut Object<'_>, name: &Name, stats: &ReportStats) {
+        let ReportStats { counted, uptime, certificate, .. } = stats;
+        let [p50, p95, p99, max] = counted.quantiles();
+        o.field("name", name)
+            .u64("probes", counted.probes)
+            .u64("ok", counted.succeeded())
+            .f64("uptime", self.uptime_of(stats).fraction())
+            .f64("observed", stats.observed().fraction())
+            .f64("loss", counted.loss.fraction())
+            .or_null("p50_us", p50)
+            .or_null("p95_us", p95)
+            .or_null("p99_us", p99)
+            .or_null("max_us", max)
+            .u64("outages", uptime.outages.len() as u64)
+            .or_null("longest_outage_ms", uptime.longest_ms())
+            .or_null("mttr_ms", uptime.mttr_ms())
+            .field("cert_until", &certificate.as_ref().map(|certificate| certificate.until))
+            .field("estimated", &Some(counted.estimated).filter(|probes| *probes > 0));
+    }
+
+    /// Writes an outage as the API does, and adds its local times for spreadsheets.
+    fn write_outage(&self, o: &mut Object<'_>, outage: &Outage) {
+        outage.write(o);
+        o.field("from_local", &self.spreadsheet_time(outage.from))
+            .or_null("until_local", outage.until.map(|at| self.spreadsheet_time(at)))
+            .str("zone", self.request.zone.name());
+    }
+
+    /// Formats a local time without its zone, so that a spreadsheet recognises it as a time.
+    fn spreadsheet_time(&self, at: Wall) -> String {
+        let time = self.local(at);
+        format!("{} {}", time.date(), time.bare_second())
+    }
+}
+
+fn write_partial_outage(o: &mut Object<'_>, outage: &PartialOutage) {
+    let cause = outage.cause.as_ref();
+    o.field("target", &outage.target).field("agent", &outage.agent);
+    write_span(o, outage.span);
+    o.or_null("why", cause.map(|cause| cause.why))
+        .str("cause", cause.map_or("", |cause| &cause.text));
+}
+
+fn write_maintenance(o: &mut Object<'_>, entry: &MaintenanceEntry) {
+    o.field("targets", &entry.targets);
+    write_span(o, entry.span);
+    o.field("exclude", &entry.exclude)
+        .u64("down_ms", entry.down_ms)
+        .field("entered_afterwards", &entry.entered_afterwards.is_some())
+        .field("entered", &entry.entered_afterwards)
+        .field("comment", &entry.comment);
+}
+
+fn write_span(o: &mut Object<'_>, span: Span) {
+    o.field("from", &span.from).field("until", &span.until).u64("duration_ms", span_ms(span));
+}

@@ -1,0 +1,176 @@
+//! Accounts for every millisecond of a target's existence within a report's period.
+//!
+//! Each moment has exactly one use, so the parts always add up to the whole. The first row that
+//! applies decides:
+//!
+//! | condition | use |
+//! |---|---|
+//! | a maintenance window with `exclude` applies | excluded |
+//! | the target is up or slow | up |
+//! | the target is down | down |
+//! | a target that it depends on is down | unobserved, behind a failed dependency |
+//! | an [`Explanation`] covers the moment | unobserved, with the cause of the first one that does |
+//! | none of the above | unobserved, not checkable |
+
+use crate::base::keyword::words;
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::timeline::StateChange;
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+
+words! {
+    /// The reason why a target's state is unknown.
+    pub enum UnobservedCause {
+        /// The line or the LAN of the agent's site was down.
+        Line = "line",
+        Host = "host",
+        Agent = "agent",
+        Dependency = "dependency",
+        /// The agent was running, but had no conclusive result.
+        Uncheckable = "uncheckable",
+        /// The results were deleted or lost.
+        History = "history",
+        /// The agent has not delivered its records, so the real cause is not known yet.
+        Pending = "pending",
+    }
+}
+
+impl UnobservedCause {
+    pub(super) fn description(self) -> &'static str {
+        match self {
+            UnobservedCause::Line => "line down",
+            UnobservedCause::Host => "host off",
+            UnobservedCause::Agent => "agent stopped",
+            UnobservedCause::Dependency => "behind a failed dependency",
+            UnobservedCause::Uncheckable => "not checkable",
+            UnobservedCause::History => "history no longer kept",
+            UnobservedCause::Pending => "results not delivered yet",
+        }
+    }
+}
+
+/// How a moment counts in a report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum TimeUse {
+    Up,
+    Down,
+    Excluded,
+    Unobserved(UnobservedCause),
+}
+
+/// The periods in which `cause` would explain that a target's state is unknown.
+pub(super) struct Explanation {
+    pub cause: UnobservedCause,
+    pub periods: Spans,
+    /// The only state that the cause explains, or `None` if it explains both stale and unknown.
+    pub state: Option<State>,
+}
+
+/// The time of one or more targets, by use.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct TimeTotals {
+    pub up_ms: u64,
+    pub down_ms: u64,
+    pub excluded_ms: u64,
+    pub unobserved_ms: u64,
+}
+
+impl TimeTotals {
+    pub fn total_ms(&self) -> u64 {
+        self.up_ms + self.down_ms + self.excluded_ms + self.unobserved_ms
+    }
+
+    pub fn merge(&mut self, other: &TimeTotals) {
+        self.up_ms += other.up_ms;
+        self.down_ms += other.down_ms;
+        self.excluded_ms += other.excluded_ms;
+        self.unobserved_ms += other.unobserved_ms;
+    }
+}
+
+/// The use of a target's time, as sorted periods that don't overlap.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Ledger(Vec<(Span, TimeUse)>);
+
+impl Ledger {
+    /// Divides the time for which a target `existed` by its state `changes`.
+    pub fn new(
+        existed: &Spans,
+        excluded: &Spans,
+        changes: &[StateChange],
+        explanations: &[Explanation],
+    ) -> Ledger {
+        let explained = explanations.iter().flat_map(|explanation| explanation.periods.iter());
+        let spans = existed.iter().chain(excluded.iter()).chain(explained);
+        let mut edges: Vec<Wall> = spans.flat_map(|span| [span.from, span.until]).collect();
+        edges.extend(changes.iter().map(|(at, _)| *at));
+        edges.sort_unstable();
+        edges.dedup();
+
+        let mut ledger = Ledger::default();
+        for pair in edges.windows(2).filter(|pair| existed.contains(pair[0])) {
+            let span = Span { from: pair[0], until: pair[1] };
+            let time_use = if excluded.contains(span.from) {
+                TimeUse::Excluded
+            } else {
+                use_at(span.from, changes, explanations)
+            };
+            match ledger.0.last_mut() {
+                Some((last, last_use)) if last.until == span.from && *last_use == time_use => {
+                    last.until = span.until;
+                }
+                _ => ledger.0.push((span, time_use)),
+            }
+        }
+        ledger
+    }
+
+    /// Returns the first moment of the target's existence, or `None` if the ledger is empty.
+    pub fn start(&self) -> Option<Wall> {
+        self.0.first().map(|(span, _)| span.from)
+    }
+
+    /// Sums the time within `period`.
+    pub fn totals(&self, period: Span) -> TimeTotals {
+        let first = self.0.partition_point(|(span, _)| span.until <= period.from);
+        let mut totals = TimeTotals::default();
+        for (span, time_use) in &self.0[first..] {
+            let Some(Span { from, until }) = span.overlap(period) else { break };
+            let total_ms = match time_use {
+                TimeUse::Up => &mut totals.up_ms,
+                TimeUse::Down => &mut totals.down_ms,
+                TimeUse::Excluded => &mut totals.excluded_ms,
+                TimeUse::Unobserved(_) => &mut totals.unobserved_ms,
+            };
+            *total_ms += until.0 - from.0;
+        }
+        totals
+    }
+
+    /// Returns the unobserved periods with their causes, oldest first.
+    pub fn unobserved(&self) -> impl Iterator<Item = (Span, UnobservedCause)> {
+        self.0.iter().filter_map(|(span, time_use)| match time_use {
+            TimeUse::Unobserved(cause) => Some((*span, *cause)),
+            _ => None,
+        })
+    }
+}
+
+/// Returns the use of a moment that is not excluded.
+fn use_at(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
+    let passed = changes.partition_point(|(from, _)| *from <= at);
+    let state = changes[..passed].last().map_or(State::Stale, |(_, state)| *state);
+    match state {
+        State::Up | State::Slow => TimeUse::Up,
+        State::Down => TimeUse::Down,
+        State::Unreachable => TimeUse::Unobserved(UnobservedCause::Dependency),
+        State::Stale | State::Unknown => {
+            let found = explanations.iter().find(|explanation| {
+                explanation.state.is_none_or(|only| only == state)
+                    && explanation.periods.contains(at)
+            });
+            TimeUse::Unobserved(found.map_or(UnobservedCause::Uncheckable, |found| found.cause))
+        }
+    }
+}

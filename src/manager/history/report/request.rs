@@ -1,0 +1,94 @@
+//! What a user asks for: the period, zone and rules of a report, and its format.
+
+use super::Report;
+use crate::base::keyword::words;
+use crate::base::time_zone::{Month, Zone};
+use crate::model::config::Fleet;
+use crate::model::maintenance::{GROUP, Pattern, Span};
+use crate::model::{Name, Wall};
+
+words! {
+    pub enum Format {
+        Text = "text",
+        Json = "json",
+        Csv = "csv",
+        Html = "html",
+    }
+}
+
+words! {
+    /// How unobserved time counts towards the uptime.
+    pub enum UnobservedRule {
+        Ignore = "ignore",
+        Down = "down",
+    }
+}
+
+/// The parameters of a report, apart from the targets that it covers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ReportRequest {
+    /// The period, which ends no later than `now`.
+    pub period: Span,
+    /// The month that was asked for. The period is shorter if the month is not over.
+    pub month: Option<Month>,
+    pub now: Wall,
+    pub zone: Zone,
+    /// The name in the heading. It may be any text from the fleet file.
+    pub customer: Option<String>,
+    pub unobserved: UnobservedRule,
+}
+
+impl ReportRequest {
+    /// Creates a request for `period`, without a customer.
+    pub fn new(period: Span, now: Wall, zone: Zone) -> ReportRequest {
+        let unobserved = UnobservedRule::Ignore;
+        ReportRequest { period, month: None, now, zone, customer: None, unobserved }
+    }
+
+    /// Creates a request for the month that `text` names: `2026-11`, or `last` for the latest month
+    /// that has ended in `zone`. The error describes the expected text.
+    pub fn for_month(text: &str, now: Wall, zone: &Zone) -> Result<ReportRequest, String> {
+        let current = zone.local(now).date().month();
+        let month = if text == "last" { Some(current.previous()) } else { Month::parse(text) };
+        let Some(month) = month else {
+            return Err(format!("expected a month such as \"{current}\", or \"last\""));
+        };
+        let from = month.start(zone);
+        if from >= now {
+            return Err(format!("expected a month that has begun, such as \"{current}\""));
+        }
+        let period = Span { from, until: month.next().start(zone).min(now) };
+        Ok(ReportRequest { month: Some(month), ..ReportRequest::new(period, now, zone.clone()) })
+    }
+
+    /// Names the customer: the one group that `patterns` select, or else the title of the page.
+    pub fn for_customer(self, fleet: &Fleet, patterns: &[Pattern]) -> ReportRequest {
+        // A report on the past can select a group that is no longer in the fleet.
+        let named: Option<Name> = match patterns {
+            [only] => only.as_str().strip_prefix(GROUP).and_then(|name| name.parse().ok()),
+            _ => None,
+        };
+        let customer = match named.as_ref().or_else(|| fleet.sole_group(patterns)) {
+            Some(group) => Some(fleet.title_of(group)),
+            None => fleet.page.title.clone(),
+        };
+        ReportRequest { customer, ..self }
+    }
+
+    /// Returns whether the request is for a month that is not over.
+    pub(super) fn is_month_open(&self) -> bool {
+        self.month.is_some_and(|month| self.period.until < month.next().start(&self.zone))
+    }
+}
+
+impl Report {
+    /// Formats the report. As CSV, it has one row per target.
+    pub(crate) fn render(&self, format: Format) -> String {
+        match format {
+            Format::Text => self.text(),
+            Format::Json => self.json(),
+            Format::Csv => self.targets_csv(),
+            Format::Html => self.html(""),
+        }
+    }
+}

@@ -1,0 +1,279 @@
+//! Checks that a report accounts for all time, gives the right causes, and says whether it is final.
+
+use super::*;
+use crate::base::json;
+use crate::base::time_zone::Zone;
+use crate::base::units::parse_utc;
+use crate::manager::history::report::ledger::TimeTotals;
+use crate::manager::store::agent_state::history_dir;
+use crate::model::record::GapReason;
+use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
+use crate::sim::setting;
+use crate::sys::clock::simulated::SeededRng;
+
+const BERLIN: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
+const MINUTE: u64 = 60 * S;
+const TARGETS: [&str; 2] = ["router", "nas"];
+
+/// Returns the fleet of one agent or two, in which `nas` depends on `router`.
+fn site_fleet(agents: &[&str], more: &str) -> Arc<Fleet> {
+    let agent = |(port, name)| format!(r#"{{"name":"{name}","address":"h:{port}"}}"#);
+    let agents: Vec<String> = (1..).zip(agents).map(agent).collect();
+    let text = format!(
+        r#"{{"agents":[{}],"defaults":{{"interval":"1m"}}{more},
+        "targets":[{{"name":"router","address":"w:80"}},
+                   {{"name":"nas","address":"w:80","depends_on":["router"]}}]}}"#,
+        agents.join(",")
+    );
+    Arc::new(parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap())
+}
+
+/// Writes an agent's history from a script with one letter per minute, starting at `from`.
+///
+/// | letter | what happens |
+/// |---|---|
+/// | `u` | both targets are up |
+/// | `d`, `r` | `nas` is down; the router is down, and with it `nas` |
+/// | `l` | the line is down |
+/// | `?` | the agent is out of file descriptors |
+/// | `g` | the agent probes, but loses the records |
+/// | `a`, `h` | the agent is stopped; the host is off |
+fn write_script(data: &Path, id: u64, agent: &str, from: Wall, script: &str) {
+    called(data, Id(id), agent);
+    let mut run: Option<Writing> = None;
+    let mut run_count = 0;
+    let mut booted = from.offset_by(-3_600_000);
+    let mut previous = 'u';
+    for (minute, letter) in (0..).zip(script.chars()) {
+        let at = Wall(from.0 + minute * MINUTE);
+        if letter == 'h' {
+            booted = at.offset_by(50_000);
+        }
+        if matches!(letter, 'a' | 'h') {
+            run.take().iter_mut().for_each(Writing::store);
+            previous = letter;
+            continue;
+        }
+
+        let boot = booted.0.to_string();
+        let up_ms = at.0 - booted.0;
+        let history = run.get_or_insert_with(|| {
+            run_count += 1;
+            let mut history = epoch(data, Id(id), run_count, Epoch(id * 1_000 + run_count), 4_096);
+            history.put(at, start());
+            history.put(at, Body::Clock { boot: boot.clone(), up_ms });
+            let begin = if run_count == 1 { began } else { goes_on };
+            for target in TARGETS {
+                history.put(at, begin(target, Duration::from_secs(60)));
+            }
+            history
+        });
+        if (letter == 'l') != (previous == 'l') {
+            let fault = PathFault { since: at, evidence: PathEvidence::Provider };
+            let path = PathState { line: (letter == 'l').then_some(fault), ..PathState::default() };
+            history.put(at, Body::Path { boot, up_ms, path });
+        }
+        write_minute(history, at, letter);
+        previous = letter;
+    }
+}
+
+fn write_minute(history: &mut Writing, minute: Wall, letter: char) {
+    if letter == 'g' {
+        return history.gap(2, GapReason::Deleted);
+    }
+    // `nas` is probed first, so it fails before the router is known to be down.
+    for (target, offset_ms) in [("nas", 5_000), ("router", 20_000)] {
+        let at = minute.offset_by(offset_ms);
+        let is_down = letter == 'r' || (letter == 'd' && target == "nas");
+        let mut body = result(target, at, !is_down);
+        if let (Body::Result(sample), 'l' | '?') = (&mut body, letter) {
+            sample.failure = Some(Failure { why: FailureKind::Local, text: "no".into() });
+            sample.network = (letter == 'l').then_some(false);
+        }
+        history.put(at, body);
+    }
+}
+
+fn report_on(data: &Path, fleet: &Arc<Fleet>, from: Wall, until: Wall) -> Report {
+    let request = ReportRequest::new(Span { from, until }, NOW, BERLIN.parse().unwrap());
+    build(data, fleet, request, &Selection::default()).unwrap()
+}
+
+/// Reports on a script, without its first five minutes and its last `trailing` ones.
+fn report_on_script(script: &str, trailing: u64) -> Report {
+    let data = tempfile::tempdir().unwrap();
+    let from = ago(600 * MINUTE);
+    write_script(data.path(), 7, "attic", from, script);
+    made::note(data.path());
+    let until = Wall(from.0 + (script.len() as u64 - trailing) * MINUTE);
+    report_on(data.path(), &site_fleet(&["attic"], ""), Wall(from.0 + 5 * MINUTE), until)
+}
+
+#[test]
+fn unobserved_time_has_its_cause() {
+    for (middle, expected) in [
+        ("uuuuuu", &[][..]),
+        ("dddddd", &[]),
+        ("llllll", &[("line", 6)]),
+        ("hhhhhh", &[("host", 6)]),
+        ("aaaaaa", &[("agent", 6)]),
+        ("rrrrrr", &[("dependency", 6)]),
+        ("??????", &[("uncheckable", 6)]),
+        ("gggggg", &[("history", 6)]),
+        ("hhhhhhuuuuuulllll", &[("line", 5), ("host", 6)]),
+    ] {
+        let report = report_on_script(&format!("uuuuuuuuuu{middle}uuuuuuuuuu"), 5);
+        let causes = report.targets[1].unobserved_by_cause();
+        let causes: Vec<_> = causes.iter().map(|(cause, ms)| (cause.as_str(), *ms)).collect();
+        let expected: Vec<_> = expected.iter().map(|(cause, min)| (*cause, min * MINUTE)).collect();
+        assert_eq!(causes, expected, "{middle}");
+        assert!(report.is_final(), "{middle}");
+    }
+}
+
+#[test]
+fn a_report_is_not_final_until_the_agent_has_delivered() {
+    let report = report_on_script("uuuuuuuuuuaaaaaaaaaa", 0);
+    let expected =
+        "Not final: results are still to be delivered by attic (after 2026-11-24 11:10:22 CET).";
+    assert_eq!(report.describe_finality(), expected);
+    let causes = report.targets[1].unobserved_by_cause();
+    assert_eq!(causes.keys().map(|cause| cause.as_str()).collect::<Vec<_>>(), ["pending"]);
+
+    let hidden = report.without_private_details();
+    assert_eq!(hidden.describe_finality(), "Not final: some results are still to be delivered.");
+    // The agent's return, long after the period, settles what happened.
+    let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);
+    assert!(report.is_final());
+    assert_eq!(report.unobserved_periods()[0].cause.as_str(), "host");
+}
+
+#[test]
+fn a_month_that_is_not_over_is_not_final() {
+    let zone: Zone = BERLIN.parse().unwrap();
+    let month = |text| ReportRequest::for_month(text, NOW, &zone);
+    assert!(month("2026-11").unwrap().is_month_open());
+    assert_eq!(month("2026-11").unwrap().period.until, NOW);
+    assert!(!month("last").unwrap().is_month_open());
+    assert_eq!(month("last"), month("2026-10"));
+    assert!(month("2026-12").unwrap_err().contains("has begun"));
+    assert!(month("November").unwrap_err().contains("\"2026-11\", or \"last\""));
+}
+
+#[test]
+fn unobserved_time_can_count_as_downtime() {
+    let mut report = report_on_script("uuuuuuuuuudddduuuuhhhhhhuuuuuu", 5);
+    assert_eq!(report.uptime_of(&report.targets[1].all), Ratio(10 * MINUTE, 14 * MINUTE));
+    report.request.unobserved = UnobservedRule::Down;
+    assert_eq!(report.uptime_of(&report.targets[1].all), Ratio(10 * MINUTE, 20 * MINUTE));
+    for format in [Format::Text, Format::Html] {
+        let text = report.render(format);
+        assert!(text.contains("50.00") && text.contains("counts as downtime"), "{text}");
+    }
+}
+
+#[test]
+fn a_failure_that_one_agent_sees_is_listed_but_the_edge_of_an_outage_is_not() {
+    let data = tempfile::tempdir().unwrap();
+    let from = ago(600 * MINUTE);
+    write_script(data.path(), 7, "attic", from, "uuuuudddduuuuuddddduuuuu");
+    write_script(data.path(), 8, "cellar", from, "uuuuuuuuuuuuuuudddduuuuu");
+    let fleet = site_fleet(&["attic", "cellar"], "");
+    let report = report_on(data.path(), &fleet, from, Wall(from.0 + 22 * MINUTE));
+    assert_eq!(report.outages.len(), 1);
+    let [partial] = &report.partial_outages[..] else { panic!("{:?}", report.partial_outages) };
+    assert_eq!((partial.target.as_str(), partial.agent.as_str()), ("nas", "attic"));
+    assert_eq!(partial.span.until.since(partial.span.from), Duration::from_secs(240));
+    assert_eq!(partial.cause.as_ref().map(|cause| cause.why), Some(FailureKind::Refused));
+}
+
+#[test]
+fn csv_rows_have_the_values_of_the_json_report() {
+    let report = report_on_script("uuuuuuuuuudddduuuuhhhhhhuuuuuu", 5);
+    let text = report.json();
+    let document = json::parse(text.as_bytes()).unwrap();
+    let nas = document.get("targets").unwrap().array().unwrap()[1];
+    let csv = report.render(Format::Csv);
+    let rows: Vec<Vec<&str>> = csv.split("\r\n").map(|row| row.split(',').collect()).collect();
+    assert_eq!((rows.len(), rows[0][0], rows[2][0]), (4, "\u{feff}name", "\"nas\""));
+    for (key, cell) in rows[0].iter().zip(&rows[2]).skip(3) {
+        let value = nas.get(key).map(json::Value::brief).unwrap_or_default();
+        assert_eq!(value.replace("null", ""), *cell, "{key}");
+    }
+    let outage = "\"nas\",\"2026-11-24 11:11:07\",\"2026-11-24 11:15:07\"";
+    assert!(report.outages_csv().lines().nth(1).unwrap().starts_with(outage));
+}
+
+fn random_script(rng: &mut SeededRng, minutes: usize) -> String {
+    let mut script = "uuuuu".to_string();
+    while script.len() < minutes {
+        let letter = *rng.one_of(&["u", "u", "u", "u", "d", "r", "l", "?", "g", "a", "h"]);
+        script += &letter.repeat(1 + rng.below(9) as usize);
+    }
+    script + "uuuuu"
+}
+
+fn totals(report: &Report) -> Vec<TimeTotals> {
+    report.targets.iter().map(|target| target.all.time).collect()
+}
+
+/// Replaces the plain results of a history with summaries, wherever that saves space.
+fn summarise(data: &Path, id: Id) {
+    let dir = history_dir(data, id);
+    let mut index = Index::open(&dir, Depth::Everything).unwrap().0;
+    let mut summarised = 0;
+    while let Some(segment) = index.oldest_uncompacted(None).cloned() {
+        let text = compact(&segment, &[], 12);
+        if let Some(text) = &text {
+            crate::sys::files::replace(&segment.path, text.as_bytes()).unwrap();
+            summarised += 1;
+        }
+        index.mark_compacted(&segment, text.as_deref()).unwrap();
+    }
+    assert!(summarised > 0);
+}
+
+#[test]
+fn the_parts_add_up_to_the_period_and_two_halves_to_the_whole() {
+    let maintenance = format!(
+        r#","maintenance":[{{"targets":["nas"],"weekly":"Sun 01:40-03:10","zone":"{BERLIN}","exclude":true}}]"#
+    );
+    for seed in 0..setting("TCPMON_REPORTS", 12) {
+        let mut rng = SeededRng::new(seed);
+        let data = tempfile::tempdir().unwrap();
+        // The clocks change at 01:00 UTC on these days. The period includes local midnight too.
+        let from =
+            parse_utc(["2026-03-28T21:30Z", "2026-10-24T21:30Z"][seed as usize % 2]).unwrap();
+        let agents = &["attic", "cellar"][..1 + rng.below(2) as usize];
+        for (id, agent) in (7..).zip(agents) {
+            write_script(data.path(), id, agent, from, &random_script(&mut rng, 320));
+        }
+        made::note(data.path());
+        if seed % 3 == 0 {
+            summarise(data.path(), Id(7));
+        }
+
+        let fleet = site_fleet(agents, &maintenance);
+        let since = Wall(from.0 + rng.below(20 * MINUTE));
+        let until = Wall(since.0 + 300 * MINUTE);
+        let whole = report_on(data.path(), &fleet, since, until);
+        for target in &whole.targets {
+            let ReportStats { time, uptime, .. } = &target.all;
+            assert_eq!(time.total_ms(), until.0 - since.0, "seed {seed}");
+            assert_eq!((time.down_ms, time.up_ms), (uptime.down_ms, uptime.share().0));
+            assert_eq!(target.unobserved_by_cause().values().sum::<u64>(), time.unobserved_ms);
+        }
+        let excluded_minutes = if seed % 2 == 0 { 30 } else { 150 };
+        assert_eq!(whole.targets[1].all.time.excluded_ms, excluded_minutes * MINUTE);
+
+        let midnight = whole.local(until).date().start(&whole.request.zone);
+        let random = (0..3).map(|_| Wall(since.0 + 1 + rng.below(299 * MINUTE)));
+        for middle in random.chain([midnight]) {
+            let mut sums = totals(&report_on(data.path(), &fleet, since, middle));
+            let second = totals(&report_on(data.path(), &fleet, middle, until));
+            sums.iter_mut().zip(&second).for_each(|(sum, more)| sum.merge(more));
+            assert_eq!(sums, totals(&whole), "seed {seed}, split at {middle:?}");
+        }
+    }
+}

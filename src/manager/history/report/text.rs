@@ -1,0 +1,344 @@
+//! Formats a report as plain text.
+
+use std::time::Duration;
+
+use super::wording::{describe_failure, length_text, span_ms};
+use super::{Report, ReportStats, TargetReport};
+use crate::base::text::escape;
+use crate::base::text::table::following_table;
+use crate::base::units::{format_count, format_duration, format_latency};
+use crate::manager::board::PARTIAL_OUTAGE_DELAY;
+use crate::manager::evaluate::certificate::short_status;
+use crate::manager::history::sites::newest_outages;
+use crate::model::millis;
+use crate::model::stats::{Ratio, percent};
+
+impl Report {
+    /// Formats the report as a series of tables. Empty tables are omitted.
+    pub fn text(&self) -> String {
+        let mut out = format!("{}\n{}\n", self.heading(), self.describe_finality());
+        if self.targets.is_empty() {
+            return out + "\nTARGET\nThe fleet had no targets during this period.\n";
+        }
+
+        let target_rows =
+            self.targets.iter().map(|target| self.stats_row(&target_label(target), &target.all));
+        out += &stats_table("TARGET", target_rows.collect());
+        for (title, totals) in [("GROUP", &self.groups), ("TAG", &self.tags)] {
+            out += &stats_table(
+                title,
+                totals.iter().map(|(name, sum)| self.stats_row(name.as_str(), sum)).collect(),
+            );
+        }
+
+        out += &self.time_table();
+        out += &self.site_table();
+
+        let never_down = self.targets.iter().filter(|target| target.all.uptime.down_ms == 0);
+        out += &failed_probes_table(never_down);
+        out += &self.packet_loss_table();
+
+        out += &self.outage_table();
+        out += &self.site_outage_table();
+        out += &self.partly_up_table();
+        out += &self.partial_outage_table();
+        out += &self.maintenance_table();
+        out += &self.unobserved_table();
+        out += &self.certificate_table();
+
+        for caveat in self.caveats() {
+            out += &format!("\n{caveat}\n");
+        }
+        out
+    }
+
+    /// Names the customer, the exact period and the zone.
+    fn heading(&self) -> String {
+        let mut heading = "Report".to_string();
+        if let Some(customer) = &self.request.customer {
+            heading += &format!(" for {}", escape(customer));
+        }
+        if let Some(month) = self.request.month {
+            heading += &format!(", {}", month.in_words());
+        }
+        format!("{heading}: {}", self.describe_period())
+    }
+
+    fn stats_row(&self, name: &str, stats: &ReportStats) -> [String; 11] {
+        let ReportStats { counted, uptime, .. } = stats;
+        let [p50, p95, p99, max] = counted.quantiles().map(|us| or_dash(us.map(format_latency)));
+        [
+            name.to_string(),
+            format_count(counted.probes),
+            percent_text(self.uptime_of(stats).hundredths()),
+            percent_text(stats.observed().hundredths()),
+            format_count(uptime.outages.len() as u64),
+            or_dash(uptime.longest_ms().map(length_text)),
+            or_dash(uptime.mttr_ms().map(length_text)),
+            p50,
+            p95,
+            p99,
+            max,
+        ]
+    }
+
+    /// Divides the time of each target that was not up throughout.
+    fn time_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            let time = target.all.time;
+            if time.up_ms == time.total_ms() {
+                continue;
+            }
+            let mut notes = Vec::new();
+            for (cause, ms) in target.unobserved_by_cause() {
+                notes.push(format!("{} {}", cause.description(), exact_length_text(ms)));
+            }
+            if target.all.excluded_afterwards_ms > 0 {
+                notes.push(format!(
+                    "{} excluded afterwards",
+                    exact_length_text(target.all.excluded_afterwards_ms)
+                ));
+            }
+            let [up, down, excluded, unobserved] =
+                [time.up_ms, time.down_ms, time.excluded_ms, time.unobserved_ms]
+                    .map(exact_length_text);
+            rows.push([target_label(target), up, down, excluded, unobserved, notes.join(", ")]);
+        }
+        following_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows)
+    }
+
+    fn outage_table(&self) -> String {
+        let mut rows = Vec::new();
+        for outage in &self.outages {
+            let mut lasted = length_text(outage.ms);
+            if outage.until.is_none() {
+                lasted += ", ongoing";
+            }
+            let began = self.local(outage.from).to_string();
+            rows.push([
+                outage.target.to_string(),
+                began,
+                lasted,
+                describe_failure(outage.cause.as_ref()),
+            ]);
+        }
+        following_table(["OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
+    }
+
+    fn partial_outage_table(&self) -> String {
+        let mut rows = Vec::new();
+        for outage in self.partial_outages.iter().rev() {
+            rows.push([
+                outage.target.to_string(),
+                outage.agent.to_string(),
+                self.local(outage.span.from).to_string(),
+                length_text(span_ms(outage.span)),
+                describe_failure(outage.cause.as_ref()),
+            ]);
+        }
+        following_table(["PARTIAL OUTAGE", "SEEN FROM", "BEGAN", "LASTED", "WHY"], rows)
+    }
+
+    fn maintenance_table(&self) -> String {
+        let mut rows = Vec::new();
+        for entry in self.maintenance.iter().rev() {
+            let mut notes =
+                vec![if entry.exclude { "excluded" } else { "not excluded" }.to_string()];
+            notes.extend(self.describe_late_entry(entry));
+            notes.extend(entry.comment.clone());
+            rows.push([
+                self.local(entry.span.from).to_string(),
+                length_text(span_ms(entry.span)),
+                exact_length_text(entry.down_ms),
+                self.list_maintained(entry),
+                notes.join("; "),
+            ]);
+        }
+        following_table(["MAINTENANCE", "LASTED", "DOWN", "TARGETS", "NOTE"], rows)
+    }
+
+    fn unobserved_table(&self) -> String {
+        let mut rows = Vec::new();
+        for period in self.unobserved_periods().into_iter().rev() {
+            rows.push([
+                self.local(period.span.from).to_string(),
+                length_text(span_ms(period.span)),
+                period.cause.description().to_string(),
+                self.list_targets(period.targets),
+            ]);
+        }
+        following_table(["UNOBSERVED", "LASTED", "WHY", "TARGETS"], rows)
+    }
+
+    fn site_table(&self) -> String {
+        let mut rows = Vec::new();
+        for site in &self.sites {
+            let longest_ms = site.outages.iter().map(|outage| outage.until.0 - outage.from.0).max();
+            rows.push([
+                site.name.to_string(),
+                percent_text(site.uptime.share().hundredths()),
+                format_count(site.outages.len() as u64),
+                or_dash(longest_ms.map(length_text)),
+                share_text(self.loss_at(&site.name)),
+            ]);
+        }
+        following_table(["SITE", "UPTIME", "OUTAGES", "LONGEST", "PACKET LOSS"], rows)
+    }
+
+    /// Lists the outages of all sites, newest first.
+    fn site_outage_table(&self) -> String {
+        let mut rows = Vec::new();
+        for (site, outage) in newest_outages(&self.sites) {
+            let mut lasted = length_text(outage.until.0 - outage.from.0);
+            if site.end_of(outage).is_none() {
+                lasted += ", ongoing";
+            }
+            rows.push([
+                site.name.to_string(),
+                self.local(outage.from).to_string(),
+                lasted,
+                outage.describe(),
+            ]);
+        }
+        following_table(["SITE OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
+    }
+
+    /// Lists the connections that lost a packet. Each site has its own row, because an average over
+    /// all sites would hide a single bad line.
+    fn packet_loss_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            for (agent, stats) in &target.agents {
+                let loss = stats.counted.loss;
+                if loss.0 > 0 {
+                    let count = format_count(loss.0);
+                    rows.push([
+                        target.name.to_string(),
+                        agent.to_string(),
+                        count,
+                        share_text(loss),
+                    ]);
+                }
+            }
+        }
+        following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
+    }
+
+    /// Lists per-agent uptime for the targets that some agent saw down for noticeably longer than
+    /// the target as a whole was down.
+    fn partly_up_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            let threshold_ms = target.all.uptime.down_ms + millis(PARTIAL_OUTAGE_DELAY);
+            if target.agents.iter().all(|(_, numbers)| numbers.uptime.down_ms <= threshold_ms) {
+                continue;
+            }
+            for (agent, stats) in &target.agents {
+                rows.push([
+                    target.name.to_string(),
+                    agent.to_string(),
+                    percent_text(self.uptime_of(stats).hundredths()),
+                    or_dash(stats.uptime.longest_ms().map(length_text)),
+                ]);
+            }
+        }
+        following_table(["PARTLY UP", "AGENT", "UPTIME", "LONGEST"], rows)
+    }
+
+    fn certificate_table(&self) -> String {
+        let mut rows = Vec::new();
+        for target in &self.targets {
+            if let Some(certificate) = &target.all.certificate {
+                rows.push([target.name.to_string(), short_status(certificate, self.until)]);
+            }
+        }
+        following_table(["CERTIFICATE", "LEFT"], rows)
+    }
+}
+
+/// Lists the count and percentage of failed probes for each target that has any.
+fn failed_probes_table<'r>(targets: impl Iterator<Item = &'r TargetReport>) -> String {
+    let mut rows = Vec::new();
+    for target in targets {
+        let failed = target.all.counted.failed();
+        if failed.0 > 0 {
+            rows.push([target.name.to_string(), format_count(failed.0), share_text(failed)]);
+        }
+    }
+    following_table(["FAILED PROBES", "COUNT", "PART"], rows)
+}
+
+/// Formats a share as a percentage. It is rounded up, so a single affected probe never shows as
+/// zero.
+fn share_text(Ratio(count, total): Ratio) -> String {
+    percent_text(Ratio(total - count, total).missing())
+}
+
+fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
+    let titles = [
+        title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
+        "MAX",
+    ];
+    following_table(titles, rows)
+}
+
+fn target_label(target: &TargetReport) -> String {
+    if target.removed { format!("{} (removed)", target.name) } else { target.name.to_string() }
+}
+
+/// Formats a duration to the second, or a dash if it is zero.
+fn exact_length_text(ms: u64) -> String {
+    match ms {
+        0 => "-".to_string(),
+        1..1_000 => length_text(ms),
+        _ => format_duration(Duration::from_secs((ms + 500) / 1_000)),
+    }
+}
+
+fn percent_text(hundredths: Option<u64>) -> String {
+    or_dash(hundredths.map(|hundredths| format!("{} %", percent(hundredths))))
+}
+
+fn or_dash(text: Option<String>) -> String {
+    text.unwrap_or_else(|| "-".to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::history::report::{ProbeCounts, run};
+    use crate::manager::history::uptime::{DownSpan, Uptime};
+    use crate::model::Wall;
+
+    #[test]
+    fn durations_have_at_most_two_units() {
+        for (ms, text) in [
+            (0, "0s"),
+            (850, "850ms"),
+            (42_999, "42s"),
+            (3_599_000, "59m59s"),
+            (3_600_000 + 59_000, "1h"),
+            (86_399_999, "23h59m"),
+            (31 * 86_400_000 + 3_700_000, "31d1h"),
+        ] {
+            assert_eq!(length_text(ms), text);
+        }
+    }
+
+    #[test]
+    fn a_table_of_ordinary_names_fits_a_hundred_columns() {
+        let outage = DownSpan { from: Wall(0), until: Some(Wall(1)), ms: 86_399_000 };
+        let outages = vec![outage; 1_000];
+        let uptime = Uptime { known_ms: 1, outages, ..Uptime::default() };
+        let counted = ProbeCounts { probes: 604_800, ..ProbeCounts::default() };
+        let mut numbers =
+            ReportStats { counted, uptime, scheduled_ms: 1, ..ReportStats::default() };
+        numbers.counted.latencies.add(123_456);
+        let data = tempfile::tempdir().unwrap();
+        let report = run(data.path(), &Default::default(), Wall(0), Wall(1)).unwrap();
+        let text = stats_table("TARGET", vec![report.stats_row("printer-basement", &numbers)]);
+        let widest = text.lines().map(str::len).max();
+        assert!(widest <= Some(100), "{widest:?}\n{text}");
+    }
+}

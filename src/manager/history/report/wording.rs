@@ -1,0 +1,180 @@
+//! The sentences and lists that the text and the HTML form of a report have in common.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::account::MaintenanceEntry;
+use super::ledger::UnobservedCause;
+use super::{Report, TargetReport, UnobservedRule};
+use crate::base::text::format_list;
+use crate::base::time_zone::LocalTime;
+use crate::base::units::{format_count, format_duration};
+use crate::manager::display::locations::strip_connect_prefix;
+use crate::model::maintenance::Span;
+use crate::model::{Failure, Name, Wall};
+
+/// Maximum number of targets that one row of a list names.
+const TARGETS_LISTED_MAX: usize = 6;
+/// Maximum number of agents that the note on missing results names.
+const AGENTS_LISTED_MAX: usize = 20;
+/// Shorter unobserved periods are counted, but only JSON lists them.
+const LISTED_MIN: Duration = Duration::from_secs(1);
+
+/// A period in which targets of one group were unobserved for the same reason.
+pub(super) struct UnobservedPeriod<'r> {
+    /// The period from the first target's last result until all were observed again.
+    pub span: Span,
+    pub cause: UnobservedCause,
+    pub targets: BTreeSet<&'r str>,
+}
+
+impl Report {
+    pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {
+        self.request.zone.local(at)
+    }
+
+    /// Describes the exact period, and names the zone.
+    pub(super) fn describe_period(&self) -> String {
+        let period = format!("{} to {}", self.local(self.since), self.local(self.until));
+        match self.request.zone.name() {
+            name if name == self.local(self.since).zone_label() => period,
+            name => format!("{period} ({name})"),
+        }
+    }
+
+    /// Returns whether the period is over and all of its results have arrived.
+    pub(crate) fn is_final(&self) -> bool {
+        !self.has_missing_results && !self.request.is_month_open()
+    }
+
+    /// States in one sentence whether the report is final, and if not, why.
+    pub(crate) fn describe_finality(&self) -> String {
+        let mut reasons = Vec::new();
+        if self.request.is_month_open() {
+            reasons.push("the month is not over".to_string());
+        }
+        let mut agents = Vec::new();
+        for agent in &self.pending {
+            agents.push(match agent.delivered_until {
+                Some(at) => format!("{} (after {})", agent.name, self.local(at)),
+                None => agent.name.to_string(),
+            });
+        }
+        if !agents.is_empty() {
+            let agents = format_list(&agents, AGENTS_LISTED_MAX);
+            reasons.push(format!("results are still to be delivered by {agents}"));
+        } else if self.has_missing_results {
+            reasons.push("some results are still to be delivered".to_string());
+        }
+
+        if reasons.is_empty() {
+            return "Final: all results for this period have been delivered.".to_string();
+        }
+        format!("Not final: {}.", reasons.join(", and "))
+    }
+
+    /// Returns the sentences that qualify the figures. They are not escaped.
+    pub(super) fn caveats(&self) -> Vec<String> {
+        let mut caveats = Vec::new();
+        if self.request.unobserved == UnobservedRule::Down {
+            caveats.push("Unobserved time counts as downtime in this report.".to_string());
+        }
+        for (agent, from) in &self.deleted {
+            let from = self.local(*from);
+            caveats.push(format!("Records of {agent} from before {from} were deleted."));
+        }
+        let estimated: u64 = self.targets.iter().map(|target| target.all.counted.estimated).sum();
+        if estimated > 0 {
+            caveats.push(format!(
+                "Probes with estimated times, because the agent's clock was not set: {}",
+                format_count(estimated)
+            ));
+        }
+        caveats
+    }
+
+    /// Returns the unobserved periods, oldest first. Overlapping periods of targets in the same
+    /// group are joined if they have the same cause.
+    pub(super) fn unobserved_periods(&self) -> Vec<UnobservedPeriod<'_>> {
+        let mut by_group_and_cause: BTreeMap<_, Vec<UnobservedPeriod<'_>>> = BTreeMap::new();
+        for target in &self.targets {
+            for (span, cause) in target.ledger.unobserved() {
+                let targets = BTreeSet::from([target.name.as_str()]);
+                let periods = by_group_and_cause.entry((&target.group, cause)).or_default();
+                periods.push(UnobservedPeriod { span, cause, targets });
+            }
+        }
+
+        let mut all = Vec::new();
+        for mut periods in by_group_and_cause.into_values() {
+            periods.sort_by_key(|period| period.span);
+            periods.dedup_by(|next, previous| {
+                let overlaps = next.span.from < previous.span.until;
+                if overlaps {
+                    previous.span.until = previous.span.until.max(next.span.until);
+                    previous.targets.append(&mut next.targets);
+                }
+                overlaps
+            });
+            all.extend(periods);
+        }
+        all.retain(|period| period.span.until.since(period.span.from) >= LISTED_MIN);
+        all.sort_by_key(|period| period.span);
+        all
+    }
+
+    /// Lists some of the report's targets, or says that it is all of them.
+    pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
+        let names: Vec<&str> = names.into_iter().collect();
+        if names.len() > TARGETS_LISTED_MAX && names.len() == self.targets.len() {
+            return format!("all {} targets", format_count(names.len() as u64));
+        }
+        format_list(&names, TARGETS_LISTED_MAX)
+    }
+
+    pub(super) fn list_maintained(&self, entry: &MaintenanceEntry) -> String {
+        self.list_targets(entry.targets.iter().map(Name::as_str))
+    }
+
+    /// Says when a window was entered, or returns `None` if that was before it began.
+    pub(super) fn describe_late_entry(&self, entry: &MaintenanceEntry) -> Option<String> {
+        let entered = self.local(entry.entered_afterwards?);
+        Some(format!("entered afterwards, on {}", entered.date_and_minute()))
+    }
+}
+
+impl TargetReport {
+    /// Returns the unobserved milliseconds for each cause that has any.
+    pub(super) fn unobserved_by_cause(&self) -> BTreeMap<UnobservedCause, u64> {
+        let mut totals = BTreeMap::new();
+        for (span, cause) in self.ledger.unobserved() {
+            *totals.entry(cause).or_default() += span_ms(span);
+        }
+        totals
+    }
+}
+
+pub(super) fn span_ms(span: Span) -> u64 {
+    span.until.0 - span.from.0
+}
+
+/// Describes a failure, or returns an empty string if it is unknown. The text is not escaped.
+pub(super) fn describe_failure(failure: Option<&Failure>) -> String {
+    failure.map(|failure| strip_connect_prefix(&failure.text)).unwrap_or_default()
+}
+
+/// Formats a duration, truncated to at most two units, such as `23h59m`.
+pub(super) fn length_text(ms: u64) -> String {
+    const SECOND: u64 = 1_000;
+    const MINUTE: u64 = 60 * SECOND;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+
+    let precision = match ms {
+        DAY.. => HOUR,
+        HOUR.. => MINUTE,
+        SECOND.. => SECOND,
+        _ => 1,
+    };
+    format_duration(Duration::from_millis(ms / precision * precision))
+}
