@@ -17,6 +17,12 @@ const FINISH_TIMEOUT: Duration = Duration::from_millis(100);
 /// Limits how many reads [`TimedStream::finish`] spends on discarding input.
 const FINISH_READS_MAX: u32 = 64;
 
+/// How far the socket's read timeout may exceed the deadline. Tolerating this saves a system call in
+/// each of several quick reads, and is less than one tick of most kernels.
+const READ_TIMEOUT_SLACK: Duration = Duration::from_millis(2);
+/// The number of bytes that fit into the send buffer of a new socket on any system.
+const NEW_SOCKET_CAPACITY: usize = 1024;
+
 /// A TCP stream whose reads and writes fail with `TimedOut` once `deadline` has passed.
 #[derive(Debug)]
 pub struct TimedStream {
@@ -24,11 +30,21 @@ pub struct TimedStream {
     pub deadline: Mono,
     /// When the last byte was received. Any byte shows that the peer is alive.
     pub last_received: Mono,
+    /// The timeout that this stream last set for reads.
+    read_timeout: Duration,
+    /// The number of bytes that can certainly be written without blocking, and so need no timeout.
+    free_capacity: usize,
+    has_set_nodelay: bool,
 }
 
 impl TimedStream {
     pub fn new(stream: impl Into<Arc<TcpStream>>, deadline: Mono) -> TimedStream {
-        TimedStream { stream: stream.into(), deadline, last_received: clock::mono() }
+        TimedStream { stream: stream.into(), deadline, last_received: clock::mono(), read_timeout: Duration::ZERO, free_capacity: 0, has_set_nodelay: false }
+    }
+
+    /// Wraps a socket to which nothing has been written yet, which makes its first writes cheaper.
+    pub(crate) fn newly_connected(stream: TcpStream, deadline: Mono) -> TimedStream {
+        TimedStream { free_capacity: NEW_SOCKET_CAPACITY, ..TimedStream::new(stream, deadline) }
     }
 
     pub fn peer(&self) -> Option<IpAddr> {
@@ -69,14 +85,14 @@ impl TimedStream {
     /// Runs `operation` with the remaining time as its timeout, retrying if a signal interrupts it.
     fn with_deadline(
         &mut self,
-        mut operation: impl FnMut(&TcpStream, Option<Duration>) -> io::Result<usize>,
+        mut operation: impl FnMut(&mut TimedStream, Duration) -> io::Result<usize>,
     ) -> io::Result<usize> {
         loop {
             let remaining = self.deadline.since(clock::mono());
             if remaining.is_zero() {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            match operation(&self.stream, Some(remaining)) {
+            match operation(self, remaining) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 result => return result.map_err(normalize_timeout),
             }
@@ -86,9 +102,12 @@ impl TimedStream {
 
 impl Read for TimedStream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.with_deadline(|mut stream, timeout| {
-            unless_reset(stream.set_read_timeout(timeout))?;
-            stream.read(buffer)
+        let count = self.with_deadline(|this, timeout| {
+            if !(timeout..timeout + READ_TIMEOUT_SLACK).contains(&this.read_timeout) {
+                unless_reset(this.stream.set_read_timeout(Some(timeout)))?;
+                this.read_timeout = timeout;
+            }
+            (&*this.stream).read(buffer)
         })?;
         if count > 0 {
             self.last_received = clock::mono();
@@ -99,11 +118,18 @@ impl Read for TimedStream {
 
 impl Write for TimedStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.with_deadline(|mut stream, timeout| {
-            unless_reset(stream.set_write_timeout(timeout))?;
-            // Send small writes immediately. Not every kind of socket supports this option.
-            let _ = stream.set_nodelay(true);
-            stream.write(bytes)
+        self.with_deadline(|this, timeout| {
+            if bytes.len() > this.free_capacity {
+                unless_reset(this.stream.set_write_timeout(Some(timeout)))?;
+            }
+            // Nagle's algorithm would delay small writes, except for the first on a connection.
+            if !this.has_set_nodelay && (this.free_capacity < NEW_SOCKET_CAPACITY || bytes.len() > this.free_capacity) {
+                // Not every kind of socket supports this option.
+                let _ = this.stream.set_nodelay(true);
+                this.has_set_nodelay = true;
+            }
+            this.free_capacity = this.free_capacity.saturating_sub(bytes.len());
+            (&*this.stream).write(bytes)
         })
     }
 

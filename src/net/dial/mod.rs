@@ -105,7 +105,7 @@ impl DialResult {
                 self.exhausted = false;
                 self.inconclusive = false;
                 self.connect = Some(attempt.took);
-                self.outcome = Ok(TimedStream::new(stream, deadline));
+                self.outcome = Ok(TimedStream::newly_connected(stream, deadline));
             }
             Err(error) => {
                 let class = ErrorClass::of(&error);

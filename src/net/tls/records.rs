@@ -13,6 +13,9 @@ const CONTENT_LEN_MAX: usize = (1 << 14) + 256;
 /// Maximum total size of all records other than application data.
 const MESSAGES_LEN_MAX: usize = 64 * 1024;
 
+/// Minimum size of a read. One read then usually gets all records that the server sent together.
+const READ_BYTES_MIN: usize = 4096;
+
 pub const CHANGE_CIPHER: u8 = 20;
 pub const ALERT: u8 = 21;
 pub const HANDSHAKE: u8 = 22;
@@ -24,7 +27,7 @@ const UNRECOGNIZED_NAME: u8 = 112;
 /// The receiving side of a TLS connection.
 #[derive(Debug, Default)]
 pub struct RecordLayer {
-    /// The bytes received so far of the next record.
+    /// The bytes that have been received but not processed, starting with the next record.
     raw: Vec<u8>,
     /// The current keys, or `None` before encryption starts.
     keys: Option<TrafficKeys>,
@@ -112,8 +115,10 @@ impl RecordLayer {
         if !self.fill(stream, HEADER_LEN + usize::from(len))? {
             return Ok(None);
         }
-        let content = self.raw.split_off(HEADER_LEN);
-        let header = std::mem::take(&mut self.raw);
+        let end = HEADER_LEN + usize::from(len);
+        let header: [u8; HEADER_LEN] = *self.raw.first_chunk().expect("the header has been read");
+        let content = self.raw[HEADER_LEN..end].to_vec();
+        self.raw.drain(..end);
         match &mut self.keys {
             Some(keys) if kind != CHANGE_CIPHER || keys.is_tls12() => {
                 let opened = keys.open(&header, content);
@@ -123,10 +128,19 @@ impl RecordLayer {
         }
     }
 
-    /// Reads until `len` bytes are buffered. Returns `false` if the stream ends first.
+    /// Reads until at least `len` bytes are buffered. Returns `false` if the stream ends first.
     fn fill(&mut self, stream: &mut impl Read, len: usize) -> io::Result<bool> {
-        let missing = len.saturating_sub(self.raw.len());
-        stream.take(missing as u64).read_to_end(&mut self.raw)?;
-        Ok(self.raw.len() >= len)
+        while self.raw.len() < len {
+            let filled = self.raw.len();
+            self.raw.resize(len.max(READ_BYTES_MIN), 0);
+            let outcome = stream.read(&mut self.raw[filled..]);
+            self.raw.truncate(filled + outcome.as_ref().unwrap_or(&0));
+            match outcome {
+                Ok(0) => return Ok(false),
+                Err(error) if error.kind() != io::ErrorKind::Interrupted => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(true)
     }
 }
