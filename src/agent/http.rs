@@ -16,7 +16,9 @@ use crate::base::units::{AddressFilter, parse_seconds};
 use crate::model::config::{Exchange, MODULE_DEFAULT, MODULE_TIMEOUT_MAX, ProbeModule};
 use crate::model::metrics::{self, Exposition, PHASES, seconds, tls_metrics};
 use crate::model::record::phase_keys;
-use crate::model::{FailureKind, ProbeSettings, Sample, Target, TargetAddress, Wall, Want};
+use crate::model::{
+    CheckKind, FailureKind, ProbeSettings, Sample, Target, TargetAddress, Wall, Want,
+};
 use crate::net::http::access::Access;
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Request, method_not_allowed};
@@ -25,8 +27,8 @@ use crate::net::resolve::Resolver;
 use crate::net::tls;
 use crate::probe::tcp::{self, OpenConnection};
 use crate::probe::{self, ProbeRequest};
-use crate::sys::clock;
 use crate::sys::files::{open_files_limit, write_process_metrics};
+use crate::sys::{clock, environment};
 
 /// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
 /// probe uses one thread and two file descriptors.
@@ -144,27 +146,34 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     let target = target(module, address, timeout(module.timeout, scraper_timeout(request)?));
     // A fresh resolver has no cached addresses and does not queue behind other lookups.
     let resolver = Resolver::default();
-    if !target.kind.uses_tcp() {
-        let request = ProbeRequest {
-            resolver: &resolver,
-            heartbeats: &web.agent.prober.heartbeats,
-            reach,
-            target: &target,
-            retries: target.retries,
-            due: clock::mono(),
-            is_first: true,
-        };
-        let sample = probe::run(request).map_err(|text| Reply::text(503, &text))?;
-        return Ok(Reply::new(metrics::CONTENT_TYPE, format_metrics(&sample, &target, None)));
-    }
-    let (sample, connection) =
-        tcp::probe_once(&resolver, reach, &target, target.retries, clock::mono())
-            .map_err(|text| Reply::text(503, &text))?;
+    let request = ProbeRequest {
+        resolver: &resolver,
+        heartbeats: &web.agent.prober.heartbeats,
+        reach,
+        target: &target,
+        retries: target.retries,
+        due: clock::mono(),
+        is_first: true,
+    };
+    let (sample, connection) = probe_once(request).map_err(|text| Reply::text(503, &text))?;
     let text = format_metrics(&sample, &target, connection.as_ref());
     if let Some(connection) = connection {
         connection.allow_greeting().close(target.timeout);
     }
     Ok(Reply::new(metrics::CONTENT_TYPE, text))
+}
+
+/// Probes the target's current addresses. The last connection, if any, is returned still open.
+fn probe_once(request: ProbeRequest<'_>) -> Result<(Sample, Option<OpenConnection>), String> {
+    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
+    match &target.kind {
+        CheckKind::Tcp => tcp::probe_once(resolver, reach, target, retries, due),
+        CheckKind::Http(check) => {
+            let result = probe::http::probe_once(request, check)?;
+            Ok((result.sample, result.connection))
+        }
+        _ => Ok((probe::run(request)?.sample, None)),
+    }
 }
 
 fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
@@ -186,15 +195,16 @@ fn timeout(module: Option<Duration>, scraper: Option<Duration>) -> Duration {
 }
 
 fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Target {
-    let settings = ProbeSettings {
+    let mut settings = ProbeSettings {
         kind: address.kind,
         interval: timeout,
         timeout,
         family: module.family,
         want: module.want,
-        script: module.exchange.expand(&address.endpoint),
         ..ProbeSettings::default()
     };
+    // The modules file is this host's own, so it may refer to this process's environment.
+    module.exchange.apply_to(&mut settings, &address.endpoint, &environment::variable);
     Target::new(module.name.clone(), address.endpoint, settings)
 }
 

@@ -24,9 +24,9 @@ pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 /// Number of results after a change that also count as notable, because they may decide whether the
 /// target is up or down.
 const UNSETTLED_RESULTS: u8 = 8;
-/// Interval at which unchanged TLS details are recorded again. It must be less than the one hour of
-/// history that a manager reads at startup.
-const TLS_REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
+/// Interval at which unchanged TLS details and notes are recorded again. It must be less than the one
+/// hour of history that a manager reads at startup.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
@@ -58,6 +58,8 @@ struct LatestResults {
     unresolved: HashMap<Name, Mono>,
     /// The targets that are probed at cached addresses because lookups keep failing.
     stale: BTreeSet<Name>,
+    /// The note that was last recorded for each target that has one, and when.
+    notes: HashMap<Name, (String, Mono)>,
     /// Wall minus monotonic time, as last recorded, in microseconds.
     wall_offset: Option<i128>,
     unchecked_log: LogLimit,
@@ -96,6 +98,9 @@ impl Recorder {
 
     /// Records an event other than a probe result.
     pub fn record_event(&self, at: Wall, body: &Body) {
+        if let Body::Began { target, .. } | Body::Ended { target, .. } = body {
+            lock(&self.table).notes.remove(target);
+        }
         if let Body::Ended { target, .. } = body {
             let mut table = lock(&self.table);
             table.rows.remove(target);
@@ -120,9 +125,9 @@ impl Recorder {
         // Omit TLS details that are unchanged and were recorded recently.
         let mut row = table.rows.get_mut(&target.name);
         if let Some((recorded, recorded_at)) = row.as_ref().and_then(|latest| latest.tls.as_ref()) {
-            sample.tls.take_if(|tls| {
-                tls == recorded && started.since(*recorded_at) < TLS_REPEAT_INTERVAL
-            });
+            sample
+                .tls
+                .take_if(|tls| tls == recorded && started.since(*recorded_at) < REPEAT_INTERVAL);
         }
 
         let at = sample.at;
@@ -163,6 +168,29 @@ impl Recorder {
             }
         }
         *previous = latest;
+    }
+
+    /// Records the note of a successful probe, unless it is unchanged and was recorded recently.
+    pub(crate) fn record_note(&self, target: &Name, note: Option<String>, now: Mono) {
+        let mut table = lock(&self.table);
+        let is_known = match (table.notes.get(target), &note) {
+            (Some((recorded, at)), Some(text)) => {
+                recorded == text && now.since(*at) < REPEAT_INTERVAL
+            }
+            (None, None) => true,
+            _ => false,
+        };
+        if is_known {
+            return;
+        }
+        match &note {
+            Some(text) => table.notes.insert(target.clone(), (text.clone(), now)),
+            None => table.notes.remove(target),
+        };
+        let HostUptime { boot, up_ms } = uptime_at(clock::mono());
+        let body =
+            Body::Note { boot, up_ms, target: target.clone(), text: note.unwrap_or_default() };
+        self.spool.push(clock::wall(), &body);
     }
 
     /// Writes a clock record if none has been written yet, or if the wall clock has been stepped.

@@ -34,7 +34,8 @@ pub const READ: FileOperation = FileOperation("@read", |path, _| {
 /// Replaces the fleet file as its owner, provided that it still has the expected content.
 ///
 /// The input is the length of the expected content as a little-endian `usize`, the expected
-/// content, and the new content. The output is `None` if the file has changed in the meantime.
+/// content, and the new content. The output is `None` if the file has changed in the meantime. If
+/// the new content has a target's password or token, other users lose access to the file.
 pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let contents = input
         .split_first_chunk()
@@ -42,9 +43,34 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     let Some((expected, new)) = contents else {
         return Err(Error::new("expected the old and the new content"));
     };
-    let is_saved = files::replace_if_unchanged(path, expected, new)?;
+    let has_secret =
+        parse_fleet(new, KeyRule::Waived).is_ok_and(|fleet| fleet.has_literal_credentials());
+    let is_saved = if has_secret {
+        refuse_secret_in_public_service_file(path)?;
+        files::replace_secret_if_unchanged(path, expected, new)?
+    } else {
+        files::replace_if_unchanged(path, expected, new)?
+    };
     Ok(is_saved.then(Vec::new))
 });
+
+/// Fails if `path` is in the directory of the installed service's configuration and is public. The
+/// service runs as another user, so making the file private would lock the service out.
+fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
+    if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
+        && files::is_world_readable(path)
+    {
+        return Err(Error::new(format!(
+            "{} is readable by all users, so it must not contain a password or token: write \
+             ${{NAME}} instead, in single quotes, and set NAME in the service's environment",
+            path.display()
+        )));
+    }
+    Ok(())
+}
+
+/// The end of the path of the directory in which the installed service has its fleet file.
+const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
 /// The file in the data directory that holds the catalogue.
 const CATALOGUE_FILE: &str = "fleet.catalogue";

@@ -1,5 +1,8 @@
 //! The kinds of check that a target can have.
 
+use std::sync::Arc;
+
+use super::http::HttpCheck;
 use super::{DnsCheck, Heartbeat};
 
 /// What a probe of a target does.
@@ -16,6 +19,8 @@ pub enum CheckKind {
     Ping,
     /// Sends a query to the name server at the target's address.
     Dns(Box<DnsCheck>),
+    /// Connects like `Tcp`, and then sends an HTTP request and follows its redirects.
+    Http(Arc<HttpCheck>),
     /// Waits for a job to call. The target's address is a placeholder.
     Heartbeat(Heartbeat),
 }
@@ -27,7 +32,7 @@ impl CheckKind {
     /// indicate a lost packet.
     pub(crate) fn uses_tcp(&self) -> bool {
         match self {
-            CheckKind::Tcp => true,
+            CheckKind::Tcp | CheckKind::Http(_) => true,
             CheckKind::Ping | CheckKind::Dns(_) | CheckKind::Heartbeat(_) => false,
         }
     }

@@ -14,6 +14,7 @@ mod check_kind;
 pub mod config;
 mod dns_check;
 pub(crate) mod heartbeat;
+pub(crate) mod http;
 mod id;
 pub mod influx;
 pub mod invitation;

@@ -36,6 +36,13 @@ pub struct ProbeSettings {
     pub recheck: Recheck,
 }
 
+impl ProbeSettings {
+    /// Returns whether a probe exchanges any data with the server after it has connected.
+    pub(crate) fn has_exchange(&self) -> bool {
+        !self.script.steps.is_empty() || matches!(self.kind, CheckKind::Http(_))
+    }
+}
+
 impl Deref for Target {
     type Target = ProbeSettings;
 

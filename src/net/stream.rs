@@ -39,7 +39,14 @@ pub struct TimedStream {
 
 impl TimedStream {
     pub fn new(stream: impl Into<Arc<TcpStream>>, deadline: Mono) -> TimedStream {
-        TimedStream { stream: stream.into(), deadline, last_received: clock::mono(), read_timeout: Duration::ZERO, free_capacity: 0, has_set_nodelay: false }
+        TimedStream {
+            stream: stream.into(),
+            deadline,
+            last_received: clock::mono(),
+            read_timeout: Duration::ZERO,
+            free_capacity: 0,
+            has_set_nodelay: false,
+        }
     }
 
     /// Wraps a socket to which nothing has been written yet, which makes its first writes cheaper.
@@ -123,7 +130,9 @@ impl Write for TimedStream {
                 unless_reset(this.stream.set_write_timeout(Some(timeout)))?;
             }
             // Nagle's algorithm would delay small writes, except for the first on a connection.
-            if !this.has_set_nodelay && (this.free_capacity < NEW_SOCKET_CAPACITY || bytes.len() > this.free_capacity) {
+            if !this.has_set_nodelay
+                && (this.free_capacity < NEW_SOCKET_CAPACITY || bytes.len() > this.free_capacity)
+            {
                 // Not every kind of socket supports this option.
                 let _ = this.stream.set_nodelay(true);
                 this.has_set_nodelay = true;

@@ -7,6 +7,7 @@
 mod datagram;
 mod dns;
 pub(crate) mod heartbeat;
+pub(crate) mod http;
 pub(crate) mod path;
 mod ping;
 pub mod schedule;
@@ -38,6 +39,13 @@ pub(crate) struct ProbeRequest<'a> {
     pub is_first: bool,
 }
 
+/// What a probe found.
+pub(crate) struct ProbeOutcome {
+    pub sample: Sample,
+    /// A caveat about a successful result, such as a redirect that was not followed.
+    pub note: Option<String>,
+}
+
 /// Runs one probe of the target's kind, and blocks until its result is known.
 ///
 /// Other code draws conclusions from these fields of the result, so every kind must set them alike:
@@ -53,10 +61,16 @@ pub(crate) struct ProbeRequest<'a> {
 ///
 /// Fails only if this host lacks the resources for a probe, such as file descriptors or memory. A
 /// target that is down is a successful probe with a failed [`Sample`].
-pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
+pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
     let kind = &request.target.kind;
+    let mut note = None;
     let mut sample = match kind {
         CheckKind::Tcp => tcp::run(request)?,
+        CheckKind::Http(check) => {
+            let outcome = http::run(request, check)?;
+            note = outcome.note;
+            outcome.sample
+        }
         CheckKind::Ping => ping::run(request)?,
         CheckKind::Dns(check) => dns::run(request, check)?,
         CheckKind::Heartbeat(heartbeat) => heartbeat::run(request, heartbeat),
@@ -70,7 +84,7 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
         let len = truncate(&failure.text, TEXT_LEN_MAX).len();
         failure.text.truncate(len);
     }
-    Ok(sample)
+    Ok(ProbeOutcome { sample, note })
 }
 
 /// Returns a successful result without attempts, for a probe that starts now and was due at `due`.

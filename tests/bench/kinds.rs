@@ -18,9 +18,10 @@ const BE_IN_NAMESPACE: &str = "--be-in-a-namespace";
 /// Prepares a network namespace in which nothing in 192.0.2.0/24 replies, and runs a program in it.
 const NAMESPACE_SETUP: &str =
     r#"ip link set lo up && ip route add 192.0.2.0/24 dev lo && exec "$@""#;
-const BLACKBOX: &str = "prometheus-blackbox-exporter";
-const DNS_PROBES_PER_SECOND: u32 = 500;
-const DNS_SECONDS: u32 = 10;
+pub const BLACKBOX: &str = "prometheus-blackbox-exporter";
+/// The rate and the duration of comparisons with blackbox_exporter.
+pub const PROBES_PER_SECOND: u32 = 500;
+pub const SECONDS: u32 = 10;
 
 /// Starts an agent and its manager, and waits until the agent has a target for each address and
 /// interval.
@@ -111,12 +112,13 @@ pub fn dns(dir: &Dir, table: &mut Table) {
     }
     let server = start_name_server();
     let target = (format!("dns://{server}/example.org"), "1s");
-    let site = start(dir, "dns", &vec![target; DNS_PROBES_PER_SECOND as usize]);
+    let site = start(dir, "dns", &vec![target; PROBES_PER_SECOND as usize]);
     clock::sleep(Duration::from_secs(3));
-    let agent_us = Stretch::watch(&site, DNS_SECONDS.into()).cpu_us_per_probe();
+    let agent_us = Stretch::watch(&site, SECONDS.into()).cpu_us_per_probe();
     drop(site);
 
-    let blackbox_us = blackbox_cpu_us(dir, server);
+    let module = "{ prober: dns, dns: { query_name: example.org, query_type: A } }";
+    let blackbox_us = blackbox_cpu_us(dir, module, &server.to_string());
     eprintln!("  CPU a probe: agent {agent_us:.0} µs, blackbox_exporter {blackbox_us:.0} µs");
     table.at_most(
         "DNS: CPU a probe, to blackbox_exporter's",
@@ -143,24 +145,28 @@ fn start_name_server() -> SocketAddr {
     addr
 }
 
-/// Returns blackbox_exporter's CPU time per DNS probe in microseconds, without that of a scraper.
-fn blackbox_cpu_us(dir: &Dir, server: SocketAddr) -> f64 {
-    let config = dir.join("blackbox.yml");
-    let module = "{ prober: dns, dns: { query_name: example.org, query_type: A } }";
-    fs::write(&config, format!("modules: {{ dns: {module} }}")).expect("write the modules");
+/// Returns a loopback address for a program that can't choose its own port.
+pub fn free_address() -> String {
     let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    let listen = free.expect("a free port").to_string();
+    free.expect("a free port").to_string()
+}
+
+/// Returns blackbox_exporter's CPU time per probe in microseconds, without that of a scraper.
+pub fn blackbox_cpu_us(dir: &Dir, module: &str, target: &str) -> f64 {
+    let config = dir.join("blackbox.yml");
+    fs::write(&config, format!("modules: {{ bench: {module} }}")).expect("write the modules");
+    let listen = free_address();
     let args = ["--config.file", arg(&config), "--web.listen-address", &listen];
     let blackbox = Running::start(BLACKBOX, &args, &dir.join("blackbox"));
     let stream = until("it listens", SCRIPT_TIMEOUT, || TcpStream::connect(&listen).ok());
 
     let mut stream = BufReader::new(stream);
-    let request = format!("GET /probe?module=dns&target={server} HTTP/1.1\r\nHost: h\r\n\r\n");
-    let count = DNS_PROBES_PER_SECOND * DNS_SECONDS;
+    let request = format!("GET /probe?module=bench&target={target} HTTP/1.1\r\nHost: h\r\n\r\n");
+    let count = PROBES_PER_SECOND * SECONDS;
     let before_ms = blackbox.cpu_ms();
     let began = clock::mono();
     for n in 0..count {
-        let due = began.after(Duration::from_secs(1) * n / DNS_PROBES_PER_SECOND);
+        let due = began.after(Duration::from_secs(1) * n / PROBES_PER_SECOND);
         clock::sleep(due.since(clock::mono()));
         stream.get_mut().write_all(request.as_bytes()).expect("send a request");
         assert!(read_body(&mut stream).contains("\nprobe_success 1"), "the probe failed");

@@ -4,6 +4,7 @@
 mod agent;
 mod edits;
 mod fake;
+mod http;
 mod kinds;
 mod load;
 mod manager;
@@ -23,6 +24,7 @@ const PARTS: [(&str, Measure); 18] = [
     ("flat", agent::flat),
     ("growth", agent::growth),
     ("tls", agent::tls),
+    ("http", http::http),
     ("ping", kinds::ping),
     ("dns", kinds::dns),
     ("parts", parts::parts),

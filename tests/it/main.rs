@@ -13,6 +13,7 @@ mod guide;
 mod heartbeats;
 mod help;
 mod history;
+mod http_checks;
 mod kinds;
 mod protocol;
 mod reference;

@@ -24,7 +24,7 @@ use crate::net::resolve::Resolver;
 use crate::probe::heartbeat::Inbox;
 use crate::probe::path::{PathMonitor, PathSummary};
 use crate::probe::schedule::{Job, Schedule};
-use crate::probe::{self, ProbeRequest};
+use crate::probe::{self, ProbeOutcome, ProbeRequest};
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
@@ -227,7 +227,12 @@ impl Prober {
                 is_first: job.is_first,
             };
             match probe::run(request) {
-                Ok(sample) => self.handle_result(&job, sample),
+                Ok(ProbeOutcome { sample, note }) => {
+                    if sample.ok() {
+                        self.recorder.record_note(&job.target.name, note, job.started);
+                    }
+                    self.handle_result(&job, sample);
+                }
                 Err(text) => self.skip(&job, &text),
             }
             self.follow_up_heartbeat(&job);

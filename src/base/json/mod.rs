@@ -38,6 +38,18 @@ pub struct SyntaxError {
     pub text: Cow<'static, str>,
 }
 
+impl SyntaxError {
+    /// Returns the error for nesting beyond [`DEPTH_MAX`] at the offset `at`.
+    fn too_deep(at: usize) -> SyntaxError {
+        SyntaxError { at, text: format!("nested deeper than {DEPTH_MAX}").into() }
+    }
+
+    /// Returns whether the text exceeds this parser's nesting limit, and so may well be valid JSON.
+    pub(crate) fn is_too_deep(&self) -> bool {
+        *self == SyntaxError::too_deep(self.at)
+    }
+}
+
 impl fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)

@@ -2,7 +2,7 @@
 
 use super::Secret;
 use crate::base::crypto::base64_encode;
-use crate::base::units::percent_decode;
+use crate::base::units::percent_decode_leniently;
 
 /// A URL of any scheme, split around its `user:password`.
 pub(crate) struct SplitUrl<'a> {
@@ -41,8 +41,8 @@ impl Credentials {
         }
     }
 
-    /// Decodes `user:password`. A part that is not valid percent-encoding is taken literally,
-    /// because people paste passwords that contain `%`.
+    /// Decodes `user:password`. A `%` that does not start an escape is taken literally, because
+    /// people paste passwords without encoding them.
     pub(crate) fn parse(user_info: &str) -> Credentials {
         let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
         Credentials { user: decode(user), password: decode(password) }
@@ -58,5 +58,5 @@ impl Credentials {
 }
 
 fn decode(text: &str) -> Secret {
-    Secret(percent_decode(text).unwrap_or_else(|| text.to_string()))
+    Secret(percent_decode_leniently(text).unwrap_or_else(|| text.to_string()))
 }

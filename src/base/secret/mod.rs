@@ -12,7 +12,7 @@ use std::fmt;
 
 pub(crate) use credentials::{Credentials, split_user_info};
 pub(crate) use headers::{HEADERS_MAX, HeaderTemplate, SecretHeader};
-pub(crate) use template::{Environment, MissingVariable, Template};
+pub(crate) use template::{Environment, Template};
 
 /// The text that is displayed in place of a secret.
 pub(crate) const HIDDEN: &str = "***";

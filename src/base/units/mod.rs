@@ -10,6 +10,7 @@ mod cidr;
 mod percent;
 mod punycode;
 mod url;
+mod url_reference;
 
 use std::time::Duration;
 
@@ -18,10 +19,11 @@ use crate::base::json::{Field, Value};
 pub use address::{Family, Host, HostPort, is_host};
 pub use address_scope::AddressScope;
 pub use cidr::{AddressFilter, Cidr};
-pub(crate) use percent::percent_decode;
 pub use percent::percent_encode;
+pub(crate) use percent::{encode_non_ascii, percent_decode, percent_decode_leniently};
 pub use punycode::{HOST_LEN_MAX, host_to_ascii};
 pub use url::{HttpUrl, URL_LEN_MAX};
+pub(crate) use url_reference::JoinError;
 
 /// A wall-clock time, in milliseconds since the Unix epoch. It jumps when the host's clock is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -16,6 +16,30 @@ pub(crate) fn percent_decode(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
+/// Like [`percent_decode`], but keeps a `%` that does not start an escape, as browsers do.
+pub(crate) fn percent_decode_leniently(text: &str) -> Option<String> {
+    let mut parts = text.split('%');
+    let mut escaped = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let is_escape = part.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+        escaped.extend([if is_escape { "%" } else { "%25" }, part]);
+    }
+    percent_decode(&escaped)
+}
+
+/// Percent-encodes only the bytes that are not visible ASCII, and so can't appear in a request line.
+pub(crate) fn encode_non_ascii(bytes: &[u8]) -> String {
+    let mut output = String::new();
+    for &byte in bytes {
+        if byte.is_ascii_graphic() {
+            output.push(char::from(byte));
+        } else {
+            output += &format!("%{byte:02X}");
+        }
+    }
+    output
+}
+
 /// Percent-encodes text for use in a path or query.
 pub fn percent_encode(text: &str) -> String {
     let mut output = String::new();

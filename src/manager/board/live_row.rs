@@ -73,6 +73,8 @@ pub(super) struct LiveRow {
     pub certificate: Option<Certificate>,
     /// The scope of the address that the target's host name last resolved to.
     resolved_scope: Option<AddressScope>,
+    /// The agent's caveat about its successful results. It is untrusted text.
+    pub note: Option<Box<str>>,
     /// When a result last confirmed the row's state.
     pub last_seen: Option<Wall>,
     /// When a probe last succeeded.
@@ -131,6 +133,9 @@ impl LiveRow {
 
     /// Applies one of the agent's records. `at` is on the manager's clock.
     pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
+        if matches!(record, RowRecord::Began { .. }) {
+            self.note = None;
+        }
         self.timeline.apply_record(at, record);
         self.timeline.keep_latest(CHANGES_MAX);
         if self.present.is_none() && matches!(record, RowRecord::Result { .. } | RowRecord::Unknown)

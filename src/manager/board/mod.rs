@@ -292,6 +292,12 @@ impl Board {
             agent.awaited_record = None;
         }
 
+        if let Body::Note { target, text, .. } = &record.body {
+            let known = agent.matcher.target(target, recorded_at);
+            if let Some(row) = known.and_then(|known| plan.row(agent_no, &known.label)) {
+                self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
+            }
+        }
         if has_restarted {
             self.update_rows_of(name, |row| {
                 row.timeline.mark_stale_if_overdue(recorded_at.min(now))

@@ -281,6 +281,19 @@ impl Board {
         target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
     }
 
+    /// Returns the agent and its note for each row of `target` whose latest probe succeeded with a
+    /// caveat. The notes must be escaped for display.
+    pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
+        let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
+        let mut notes = Vec::new();
+        for row in rows.into_iter().flatten().map(|no| &self.rows[no]) {
+            if let Some(note) = row.note.as_ref().filter(|_| row.last_probe_succeeded()) {
+                notes.push([row.agent.to_string(), note.to_string()]);
+            }
+        }
+        notes
+    }
+
     /// Returns the rows of a target, each with `overall` attached. The result is empty for an
     /// unknown name.
     pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {

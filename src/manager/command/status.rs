@@ -232,6 +232,7 @@ fn target_details(
         failures.push([row.agent.to_string(), duration, row.text.to_string()]);
     }
 
+    let notes = core.board().notes_of(target.name);
     let outages = outage_rows(&core.board(), target.name, &snapshot.zone);
     let outage_title = format!("OUTAGE ({})", snapshot.zone);
 
@@ -255,6 +256,7 @@ fn target_details(
     targets_table(snapshot, std::slice::from_ref(target), columns)
         + &url.unwrap_or_default()
         + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
+        + &following_table(["UP FROM", "NOTE"], notes)
         + &following_table([&outage_title, "UNTIL", "LASTED"], outages)
         + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
         + &following_table(["SETTING", "VALUE", "MEANING"], effective_settings)

@@ -40,7 +40,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     for warning in name_warnings(&fleet).chain(scheme_warnings(&read_bytes(&path)?)) {
         out += &format!("warning: {warning}\n");
     }
-    for warning in environment_warnings(&fleet) {
+    let credential_warnings = fleet.credential_warnings(&environment::variable);
+    for warning in environment_warnings(&fleet).into_iter().chain(credential_warnings) {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {

@@ -16,6 +16,7 @@ use crate::net::http::reply::Reply;
 use crate::net::http::request::Request;
 use crate::net::listen;
 use crate::sys::clock;
+use crate::sys::environment;
 
 /// How long a call waits for the built-in agent to start or to apply a new configuration.
 const CONFIGURED_WITHIN: Duration = Duration::from_secs(5);
@@ -64,7 +65,7 @@ impl Core {
 
     /// Returns the targets in an agent's configuration, including what identifies its heartbeats.
     pub(super) fn configuration_of(&self, fleet: &Fleet, agent: &Name) -> Vec<Target> {
-        let mut targets = fleet.targets_for(agent);
+        let mut targets = fleet.targets_to_send(agent, &environment::variable);
         lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
         targets
     }

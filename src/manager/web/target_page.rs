@@ -248,7 +248,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Strin
         notes.push("still down".to_string());
     }
     if let Some(cause) = &outage.cause {
-        notes.push(failure_label_for(&status.address.kind, cause.why).to_string());
+        notes.push(failure_label_for(&status.address.kind, cause.why, &cause.text).to_string());
     }
     notes.extend(seen_by(&outage.agents, status.rows.len()));
 

@@ -38,7 +38,7 @@ text_fields!(TargetAddress);
 impl TargetAddress {
     /// Returns the address of a target, leaving out the settings of `kind` that have their own keys.
     pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
-        let mut kind = kind.clone();
+        let mut kind = if kind.uses_tcp() { CheckKind::Tcp } else { kind.clone() };
         match &mut kind {
             CheckKind::Dns(check) => check.answer = None,
             CheckKind::Heartbeat(heartbeat) => *heartbeat = Heartbeat::new(heartbeat.period),

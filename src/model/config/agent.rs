@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use super::http::http_key;
 use super::kind_keys::{address_key, answer_key, check_kind};
 use super::parse_context::{ParseContext, Problem, Problems, parse};
 use super::schema::{Entry, Keys, to_compact_json};
@@ -30,6 +31,7 @@ impl Entry for Target {
         keys.number("retries", &mut terms.retries, RETRIES);
         port_keys(keys, &mut terms.family, &mut terms.want);
         keys.key("script", &mut terms.script, read_script, script_json);
+        http_key(keys, &mut terms.kind);
         let Recheck { after, times } = &mut terms.recheck;
         keys.millis("recheck_ms", after, INTERVAL);
         keys.number("rechecks", times, 1..=RESULTS_MAX - 1);

@@ -12,7 +12,7 @@ impl Keys<'_, '_> {
         self.key(
             name,
             slot,
-            |cx| read_headers(cx, HeaderTemplate::new),
+            |cx| read_headers(cx, HEADERS_MAX, HeaderTemplate::new),
             |headers| write_templates(headers, hides_secrets),
         );
     }
@@ -21,14 +21,15 @@ impl Keys<'_, '_> {
 /// Reads an object of headers, converting each with `new`. No problem quotes a value.
 pub(super) fn read_headers<T>(
     cx: &mut ParseContext<'_, '_>,
+    count_max: usize,
     new: fn(&str, &str) -> Result<T, String>,
 ) -> Option<Vec<T>> {
     let Some(members) = cx.value.object() else {
         cx.problem("expected an object such as { \"X-Api-Key\": \"${API_KEY}\" }");
         return None;
     };
-    if members.len() > HEADERS_MAX {
-        cx.problem(format!("expected at most {HEADERS_MAX} headers"));
+    if members.len() > count_max {
+        cx.problem(format!("expected at most {count_max} headers"));
         return None;
     }
 

@@ -19,6 +19,7 @@ mod agent;
 mod capability;
 mod fleet;
 mod headers;
+mod http;
 mod kind_keys;
 mod parse_context;
 mod probe_modules;

@@ -417,6 +417,12 @@ fn serialize<T: Entry>(mut item: T) -> Keys<'static, 'static> {
     keys
 }
 
+fn serialize_redacted<T: Entry>(mut item: T) -> Keys<'static, 'static> {
+    let mut keys = Keys { hides_secrets: true, ..Keys::default() };
+    item.keys(&mut keys);
+    keys
+}
+
 /// Serializes each item as pairs of key and JSON value, omitting keys that have their default value.
 pub fn non_default_members<T: Entry>(
     items: impl Iterator<Item = T>,
@@ -449,12 +455,22 @@ pub fn to_json_line<T: Entry>(item: &T) -> String {
     to_json_lines(std::slice::from_ref(item)).concat()
 }
 
+/// Like [`to_json_line`], but for display: secrets are redacted.
+pub(super) fn to_redacted_json_line<T: Entry>(item: &T) -> String {
+    let defaults = serialize(T::default()).written;
+    let mut members = Vec::new();
+    for member in serialize_redacted(item.clone()).written {
+        if member.always || !defaults.contains(&member) {
+            members.push(format!("\"{}\": {}", member.name, member.json));
+        }
+    }
+    format!("{{ {} }}", members.join(", "))
+}
+
 /// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
 /// users. A missing or empty value is shown as `-`, and secrets are redacted.
 pub fn settings<T: Entry>(item: &T) -> Vec<[String; 3]> {
-    let mut keys = Keys { hides_secrets: true, ..Keys::default() };
-    item.clone().keys(&mut keys);
-    setting_rows(keys)
+    setting_rows(serialize_redacted(item.clone()))
 }
 
 /// Like [`settings`], but includes secrets, so that a change to one can be detected.

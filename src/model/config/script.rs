@@ -1,22 +1,30 @@
 //! The JSON form of probe scripts and TLS settings.
 //!
 //! An agent always receives an explicit list of steps. The fleet file can name a preset instead, and
-//! has separate keys for TLS; [`Exchange::expand`] converts one form to the other.
+//! has separate keys for TLS; [`Exchange::expand`] converts one form to the other. An HTTP preset
+//! becomes an [`HttpCheck`] instead, whose script is only its TLS handshake.
 
+use std::sync::Arc;
+
+use super::http::{self, HTTP_KEYS, check_server_name};
 use super::parse_context::ParseContext;
-use super::schema::{Entry, Keys, to_compact_json, to_json_line};
+use super::schema::{Entry, Keys, to_compact_json, to_json_line, to_redacted_json_line};
 use crate::base::json::{Kind, quote};
+use crate::base::secret::Environment;
 use crate::base::text::closest_match;
 use crate::base::units::{Family, Host, HostPort, is_host};
-use crate::model::Want;
+use crate::model::http::HttpCheck;
 use crate::model::script::preset::{NAMES, Preset};
 use crate::model::script::{
     CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
     unescape,
 };
+use crate::model::{CheckKind, ProbeSettings, Want};
 
 const CERT_EXPECTED: &str = "\"warn\", \"required\" or \"trusted\"";
 const HOST_EXPECTED: &str = "a host name in quotes";
+/// Maximum length of a database user name. The limit comes from MariaDB.
+const DATABASE_USER_BYTES_MAX: usize = 80;
 
 /// What a probe does after connecting, as written in a fleet or modules file.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -52,15 +60,19 @@ impl Exchange {
         keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
         keys.describe("the reply to expect: a preset, or a list of steps");
-        keys.key("script", &mut self.script, read_fleet_script, FleetScript::json);
+        let write =
+            if keys.hides_secrets() { FleetScript::redacted_json } else { FleetScript::json };
+        keys.key("script", &mut self.script, read_fleet_script, write);
     }
 
     /// Reports TLS settings that contradict each other or the script.
     pub fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.tls_mode().is_none() {
-            for key in ["server_name", "cert"] {
-                object.problem_at_key(key, "this key requires TLS; add \"tls\": true");
+            let message = "this key requires TLS; add \"tls\": true";
+            if self.http_preset().is_none() {
+                object.problem_at_key("server_name", message);
             }
+            object.problem_at_key("cert", message);
         }
 
         let script_starts_tls = match &self.script {
@@ -92,15 +104,53 @@ impl Exchange {
         }
     }
 
-    /// Expands the preset and the TLS settings into explicit steps for a target at `address`.
-    pub fn expand(&self, address: &HostPort) -> Script {
+    pub(super) fn uses_tls(&self) -> bool {
+        self.tls_mode().is_some()
+    }
+
+    /// Returns the preset if it is `http` or `https`.
+    pub(super) fn http_preset(&self) -> Option<&Preset> {
+        match &self.script {
+            Some(FleetScript::Preset(preset)) if preset.is_http() => Some(preset),
+            _ => None,
+        }
+    }
+
+    /// Returns the HTTP check with its variables expanded, if the preset is `http` or `https`.
+    pub(super) fn http_check(&self, environment: Environment<'_>) -> Option<HttpCheck> {
+        Some(self.http_preset()?.to_http_check(self.server_name.clone(), environment))
+    }
+
+    /// Sets the script in `settings` for a target at `address`, and the kind if it is HTTP.
+    pub(crate) fn apply_to(
+        &self,
+        settings: &mut ProbeSettings,
+        address: &HostPort,
+        environment: Environment<'_>,
+    ) {
+        let Some(check) = self.http_check(environment) else {
+            settings.script = self.expand(address);
+            return;
+        };
+        settings.kind = CheckKind::Http(Arc::new(check));
+        if self.uses_tls() {
+            settings.script.steps = vec![Step::Tls(self.start_tls(address))];
+        }
+    }
+
+    fn start_tls(&self, address: &HostPort) -> StartTls {
         let host = match &self.server_name {
             Some(name) => name.clone(),
             // Certificates rarely list IP addresses, so the name is not checked for a literal one.
             None if address.literal().is_some() => String::new(),
             None => address.host.to_string(),
         };
-        let tls = StartTls { host, cert: self.cert };
+        StartTls { host, cert: self.cert }
+    }
+
+    /// Expands the preset and the TLS settings into explicit steps for a target at `address`.
+    pub fn expand(&self, address: &HostPort) -> Script {
+        let tls = self.start_tls(address);
 
         let mut steps = match &self.script {
             None => Vec::new(),
@@ -146,13 +196,6 @@ fn write_tls(begin: &TlsMode) -> String {
     }
 }
 
-fn check_server_name(name: &str) -> Result<String, String> {
-    if !is_host(name) {
-        return Err("expected a host name such as \"www.example.org\"".to_string());
-    }
-    Ok(name.to_string())
-}
-
 /// The value of the `script` key: explicit steps or a preset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FleetScript {
@@ -171,6 +214,16 @@ impl FleetScript {
             FleetScript::Preset(preset) => to_json_line(&**preset),
         }
     }
+
+    /// Like [`FleetScript::json`], but for display: a preset's secrets are redacted.
+    fn redacted_json(&self) -> String {
+        match self {
+            FleetScript::Preset(preset) if **preset != Preset::new(preset.name) => {
+                to_redacted_json_line(&**preset)
+            }
+            _ => self.json(),
+        }
+    }
 }
 
 /// The object form of a preset, which is used when the preset has parameters.
@@ -183,27 +236,27 @@ impl Entry for Preset {
             |cx| cx.string("a preset name in quotes", parse_preset_name),
             |name| quote(name),
         );
-        keys.validated_string("path", &mut self.path, "a path in quotes", path);
-        keys.number("status", &mut self.status, 100..=599);
-        keys.validated_string("body", &mut self.body, "text in quotes", check_body);
-        keys.validated_string("user", &mut self.user, "a user name in quotes", check_user);
+        http::preset_keys(keys, self);
+        http::login_keys(keys, self);
         keys.comment(&mut self.comment);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        if !self.is_http() {
-            for key in ["path", "status", "body"] {
-                object.problem_at_key(
-                    key,
-                    "this key only applies to the presets \"http\" and \"https\"",
-                );
-            }
+        if self.is_http() {
+            return http::check_preset(self, object);
         }
+        for key in HTTP_KEYS {
+            object
+                .problem_at_key(key, "this key only applies to the presets \"http\" and \"https\"");
+        }
+        let Some(user) = &self.user else { return };
         if !matches!(self.name, "mysql" | "postgres") {
-            object.problem_at_key(
-                "user",
-                "this key only applies to the presets \"mysql\" and \"postgres\"",
-            );
+            let presets = "\"http\", \"https\", \"mysql\" and \"postgres\"";
+            object
+                .problem_at_key("user", &format!("this key only applies to the presets {presets}"));
+        } else if !(1..=DATABASE_USER_BYTES_MAX).contains(&user.len()) {
+            let expected = format!("expected a name of 1 to {DATABASE_USER_BYTES_MAX} bytes");
+            object.problem_at_key("user", &expected);
         }
     }
 }
@@ -216,30 +269,6 @@ fn parse_preset_name(text: &str) -> Result<&'static str, String> {
         Some(similar) => Err(format!("expected a preset such as \"{similar}\"")),
         None => Err(format!("expected a preset ({})", NAMES.join(", "))),
     }
-}
-
-/// Validates a database user name. The limit of 80 comes from MariaDB.
-fn check_user(text: &str) -> Result<String, String> {
-    if !(1..=80).contains(&text.len()) || text.contains(char::is_control) {
-        return Err("expected a name of 1 to 80 bytes".to_string());
-    }
-    Ok(text.to_string())
-}
-
-/// Validates the path of an HTTP request.
-pub fn path(text: &str) -> Result<String, String> {
-    let is_valid = text.starts_with('/')
-        && text.len() <= TEXT_BYTES_MAX / 2
-        && text.bytes().all(|byte| byte.is_ascii_graphic());
-    if !is_valid {
-        return Err("expected a path such as \"/health\", without spaces".to_string());
-    }
-    Ok(text.to_string())
-}
-
-fn check_body(text: &str) -> Result<String, String> {
-    check_length(text.as_bytes())?;
-    Ok(text.to_string())
 }
 
 fn check_length(bytes: &[u8]) -> Result<(), String> {

@@ -266,7 +266,8 @@ fn http_host_is_the_server_name_or_the_address() {
     {
         let target = format!(r#"{{"name":"t","address":"10.0.0.7:443","script":"https"{more}}}"#);
         let fleet = fleet(&format!(r#"{{"targets":[{target}]}}"#));
-        let steps = format!("{:?}", fleet.resolved(&fleet.targets[0]).script.steps);
+        let steps =
+            format!("{:?}", fleet.targets[0].exchange.expand(&fleet.targets[0].address).steps);
         let bytes = format!("{:?}", format!("\r\nHost: {host}\r\n").as_bytes());
         assert!(steps.contains(bytes.trim_matches(['[', ']'])), "{host}: {steps}");
     }

@@ -57,6 +57,10 @@ pub enum Body {
     /// The state of the agent's LAN or line changed. Older managers reject unknown events, so this
     /// is written as a `clock` event with an additional key.
     Path { boot: String, up_ms: u64, path: PathState },
+    /// A caveat about a target's successful results, such as a redirect that was not followed. It
+    /// holds until the target's next note or `Began` record, and empty text withdraws it. Like `Path`,
+    /// it is written as a `clock` event.
+    Note { boot: String, up_ms: u64, target: Name, text: String },
     /// The agent began probing a target.
     Began {
         target: Name,
@@ -145,9 +149,10 @@ impl Record {
     pub fn retain_targets(&mut self, is_selected: impl Fn(&Name) -> bool) -> bool {
         match &mut self.body {
             Body::Result(sample) => is_selected(&sample.target),
-            Body::Began { target, .. } | Body::Ended { target, .. } | Body::Skip { target, .. } => {
-                is_selected(target)
-            }
+            Body::Began { target, .. }
+            | Body::Ended { target, .. }
+            | Body::Skip { target, .. }
+            | Body::Note { target, .. } => is_selected(target),
             Body::Summary { of: summaries, .. } => {
                 summaries.retain(|sums| is_selected(&sums.target));
                 true
@@ -227,6 +232,12 @@ fn write_body(o: &mut json::Object<'_>, body: &Body) {
         Body::Path { boot, up_ms, path } => {
             o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path)
         }
+        Body::Note { boot, up_ms, target, text } => o
+            .str("event", "clock")
+            .str("boot", boot)
+            .u64("up_ms", *up_ms)
+            .field("target", target)
+            .str("note", text),
         Body::Began { target, address, interval, resumed } => o
             .str("event", "began")
             .field("target", target)
@@ -422,6 +433,9 @@ fn parse_event(value: &Value<'_>) -> Result<Body, String> {
             let up_ms = number("up_ms", Wall::LAST.0)?;
             match value.field("path")? {
                 Some(path) => Body::Path { boot, up_ms, path },
+                None if value.get("note").is_some() => {
+                    Body::Note { boot, up_ms, target: value.field("target")?, text: text("note")? }
+                }
                 None => Body::Clock { boot, up_ms },
             }
         }

@@ -73,6 +73,12 @@ fn every_body() -> Vec<Body> {
         Body::Result(failed),
         Body::Start { version: "0.1.0".into() },
         Body::Clock { boot: "b-1".into(), up_ms: 7 },
+        Body::Note {
+            boot: "b-1".into(),
+            up_ms: 7,
+            target: "web".parse().unwrap(),
+            text: "a login".into(),
+        },
         Body::Path { boot: "b-1".into(), up_ms: 7, path: PathState::default() },
         Body::Path {
             boot: "b-1".into(),

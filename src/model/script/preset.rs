@@ -5,10 +5,12 @@
 //! would be mistaken for the next one.
 //!
 //! The manager expands presets into plain steps, so they also work on older agents, as long as they
-//! use no new kind of step.
+//! use no new kind of step. The presets `http` and `https` select a kind of check of their own, and
+//! become steps only for agents that predate it.
 
 use super::{Expect, StartTls, Step};
 use crate::base::units::HostPort;
+use crate::model::http::{HttpOptions, StatusPattern};
 
 /// The names of all presets.
 pub const NAMES: [&str; 10] =
@@ -33,12 +35,13 @@ pub struct Preset {
     pub name: &'static str,
     /// HTTP: the path to request; `None` for `/`.
     pub path: Option<String>,
-    /// HTTP: the expected status; `None` for any 2xx or 3xx.
-    pub status: Option<u16>,
+    /// HTTP: the expected statuses; empty for any 2xx or 3xx.
+    pub status: Vec<StatusPattern>,
     /// HTTP: text that must occur after the headers.
     pub body: Option<String>,
-    /// MySQL and PostgreSQL: the account to log in as, without a password.
+    /// The account to log in as. Only HTTP also takes a password.
     pub user: Option<String>,
+    pub http: HttpOptions,
 }
 
 impl Default for Preset {
@@ -49,7 +52,15 @@ impl Default for Preset {
 
 impl Preset {
     pub fn new(name: &'static str) -> Preset {
-        Preset { comment: None, name, path: None, status: None, body: None, user: None }
+        Preset {
+            comment: None,
+            name,
+            path: None,
+            status: Vec::new(),
+            body: None,
+            user: None,
+            http: HttpOptions::default(),
+        }
     }
 
     pub fn is_http(&self) -> bool {
@@ -256,7 +267,7 @@ fn postgres_login(user: &str) -> Vec<Step> {
     vec![send(&startup), Step::Expect(reply)]
 }
 
-/// Sends a GET request (RFC 9112) and checks the response against the preset's options.
+/// Sends a GET request (RFC 9112) and checks the response's status and body.
 fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
     let path = preset.path.as_deref().unwrap_or("/");
     let default_port = if preset.name == "https" { ":443" } else { ":80" };
@@ -267,13 +278,14 @@ fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
     );
 
     // Some servers end the status line right after the code, so no space is expected there.
-    let statuses = match preset.status {
-        Some(status) => vec![status.to_string()],
-        None => vec!["2".to_string(), "3".to_string()],
-    };
+    let statuses =
+        if preset.status.is_empty() { &StatusPattern::DEFAULT } else { &preset.status[..] };
     let mut status_lines = Vec::new();
     for version in ["HTTP/1.1", "HTTP/1.0"] {
-        status_lines.extend(statuses.iter().map(|status| format!("{version} {status}")));
+        for status in statuses {
+            let (StatusPattern::Code(digits) | StatusPattern::Class(digits)) = status;
+            status_lines.push(format!("{version} {digits}"));
+        }
     }
 
     let mut steps = vec![send(request.as_bytes()), starts_with(&status_lines)];

@@ -18,7 +18,7 @@ pub use open_connection::OpenConnection;
 use super::{ProbeRequest, start_sample};
 use crate::base::units::AddressFilter;
 use crate::model::script::{CertRule, SCRIPT_TIMEOUT, StartTls};
-use crate::model::{Failure, FailureKind, Mono, Sample, Target, Want, micros};
+use crate::model::{CheckKind, Failure, FailureKind, Mono, Sample, Target, Want, micros};
 use crate::net::connection::evaluate_tls;
 use crate::net::dial::{dial, failure_kind_of};
 use crate::net::resolve::Resolver;
@@ -31,10 +31,19 @@ use crate::sys::clock;
 /// unreachable host is detected as quickly as it is without a script.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A probe of the target's current addresses, which is passed the time at which it was due.
+type ProbeOnce<'a> = &'a mut dyn FnMut(Mono) -> Result<(Sample, Option<OpenConnection>), String>;
+
 /// Runs a scheduled probe, and closes its connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
-    let ProbeRequest { resolver, reach, target, retries, due, is_first, .. } = request;
-    let (mut sample, connection) = probe_tcp(resolver, reach, target, retries, due)?;
+    let ProbeRequest { resolver, reach, target, retries, .. } = request;
+    run_with(request, &mut |due| probe_once(resolver, reach, target, retries, due))
+}
+
+/// Like [`run`], but for a kind of check that extends [`probe_once`].
+pub(super) fn run_with(request: ProbeRequest<'_>, probe: ProbeOnce<'_>) -> Result<Sample, String> {
+    let ProbeRequest { resolver, target, due, is_first, .. } = request;
+    let (mut sample, connection) = repeat_if_moved(resolver, target, due, probe)?;
     if let Some(mut connection) = connection {
         if is_first {
             connection = connection.allow_greeting();
@@ -61,14 +70,26 @@ pub fn probe_tcp(
     retries: u32,
     due: Mono,
 ) -> Result<(Sample, Option<OpenConnection>), String> {
+    repeat_if_moved(resolver, target, due, &mut |due| {
+        probe_once(resolver, reach, target, retries, due)
+    })
+}
+
+/// Runs `probe`, and runs it again if the target's host name has meanwhile changed its address.
+fn repeat_if_moved(
+    resolver: &Resolver,
+    target: &Target,
+    due: Mono,
+    probe: ProbeOnce<'_>,
+) -> Result<(Sample, Option<OpenConnection>), String> {
     let started = clock::mono();
-    let (sample, open) = probe_once(resolver, reach, target, retries, due)?;
+    let (sample, open) = probe(due)?;
     if sample.tries == 0 {
         return Ok((sample, open));
     }
 
     // Only a failed probe waits for the name server.
-    let has_failed = !sample.ok() || open.is_none();
+    let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
     if !resolver.wait_for_address_change(&target.address, started, until, has_failed) {
@@ -78,7 +99,7 @@ pub fn probe_tcp(
     if let Some(open) = open {
         open.allow_greeting().close(target.interval);
     }
-    let (second, open) = probe_once(resolver, reach, target, retries, clock::mono())?;
+    let (second, open) = probe(clock::mono())?;
     Ok((Sample { at: sample.at, late_us: sample.late_us, ..second }, open))
 }
 
@@ -184,8 +205,7 @@ impl Probe<'_> {
 
 /// Returns how much of the target's timeout may be spent on connecting.
 fn connect_timeout(target: &Target) -> Duration {
-    let has_default_script_timeout =
-        !target.script.steps.is_empty() && target.timeout == SCRIPT_TIMEOUT;
+    let has_default_script_timeout = target.has_exchange() && target.timeout == SCRIPT_TIMEOUT;
     if has_default_script_timeout { CONNECT_TIMEOUT } else { target.timeout }
 }
 
@@ -266,7 +286,9 @@ fn run_script(
                 sample.tls = details.map(Box::new);
 
                 runner.step_done(established);
-                let is_last = runner.next(established) == Ok(RunnerStep::Done);
+                // An HTTP check goes on to use the connection after its script.
+                let is_last = target.kind == CheckKind::Tcp
+                    && runner.next(established) == Ok(RunnerStep::Done);
                 evaluate_tls(sample.tls.as_deref(), handshake, step.cert, is_last)?;
             }
             RunnerStep::Read { until } => {
@@ -487,7 +509,7 @@ mod tests {
             due: clock::mono(),
             is_first: true,
         };
-        let sample = crate::probe::run(request).unwrap();
+        let sample = crate::probe::run(request).unwrap().sample;
         assert!(sample.phases.connect.is_some() && sample.phases.close.is_some());
         assert_eq!(sample.failure.unwrap().text.len(), TEXT_LEN_MAX);
         server.join().unwrap().unwrap();

@@ -48,6 +48,8 @@ pub struct OpenConnection {
     greeting_deadline: Option<Mono>,
     stage: CloseStage,
     drained: usize,
+    /// The number of bytes after which the connection is dropped instead of being drained further.
+    pub(crate) drain_limit: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +81,7 @@ impl OpenConnection {
             greeting_deadline: None,
             stage,
             drained: 0,
+            drain_limit: DRAIN_BYTES_MAX,
         }
     }
 
@@ -184,9 +187,9 @@ impl OpenConnection {
 
     /// Reads once. The connection counts as closed at the end of the input, or after too much of it.
     fn discard_input(&mut self) -> io::Result<()> {
-        let count = self.connection.receive()?.len();
+        let count = if self.drain_limit > 0 { self.connection.receive()?.len() } else { 0 };
         self.drained += count;
-        if count == 0 || self.drained >= DRAIN_BYTES_MAX {
+        if count == 0 || self.drained >= self.drain_limit {
             self.stage = CloseStage::Closed;
         }
         Ok(())

@@ -60,6 +60,8 @@ pub enum FileMode {
     Owner,
     /// Copied from the file being replaced, or determined by the umask if there is none.
     Preserve,
+    /// Like `Preserve`, but without any access for other users. A new file is private to its owner.
+    PreserveUnlessPublic,
 }
 
 /// Creates a new file that is going to replace `old`. Permissions are set before any data is
@@ -67,17 +69,28 @@ pub enum FileMode {
 pub fn create_new(path: &Path, old: &Path, mode: FileMode) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
-    if let FileMode::Owner = mode {
+    if !matches!(mode, FileMode::Preserve) {
         owner_only(&mut options);
     }
     let file = options.open(path)?;
     let previous = fs::symlink_metadata(old).ok().filter(fs::Metadata::is_file);
-    if let (FileMode::Preserve, Some(previous)) = (mode, previous) {
+    if let Some(previous) = previous.filter(|_| !matches!(mode, FileMode::Owner)) {
         #[cfg(unix)]
         copy_ownership(&file, &previous)?;
-        file.set_permissions(previous.permissions())?;
+        file.set_permissions(inherited_permissions(&previous, mode))?;
     }
     Ok(file)
+}
+
+fn inherited_permissions(previous: &fs::Metadata, mode: FileMode) -> fs::Permissions {
+    match mode {
+        #[cfg(unix)]
+        FileMode::PreserveUnlessPublic => {
+            use std::os::unix::fs::PermissionsExt;
+            fs::Permissions::from_mode(previous.permissions().mode() & !0o007)
+        }
+        _ => previous.permissions(),
+    }
 }
 
 /// Gives `file` the owner and group of the file that it replaces, as far as permitted.

@@ -181,6 +181,28 @@ pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
 /// Returns `false` if the file has changed, so concurrent edits cannot overwrite each other. A
 /// missing file counts as empty. An existing file keeps its permissions.
 pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<bool> {
+    compare_and_replace(path, before, after, FileMode::Preserve)
+}
+
+/// Like [`replace_if_unchanged`], for content with a secret: other users lose access to the file.
+pub(crate) fn replace_secret_if_unchanged(
+    path: &Path,
+    before: &[u8],
+    after: &[u8],
+) -> Result<bool> {
+    compare_and_replace(path, before, after, FileMode::PreserveUnlessPublic)
+}
+
+/// Returns whether the file's mode lets every user read it. Always `false` on Windows.
+pub(crate) fn is_world_readable(path: &Path) -> bool {
+    match fs::metadata(path) {
+        #[cfg(unix)]
+        Ok(metadata) => std::os::unix::fs::MetadataExt::mode(&metadata) & 0o004 != 0,
+        _ => false,
+    }
+}
+
+fn compare_and_replace(path: &Path, before: &[u8], after: &[u8], mode: FileMode) -> Result<bool> {
     let real = path.canonicalize().unwrap_or_else(|_| path.to_path_buf());
     let name = real.file_name().unwrap_or_default().to_string_lossy();
 
@@ -198,7 +220,7 @@ pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<
 
     let is_unchanged = (!exists(path) && before.is_empty())
         || read_bounded(path, before.len()).is_ok_and(|current| current == before);
-    let saved = if is_unchanged { replace_as(path, after, FileMode::Preserve) } else { Ok(()) };
+    let saved = if is_unchanged { replace_as(path, after, mode) } else { Ok(()) };
     let _ = remove(&lock);
     saved.map(|()| is_unchanged)
 }

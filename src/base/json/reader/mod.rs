@@ -70,7 +70,7 @@ impl<'a> Reader<'a> {
         mut each: impl FnMut(&mut Self) -> Result<()>,
     ) -> Result<()> {
         if self.depth == DEPTH_MAX {
-            return Err(self.error(format!("nested deeper than {DEPTH_MAX}")));
+            return Err(SyntaxError::too_deep(self.pos));
         }
         if !self.consume(open) {
             return Err(self.expected("expected a value"));

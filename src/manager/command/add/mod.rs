@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::slice::from_ref;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::secret::Credentials;
 use crate::base::text::{encoding, format_list, truncate};
 use crate::base::units::{Host, format_size, pluralize};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
@@ -267,6 +268,10 @@ pub struct AddOutcome {
     renamed: Vec<String>,
     /// The names of the new heartbeats.
     heartbeats: Vec<Name>,
+    /// The names of the new targets that have credentials, and that only the manager will probe.
+    manager_only: Vec<String>,
+    /// Whether a new target puts a password or token into the fleet file.
+    stores_secret: bool,
     /// The names of the new ping targets.
     pinged: Vec<String>,
     /// Whether a row was skipped only because it has no port.
@@ -286,6 +291,13 @@ impl AddOutcome {
         if !self.pinged.is_empty() {
             let names = format_list(&self.pinged, LISTED_NAMES_MAX);
             hints.push(format!("checked with ping, because there is no port: {names}"));
+        }
+        if !self.manager_only.is_empty() {
+            let names = format_list(&self.manager_only, LISTED_NAMES_MAX);
+            hints.push(format!("only the manager will probe {names}: credentials reach only the agents that a target or its group names"));
+        }
+        if self.stores_secret {
+            hints.push("the password is stored in the file, which other users can't read; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
         if self.lacks_port {
             hints.push("to ping a host that has no port, write it as ping://HOST".to_string());
@@ -362,6 +374,10 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 if target.kind.is_heartbeat() {
                     outcome.heartbeats.push(target.name.clone());
                 }
+                if target.has_credentials() && is_left_to_manager(fleet, &target) {
+                    outcome.manager_only.push(target.name.to_string());
+                }
+                outcome.stores_secret |= target.has_literal_credentials();
                 if target.kind == CheckKind::Ping {
                     outcome.pinged.push(target.name.to_string());
                 }
@@ -373,9 +389,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
             }
             Err(SkipReason::Unsupported(reason)) => {
                 outcome.lacks_port |= reason == NO_PORT;
-                outcome
-                    .skipped
-                    .push(format!("{} {reason}", row.names.first().unwrap_or(&row.text)));
+                let (text, _) = Credentials::take_from(&row.text);
+                outcome.skipped.push(format!("{} {reason}", row.names.first().unwrap_or(&text)));
             }
             Err(SkipReason::Unparsable(expected)) => {
                 outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
@@ -388,12 +403,20 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // A heartbeat outside a site goes to the manager, not to every site.
-    if outcome.added.len() > outcome.heartbeats.len() && !all_in_sites {
+    // Heartbeats and credentials outside a site go to the manager, not to every site.
+    if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
+    {
         outcome.sites = sites;
         outcome.group_without_agent = rows.iter().find_map(|row| row.group.clone());
     }
     outcome
+}
+
+/// Returns whether the fleet has remote agents, but none for the group of a new target.
+fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
+    let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
+    fleet.agents.iter().any(|agent| !agent.is_built_in())
+        && group.is_none_or(|group| group.agents.is_empty())
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {

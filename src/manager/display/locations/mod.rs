@@ -196,7 +196,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         return Some(Cell::with_text(StateClass::Unreachable, "needs upgrade"));
     }
 
-    let reason = row.why.map(|why| failure_label_for(&target.address.kind, why));
+    let reason = row.why.map(|why| failure_label_for(&target.address.kind, why, &row.text));
     Some(match row.state {
         State::Unknown if target.is_waiting => Cell::with_text(StateClass::Unreachable, "waiting"),
         State::Up if target.address.kind.is_heartbeat() => {
@@ -217,15 +217,25 @@ fn since(target: &TargetStatus<'_>) -> Option<Wall> {
 }
 
 /// Returns a short label for a failure of a target of this kind.
-pub(crate) fn failure_label_for(kind: &CheckKind, why: FailureKind) -> &'static str {
+pub(crate) fn failure_label_for<'a>(kind: &CheckKind, why: FailureKind, text: &'a str) -> &'a str {
     if !kind.is_heartbeat() {
-        return failure_label(why);
+        return short_reason(why, text);
     }
     match why {
         FailureKind::Timeout => "overdue",
         FailureKind::Mismatch => "job failed",
         _ => "not listening",
     }
+}
+
+/// Returns a short label for a failure: the HTTP status if its text reports one, and otherwise its
+/// kind. The label contains no other part of the text, so it may appear on a public page.
+fn short_reason(why: FailureKind, text: &str) -> &str {
+    // Scripts, which older agents use for HTTP, report `HOST:PORT returned 502 Bad Gateway`.
+    let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
+    let first_word = after_address.unwrap_or(text).split([' ', ',']).next().unwrap_or_default();
+    let is_status = first_word.len() == 3 && first_word.bytes().all(|byte| byte.is_ascii_digit());
+    if why == FailureKind::Mismatch && is_status { first_word } else { failure_label(why) }
 }
 
 /// Returns a short label for a failure kind.

@@ -79,6 +79,19 @@ fn seen(places: &str, targets: &[&str]) -> Vec<String> {
 }
 
 #[test]
+fn an_http_status_is_the_label_of_its_failure() {
+    for (text, expected) in [
+        ("502 Bad Gateway after a redirect to /app/", "502"),
+        ("599, expected 200", "599"),
+        ("shop:443 returned 404 Not Found", "404"),
+        ("192.0.2.7:25: got \"554 no\", which is rejected", "wrong answer"),
+        ("json: code is 500, expected 0", "wrong answer"),
+    ] {
+        assert_eq!(short_reason(FailureKind::Mismatch, text), expected);
+    }
+}
+
+#[test]
 fn a_line_of_failures_is_the_service_and_a_column_a_place() {
     for (places, targets, expected) in [
         // All is well, from everywhere or from where somebody looks.

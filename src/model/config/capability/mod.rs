@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::http::to_script_target;
 use crate::base::json::{Field, Value};
 use crate::base::text::format_list;
 use crate::model::script::{CertRule, Step};
@@ -55,6 +56,12 @@ const CAPABILITIES: &[Capability] = &[
         word: "heartbeat",
         is_needed_by: |target| target.kind.is_heartbeat(),
         downgrade: |_| None,
+        caveat: None,
+    },
+    Capability {
+        word: "http",
+        is_needed_by: |target| matches!(target.kind, CheckKind::Http(_)),
+        downgrade: to_script_target,
         caveat: None,
     },
 ];

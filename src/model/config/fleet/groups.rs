@@ -5,11 +5,11 @@
 
 use std::collections::HashSet;
 use std::slice;
+use std::sync::LazyLock;
 
-use super::heartbeats::DEFAULT_RECEIVER;
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
-use super::{BUILT_IN, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
+use super::{BUILT_IN, CatalogueTarget, FORGOTTEN, Fleet, FleetAgent, FleetTarget};
 use crate::base::text::replace_words;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
@@ -128,12 +128,21 @@ impl Selection {
     }
 }
 
+/// The agents of a target that needs named agents, but has none.
+static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
+
 impl FleetTarget {
+    /// Returns whether the target must not go to all agents. A heartbeat has only one receiver, and
+    /// credentials must not be stored at every site.
+    fn needs_named_agents(&self) -> bool {
+        self.kind.is_heartbeat() || self.has_credentials()
+    }
+
     /// Returns the agents that probe this target, or `None` if all probing agents do.
     pub fn probers(&self) -> Option<&[Name]> {
         let named = self.agents.as_deref().or(self.group_agents.as_deref());
-        if named.is_none() && self.kind.is_heartbeat() {
-            return Some(&*DEFAULT_RECEIVER);
+        if named.is_none() && self.needs_named_agents() {
+            return Some(&*BUILT_IN_ONLY);
         }
         named
     }
@@ -222,6 +231,21 @@ impl Fleet {
     pub(crate) fn title_of(&self, group: &Name) -> String {
         let entry = self.groups.iter().find(|entry| entry.name == *group);
         entry.and_then(|entry| entry.title.clone()).unwrap_or_else(|| group.to_string())
+    }
+
+    /// Adds the built-in agent if the file doesn't ask for it, but a target depends on it. That agent
+    /// gets no other targets by default, and is not written to the file.
+    pub(super) fn imply_built_in_agent(&mut self) {
+        let [built_in] = &*BUILT_IN_ONLY;
+        let mut restricted = self.targets.iter().filter(|target| target.needs_named_agents());
+        let is_needed = restricted.any(|target| target.probed_by(built_in));
+        if !is_needed || self.agents.iter().any(|agent| agent.name == *built_in) {
+            return;
+        }
+        self.agents.push(FleetAgent::implied());
+        for target in &mut self.targets {
+            target.skips_built_in = true;
+        }
     }
 
     /// Returns the names of the groups that `agent` is a member of.

@@ -1,17 +1,11 @@
 //! What is special about heartbeats in a fleet file: their keys, their fixed rules, and the one
 //! process that receives each of them.
 
-use std::sync::LazyLock;
-
-use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget, Settings};
+use super::{BUILT_IN, Fleet, FleetTarget, Settings};
+use crate::model::CheckKind;
 use crate::model::config::parse_context::Problems;
 use crate::model::config::schema::Keys;
 use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
-use crate::model::{CheckKind, Name};
-
-/// The agent of a heartbeat that names none.
-pub(super) static DEFAULT_RECEIVER: LazyLock<[Name; 1]> =
-    LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
     /// Returns the target's settings, with the unset ones taken from `defaults`. A heartbeat has
@@ -45,23 +39,6 @@ impl FleetTarget {
 pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat) {
     keys.describe("how late a call may be; by default a tenth of the period, and at least 10 s");
     keys.duration("grace", &mut heartbeat.grace, GRACE);
-}
-
-impl Fleet {
-    /// Adds the built-in agent if the manager has heartbeats to receive, but does not probe. That
-    /// agent gets no other targets by default, and is not written to the file.
-    pub(super) fn add_heartbeat_receiver(&mut self) {
-        let [built_in] = &*DEFAULT_RECEIVER;
-        let mut heartbeats = self.targets.iter().filter(|target| target.kind.is_heartbeat());
-        let is_needed = heartbeats.any(|target| target.probed_by(built_in));
-        if !is_needed || self.agents.iter().any(|agent| agent.name == *built_in) {
-            return;
-        }
-        self.agents.push(FleetAgent::heartbeat_receiver());
-        for target in &mut self.targets {
-            target.skips_built_in = true;
-        }
-    }
 }
 
 /// Reports heartbeats that don't have exactly one receiver, or that serve as anchors.

@@ -11,7 +11,9 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use super::FleetTarget;
-use super::target_address::{EXPECTED, default_name_for, parse_address, parse_host_and_port};
+use super::target_address::{
+    EXPECTED, default_name_for, parse_address, parse_host_and_port, protect_passwords,
+};
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::config::script::Exchange;
@@ -108,7 +110,8 @@ impl FromStr for FleetTarget {
     /// Parses a line that describes exactly one target. If the line includes a name, that name must
     /// be valid. Otherwise the name is derived from the address.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let Ok([service]) = <[Service; 1]>::try_from(parse_row(text, "")) else {
+        let Ok([service]) = <[Service; 1]>::try_from(parse_row(&protect_passwords(text), ""))
+        else {
             return Err("expected one target, not several".to_string());
         };
         let (address, exchange) = service.endpoint.map_err(|lack| match lack {
@@ -133,7 +136,7 @@ fn suggest_ping(host: &str) -> String {
 /// Detects the format of `list` and returns the services in it.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
     // Turn Markdown links and line breaks within cells into separate words.
-    let list = list.replace("](", " (").replace("<br>", " ");
+    let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
     let text = split_lines(&list).join("\n");
 
     let services = parse_objects(&text);

@@ -13,16 +13,18 @@ use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
+use crate::base::secret::Environment;
 use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::{GROUP, Maintenance};
-use crate::model::script::SCRIPT_TIMEOUT;
+use crate::model::script::{SCRIPT_TIMEOUT, Script};
 use crate::model::{Name, ProbeSettings, SettingsInterner, Target, Want};
 
 mod agents;
 mod catalogue;
+mod credentials;
 mod diff;
 mod groups;
 mod heartbeats;
@@ -129,7 +131,7 @@ impl Entry for Fleet {
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
     fleet.inherit_group_agents();
-    fleet.add_heartbeat_receiver();
+    fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);
     if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(text, problems)) }
 }
@@ -141,7 +143,7 @@ impl Fleet {
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
         // Split the field into the two keys, for serialization.
-        self.agents.retain(|agent| *agent != FleetAgent::heartbeat_receiver());
+        self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
         let has_built_in = self.agents.len() < count;
@@ -248,39 +250,51 @@ impl Fleet {
 
     /// Converts a target to the form that is sent to agents. All defaults are filled in, and an
     /// inherited timeout is capped at the target's interval.
+    ///
+    /// Environment variables are not expanded, so a check that needs one is disabled.
     pub fn resolved(&self, target: &FleetTarget) -> Target {
-        let settings = self.settings_of(target);
-        let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
-        let script = target.exchange.expand(&target.address);
-        let default_timeout =
-            if script.steps.is_empty() { TIMEOUT_DEFAULT } else { SCRIPT_TIMEOUT };
-        let timeout = settings.timeout.unwrap_or(default_timeout);
-        Target::new(
-            target.name.clone(),
-            target.address.clone(),
-            ProbeSettings {
-                kind: target.kind.clone(),
-                interval,
-                timeout: timeout.min(interval),
-                // Retrying is pointless for a port that is expected to be closed.
-                retries: match target.want {
-                    Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
-                    Want::Refused | Want::Closed => 0,
-                },
-                family: target.family,
-                want: target.want,
-                script,
-                recheck: self.recheck_of(target),
-            },
-        )
+        self.resolved_in(target, &|_| None)
     }
 
-    /// Returns the resolved targets that make up the configuration of `agent`.
+    fn resolved_in(&self, target: &FleetTarget, environment: Environment<'_>) -> Target {
+        let settings = self.settings_of(target);
+        let interval = settings.interval.unwrap_or(INTERVAL_DEFAULT);
+        let mut resolved = ProbeSettings {
+            kind: target.kind.clone(),
+            interval,
+            timeout: TIMEOUT_DEFAULT,
+            // Retrying is pointless for a port that is expected to be closed.
+            retries: match target.want {
+                Want::Open => settings.retries.unwrap_or(RETRIES_DEFAULT),
+                Want::Refused | Want::Closed => 0,
+            },
+            family: target.family,
+            want: target.want,
+            script: Script::default(),
+            recheck: self.recheck_of(target),
+        };
+        target.exchange.apply_to(&mut resolved, &target.address, environment);
+        let default_timeout =
+            if resolved.has_exchange() { SCRIPT_TIMEOUT } else { TIMEOUT_DEFAULT };
+        resolved.timeout = settings.timeout.unwrap_or(default_timeout).min(interval);
+        Target::new(target.name.clone(), target.address.clone(), resolved)
+    }
+
+    /// Returns the [resolved](Fleet::resolved) targets of `agent`.
     pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
+        self.targets_to_send(agent, &|_| None)
+    }
+
+    /// Returns the configuration of `agent`: its targets, with their variables expanded.
+    pub(crate) fn targets_to_send(
+        &self,
+        agent: &Name,
+        environment: Environment<'_>,
+    ) -> Vec<Target> {
         let mut interner = SettingsInterner::default();
         let mut targets = Vec::new();
         for entry in self.probed_by(agent) {
-            let mut target = self.resolved(entry);
+            let mut target = self.resolved_in(entry, environment);
             interner.intern(&mut target);
             targets.push(target);
         }

@@ -1,9 +1,11 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
 //! also determine the kind of check and the script.
 
+use crate::base::secret::split_user_info;
 use crate::base::text::closest_match;
-use crate::base::units::{HostPort, host_to_ascii};
-use crate::model::config::script::{Exchange, FleetScript, TlsMode, path as check_path};
+use crate::base::units::{HostPort, encode_non_ascii, host_to_ascii, percent_encode};
+use crate::model::config::http::{check_path, set_login};
+use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::script::preset::{NAMES, Preset};
 use crate::model::{CheckKind, TargetAddress};
 
@@ -145,11 +147,12 @@ pub fn parse_host_and_port(host: &str, port: &str) -> Result<(TargetAddress, Exc
     }
 }
 
-/// Parses a URL that has been split at `://`. Credentials and the fragment are ignored.
+/// Parses a URL that has been split at `://`. The fragment is ignored, and so are credentials
+/// unless the scheme is HTTP.
 fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
-    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
+    let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
     let path = path.split('#').next().unwrap_or_default();
     let defaults = scheme_defaults(scheme);
 
@@ -173,6 +176,9 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
         if preset.is_http() && !matches!(path, "" | "/") {
             preset.path = Some(check_path(&encode_path(path))?);
         }
+        if preset.is_http() && !user_info.is_empty() {
+            set_login(&mut preset, user_info)?;
+        }
         exchange.script = Some(FleetScript::Preset(preset.into()));
     }
     Ok((address, exchange))
@@ -181,18 +187,40 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
 /// Converts a URL's path and query to an HTTP request target, percent-encoding every byte that is
 /// not visible ASCII.
 fn encode_path(path: &str) -> String {
-    let mut encoded = String::new();
-    if path.starts_with('?') {
-        encoded.push('/');
+    let slash = if path.starts_with('?') { "/" } else { "" };
+    format!("{slash}{}", encode_non_ascii(path.as_bytes()))
+}
+
+/// Percent-encodes the punctuation in the passwords of URLs, so that the parser of target lists does
+/// not take it for separators or markup.
+pub(super) fn protect_passwords(text: &str) -> String {
+    let mut protected = String::new();
+    for word in text.split_inclusive(char::is_whitespace) {
+        protected += protect_password(word).as_deref().unwrap_or(word);
     }
-    for byte in path.bytes() {
-        if byte.is_ascii_graphic() {
-            encoded.push(char::from(byte));
+    protected
+}
+
+fn protect_password(word: &str) -> Option<String> {
+    const SEPARATORS: [char; 3] = [',', ';', '|'];
+    let url = split_user_info(word)?;
+    let (user, password) = url.user_info.split_once(':')?;
+    // A row such as `https://host:8443,admin@example.org` has no password.
+    let is_port = password.split(SEPARATORS).next()?.trim_matches('"').parse::<u16>().is_ok();
+    if user.contains(SEPARATORS) || is_port {
+        return None;
+    }
+
+    let mut protected = format!("{}{user}:", url.before);
+    for character in password.chars() {
+        // Existing escapes and references to variables must keep their meaning.
+        if "%${}".contains(character) {
+            protected.push(character);
         } else {
-            encoded.push_str(&format!("%{byte:02X}"));
+            protected += &percent_encode(&character.to_string());
         }
     }
-    encoded
+    Some(format!("{protected}@{}", url.after))
 }
 
 /// Returns the default name for a target at `address`, such as `10.0.0.7-443`.
@@ -314,6 +342,11 @@ mod tests {
             ("https://h/a,", r#""script":{"preset":"https","path":"/a,"}"#),
             ("http://h:8080?x", r#""address":"h:8080","script":{"preset":"http","path":"/?x"}"#),
             ("postgres://me:secret@db/x", r#""address":"db:5432","script":"postgres""#),
+            ("w=https://me:a%40b@h", r#""script":{"preset":"https","user":"me","password":"a@b"}"#),
+            ("http://me:${PW}@h/", r#""user":"me","password":"${PW}"}"#),
+            ("http://me:a=b,h:1;(9%|*@@h", r#""password":"a=b,h:1;(9%|*@"}"#),
+            ("http://me:%24%7Bx@h", r#""password":"$${x"}"#),
+            ("http://token@h", r#""script":{"preset":"http","user":"token"}"#),
             ("imaps://mx", r#""address":"mx:993","tls":true,"script":"imap""#),
             ("LDAPS://[::1]", r#""address":"[::1]:636","tls":true"#),
         ] {

@@ -29,7 +29,7 @@ pub struct FleetTarget {
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether "all agents" excludes the built-in one, because it only receives heartbeats.
+    /// Whether "all agents" excludes the built-in one, because the file does not ask for it.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,

@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::credentials::check_credentials;
 use super::heartbeats::check_heartbeats;
 use super::{Contact, Fleet, FleetTarget, KeyRule, missing_key_message};
 use crate::base::units::format_duration;
@@ -36,6 +37,7 @@ pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
     check_agents(fleet, rule, &target_index, &mut problems);
     check_targets(fleet, &target_index, &mut problems);
     check_heartbeats(fleet, &mut problems);
+    check_credentials(fleet, &mut problems);
     check_all_patterns(fleet, &mut problems);
     problems
 }

@@ -124,6 +124,18 @@ impl<S: BufRead> Response<S> {
 }
 
 impl Response<ConnectionReader<'_>> {
+    /// Returns the `Content-Length` if it has already arrived, without waiting for more headers.
+    pub(crate) fn peek_length(&self) -> Option<u64> {
+        let mut arrived = &self.source.buffer[self.source.consumed..];
+        let mut headers = Headers::default();
+        // The headers that are complete may be enough.
+        let _ = headers.read_from(&mut arrived, self.budget);
+        match headers.framing() {
+            Ok(Framing::Length(length)) if self.has_body => Some(length),
+            _ => None,
+        }
+    }
+
     /// Returns the connection, for example to change its deadline.
     pub(crate) fn connection(&mut self) -> &mut Connection {
         self.source.connection

@@ -249,7 +249,7 @@ fn presets_accept_the_greetings_that_their_protocols_allow() {
 
 #[test]
 fn an_http_status_needs_no_reason_phrase() {
-    let preset = Preset { status: Some(200), ..Preset::new("http") };
+    let preset = Preset { status: vec!["200".parse().unwrap()], ..Preset::new("http") };
     assert_eq!(run_preset(&preset, &[b"", b"HTTP/1.1 200\r\n\r\n"], 99), "up");
     assert_eq!(
         run_preset(&preset, &[b"", b"HTTP/1.1 204\r\n\r\n"], 99),

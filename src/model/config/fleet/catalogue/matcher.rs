@@ -194,7 +194,9 @@ impl Matcher {
 
         match &record.body {
             Body::Result(sample) => self.ensure_slot(&sample.target, at, recall),
-            Body::Skip { target, .. } => self.ensure_slot(target, at, recall),
+            Body::Skip { target, .. } | Body::Note { target, .. } => {
+                self.ensure_slot(target, at, recall)
+            }
             Body::Summary { of: summaries, .. } => {
                 for summary in summaries {
                     self.ensure_slot(&summary.target, at, recall);

@@ -1,0 +1,144 @@
+//! The rules for targets whose HTTP checks have credentials.
+//!
+//! An agent stores its configuration on disk, and agents often stand at different customers' sites.
+//! A target with credentials therefore goes only to the agents that it or its group names. If neither
+//! names any, the manager's built-in agent probes it alone.
+
+use super::{BUILT_IN, Fleet, FleetTarget};
+use crate::base::secret::Environment;
+use crate::base::text::format_list;
+use crate::model::config::parse_context::Problems;
+use crate::model::script::CertRule;
+use crate::model::script::preset::Preset;
+
+/// Maximum number of targets that a warning names.
+const NAMED_MAX: usize = 20;
+
+impl FleetTarget {
+    pub(crate) fn has_credentials(&self) -> bool {
+        self.exchange.http_preset().is_some_and(Preset::has_credentials)
+    }
+
+    /// Returns whether a password or token is written out instead of coming from the environment.
+    pub(crate) fn has_literal_credentials(&self) -> bool {
+        self.exchange.http_preset().is_some_and(Preset::has_literal_credentials)
+    }
+}
+
+/// Reports credentials that are meant for the built-in agent alone, but would go to a remote agent
+/// with its name.
+pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
+    if !fleet.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && !agent.is_built_in()) {
+        return;
+    }
+    for (index, target) in fleet.targets.iter().enumerate() {
+        if target.has_credentials() && target.agents.is_none() && target.group_agents.is_none() {
+            problems.report(format_args!("targets[{index}]"), || {
+                format!("a target with credentials needs \"agents\" if a remote agent is named {BUILT_IN}")
+            });
+        }
+    }
+}
+
+impl Fleet {
+    /// Returns whether the fleet file contains a target's password or token itself.
+    pub(crate) fn has_literal_credentials(&self) -> bool {
+        self.targets.iter().any(FleetTarget::has_literal_credentials)
+    }
+
+    /// Returns warnings about credentials that could reach the wrong server, and about variables
+    /// that `environment` lacks.
+    pub(crate) fn credential_warnings(&self, environment: Environment<'_>) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let mut unencrypted = Vec::new();
+        let mut unverified = Vec::new();
+        for target in self.targets.iter().filter(|target| target.has_credentials()) {
+            let name = target.name.as_str();
+            if !target.exchange.uses_tls() {
+                unencrypted.push(name);
+            } else if target.exchange.cert != CertRule::Trusted {
+                unverified.push(name);
+            }
+            let check = target.exchange.http_check(environment);
+            if let Some(reason) = check.and_then(|check| check.disabled) {
+                let effect = "is disabled if the manager has the same environment as this command";
+                warnings.push(format!("target {name} {effect}: {reason}"));
+            }
+        }
+
+        for (names, problem) in [
+            (unencrypted, "without TLS, so no certificate is verified; use \"https\""),
+            (unverified, "although the certificate is not verified; add \"cert\": \"trusted\""),
+        ] {
+            if !names.is_empty() {
+                let names = format_list(&names, NAMED_MAX);
+                warnings.push(format!("{names}: credentials are sent {problem}"));
+            }
+        }
+        warnings
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::model::config::{Fleet, KeyRule, parse_fleet};
+
+    fn parse(text: &str) -> Fleet {
+        parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+    }
+
+    fn assignments(fleet: &Fleet) -> Vec<String> {
+        let mut lines = Vec::new();
+        for agent in &fleet.agents {
+            let names: Vec<&str> = fleet.probed_by(&agent.name).map(|t| t.name.as_str()).collect();
+            lines.push(format!("{}: {}", agent.name, names.join(" ")));
+        }
+        lines
+    }
+
+    #[test]
+    fn credentials_reach_only_named_agents_or_the_manager() {
+        let rest = r#""agents": [{"name": "a", "dials_in": true}, {"name": "b", "dials_in": true}],
+            "groups": [{"name": "site", "agents": ["b"]}],
+            "targets": ["url http://me:pw@h/",
+              {"name": "open", "address": "h:1", "script": {"preset": "http", "headers": {"A": "1"}}},
+              {"name": "env", "address": "h:1", "group": "no-agents",
+               "script": {"preset": "http", "headers": {"A": "${A}"}}},
+              {"name": "named", "address": "h:1", "agents": ["a"],
+               "script": {"preset": "http", "headers": {"cookie": "a=1"}}},
+              {"name": "grouped", "address": "h:1", "group": "site",
+               "script": {"preset": "http", "headers": {"Authorization": "x"}}}]"#;
+        for (local, own) in [("", "local: url env"), (r#""local": true,"#, "local: url open env")] {
+            let fleet = parse(&format!("{{{local} {rest}}}"));
+            assert_eq!(assignments(&fleet), ["a: open named", "b: open grouped", own]);
+            assert_eq!(fleet.to_json().contains("local"), !local.is_empty());
+            assert_eq!(parse(&fleet.to_json()), fleet);
+        }
+    }
+
+    #[test]
+    fn a_remote_agent_cannot_take_the_place_of_the_built_in_one() {
+        let text =
+            br#"{"agents": [{"name": "local", "dials_in": true}], "targets": ["http://a:b@h"]}"#;
+        assert!(
+            parse_fleet(text, KeyRule::Waived).unwrap_err()[0].text.contains("needs \"agents\"")
+        );
+    }
+
+    #[test]
+    fn unverified_servers_and_missing_variables_get_warnings() {
+        let fleet = parse(
+            r#"{"targets": ["open https://h/", "plain http://me:${PW}@h/", "lax https://me:${SET}@h/",
+                {"name": "safe", "address": "h:1", "cert": "trusted",
+                 "script": {"preset": "https", "headers": {"A": "${SET}"}}}]}"#,
+        );
+        let warnings = fleet.credential_warnings(&|name| (name == "SET").then(|| "x".to_string()));
+        let starts = ["target plain is disabled", "plain: credentials", "lax: credentials"];
+        assert_eq!(warnings.len(), starts.len(), "{warnings:?}");
+        for (warning, start) in warnings.iter().zip(starts) {
+            assert!(warning.starts_with(start), "{warning}");
+        }
+        assert!(!fleet.has_literal_credentials());
+        assert!(parse(r#"{"targets": ["https://token@h/"]}"#).has_literal_credentials());
+    }
+}

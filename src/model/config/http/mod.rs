@@ -1,0 +1,424 @@
+//! The JSON forms of an HTTP check: the options of a preset in a fleet file, and the `http` object
+//! that agents receive. This module also converts the first form to the second, and the second to a
+//! script for older agents.
+
+use std::sync::Arc;
+
+use super::headers::{read_headers, write_members};
+use super::parse_context::ParseContext;
+use super::schema::{Entry, Keys, to_json_line};
+use crate::base::json::{Kind, quote};
+use crate::base::secret::{
+    Credentials, Environment, HEADERS_MAX, HIDDEN, Secret, SecretHeader, Template,
+};
+use crate::base::units::{Host, HostPort, is_host};
+use crate::model::http::{
+    HttpCheck, HttpOptions, JsonField, Redirects, StatusPattern, compact_json, is_credential,
+};
+use crate::model::script::preset::Preset;
+use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
+use crate::model::{CheckKind, Target};
+
+/// The keys of a preset that only apply to HTTP.
+pub(super) const HTTP_KEYS: [&str; 10] = [
+    "method",
+    "path",
+    "headers",
+    "request_body",
+    "password",
+    "status",
+    "body",
+    "body_absent",
+    "json",
+    "redirects",
+];
+
+const METHOD_BYTES_MAX: usize = 32;
+const REQUEST_BODY_BYTES_MAX: usize = 64 * 1024;
+/// Maximum length of a user name or password, either of which may be a long token.
+const LOGIN_BYTES_MAX: usize = 2048;
+const STATUSES_MAX: usize = 32;
+const JSON_FIELDS_MAX: usize = 32;
+const JSON_PATH_BYTES_MAX: usize = 256;
+
+/// Visits the keys of a preset that are listed in [`HTTP_KEYS`], except for `password`.
+pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
+    let HttpOptions { method, headers, request_body, body_absent, json, redirects, .. } =
+        &mut preset.http;
+    keys.validated_string("method", method, "a method in quotes", check_method);
+    keys.validated_string("path", &mut preset.path, "a path in quotes", check_path);
+    keys.headers("headers", headers);
+    request_body_key(keys, request_body);
+    keys.key("status", &mut preset.status, read_statuses, |statuses| write_statuses(statuses));
+    content_keys(keys, &mut preset.body, body_absent, json);
+    redirects_key(keys, redirects);
+}
+
+/// Visits the `user` and `password` keys. No problem quotes their values.
+pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
+    let hides_secrets = keys.hides_secrets();
+    // Without a password, the user name may be a token.
+    let hides_user = hides_secrets && preset.is_http() && preset.http.password.is_none();
+    keys.key(
+        "user",
+        &mut preset.user,
+        |cx| read_secret(cx, check_user),
+        |user: &String| quote(if hides_user { HIDDEN } else { user }),
+    );
+    keys.key(
+        "password",
+        &mut preset.http.password,
+        |cx| read_secret(cx, parse_password),
+        |password: &Template| {
+            if hides_secrets { quote(&password.redacted()) } else { quote(password.source()) }
+        },
+    );
+}
+
+fn check_user(text: &str) -> Result<String, String> {
+    if text.len() > LOGIN_BYTES_MAX || text.contains(char::is_control) {
+        return Err(format!("expected a name of at most {LOGIN_BYTES_MAX} bytes, on one line"));
+    }
+    Ok(text.to_string())
+}
+
+fn parse_password(text: &str) -> Result<Template, String> {
+    if text.len() > LOGIN_BYTES_MAX {
+        return Err(format!("expected a password of at most {LOGIN_BYTES_MAX} bytes"));
+    }
+    text.parse()
+}
+
+/// Sets the user and password of an HTTP preset from the `user:password` in a URL.
+pub(super) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
+    // An encoded `${` is meant literally.
+    let user_info = user_info.replace("%24%7B", "$${").replace("%24%7b", "$${");
+    let Credentials { user, password } = Credentials::parse(&user_info);
+    preset.user = Some(check_user(user.expose())?);
+    if !password.expose().is_empty() {
+        preset.http.password = Some(parse_password(password.expose())?);
+    }
+    user.expose().parse::<Template>().map(drop)
+}
+
+/// Reports options of an HTTP preset that contradict each other.
+pub(super) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
+    let options = &preset.http;
+    if options.method.as_deref() == Some("HEAD") {
+        for key in ["body", "body_absent", "json"] {
+            object.problem_at_key(key, "the response to HEAD has no body; remove \"method\"");
+        }
+    }
+    let Some(user) = &preset.user else {
+        object.problem_at_key("password", "this key requires \"user\"");
+        return;
+    };
+    if let Err(expected) = user.parse::<Template>() {
+        object.problem_at_key("user", &expected);
+    }
+    if options.headers.iter().any(|header| header.name.eq_ignore_ascii_case("authorization")) {
+        object.problem_at_key("user", "\"headers\" also has Authorization; remove one of the two");
+    }
+}
+
+impl Preset {
+    /// Returns whether the preset sends a password, a token or a cookie to an HTTP server.
+    pub(crate) fn has_credentials(&self) -> bool {
+        self.is_http() && (self.user.is_some() || self.http.headers.iter().any(is_credential))
+    }
+
+    /// Returns whether any credential is written out instead of coming from the environment.
+    pub(crate) fn has_literal_credentials(&self) -> bool {
+        let mut headers = self.http.headers.iter();
+        let password = self.http.password.as_ref().map(Template::source);
+        // Without a password, the user name is the token.
+        let login =
+            password.or(self.user.as_deref()).and_then(|text| text.parse::<Template>().ok());
+        (self.is_http() && login.is_some_and(|secret| !secret.has_variables()))
+            || headers.any(|header| is_credential(header) && !header.value.has_variables())
+    }
+
+    /// Converts an HTTP preset to a check. If a variable is missing or invalid, the check is disabled.
+    pub(super) fn to_http_check(
+        &self,
+        server_name: Option<String>,
+        environment: Environment<'_>,
+    ) -> HttpCheck {
+        let options = self.http.clone();
+        let default_method = if options.request_body.is_some() { "POST" } else { "GET" };
+        let (headers, disabled) = match self.expand_headers(environment) {
+            Ok(headers) => (headers, None),
+            Err(reason) => (Vec::new(), Some(reason)),
+        };
+        HttpCheck {
+            server_name,
+            method: options.method.unwrap_or_else(|| default_method.to_string()),
+            path: self.path.clone().unwrap_or_else(|| "/".to_string()),
+            headers,
+            request_body: options.request_body,
+            has_credentials: self.has_credentials(),
+            status: self.status.clone(),
+            body: self.body.clone(),
+            body_absent: options.body_absent,
+            json: options.json,
+            redirects: options.redirects,
+            disabled,
+        }
+    }
+
+    fn expand_headers(&self, environment: Environment<'_>) -> Result<Vec<SecretHeader>, String> {
+        let mut headers = Vec::new();
+        for header in &self.http.headers {
+            headers.push(header.expand(environment)?);
+        }
+        if let Some(user) = &self.user {
+            let password = self.http.password.clone().unwrap_or_default();
+            let credentials = Credentials {
+                user: expand(&user.parse()?, environment)?,
+                password: expand(&password, environment)?,
+            };
+            let value = credentials.basic_authorization();
+            headers.push(SecretHeader::new("Authorization", value.expose())?);
+        }
+        Ok(headers)
+    }
+}
+
+fn expand(template: &Template, environment: Environment<'_>) -> Result<Secret, String> {
+    template.expand(environment).map_err(|missing| missing.to_string())
+}
+
+impl Entry for HttpCheck {
+    fn keys(&mut self, keys: &mut Keys<'_, '_>) {
+        keys.validated_string("server_name", &mut self.server_name, "a host", check_server_name);
+        keys.validated_string("method", &mut self.method, "a method in quotes", check_method);
+        keys.validated_string("path", &mut self.path, "a path in quotes", check_path);
+        keys.key("headers", &mut self.headers, read_secret_headers, |headers| {
+            write_secret_headers(headers)
+        });
+        request_body_key(keys, &mut self.request_body);
+        keys.flag("credentials", &mut self.has_credentials);
+        keys.key("status", &mut self.status, read_statuses, |statuses| write_statuses(statuses));
+        content_keys(keys, &mut self.body, &mut self.body_absent, &mut self.json);
+        redirects_key(keys, &mut self.redirects);
+        keys.validated_string("disabled", &mut self.disabled, "text in quotes", check_text);
+    }
+}
+
+/// Visits the `http` key of a target in an agent's configuration, which selects the kind of check.
+pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
+    let mut check = match kind {
+        CheckKind::Http(check) => Some(Arc::clone(check)),
+        _ => None,
+    };
+    keys.key(
+        "http",
+        &mut check,
+        |cx| Some(Arc::new(cx.entry())),
+        |check: &Arc<HttpCheck>| to_json_line(&**check),
+    );
+    if let Some(check) = check {
+        *kind = CheckKind::Http(check);
+    }
+}
+
+/// Replaces a target's HTTP check with the script that earlier releases used, which does not follow
+/// redirects. Returns `None` if that script can't express the check.
+pub(super) fn to_script_target(target: &Target) -> Option<Target> {
+    let CheckKind::Http(check) = &target.kind else { return None };
+    let expressible = HttpCheck {
+        server_name: check.server_name.clone(),
+        path: check.path.clone(),
+        status: check.status.clone(),
+        body: check.body.clone(),
+        redirects: check.redirects,
+        ..HttpCheck::default()
+    };
+    // The script has a pattern for each status and each of two HTTP versions.
+    let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
+    if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
+        return None;
+    }
+
+    let preset = Preset {
+        path: Some(expressible.path),
+        status: expressible.status,
+        body: expressible.body,
+        ..Preset::new(if target.script.has_tls() { "https" } else { "http" })
+    };
+    let host = check.server_name.as_deref().map_or(target.address.host.clone(), Host::from);
+    let steps = preset.steps(&HostPort { host, port: target.address.port });
+
+    let mut target = target.clone();
+    let settings = Arc::make_mut(&mut target.terms);
+    settings.kind = CheckKind::Tcp;
+    settings.script.steps.extend(steps);
+    Some(target)
+}
+
+fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
+    // A request body often contains a login.
+    let hides_secrets = keys.hides_secrets();
+    keys.key(
+        "request_body",
+        slot,
+        |cx| read_secret(cx, parse_request_body),
+        |body: &Secret| quote(if hides_secrets { HIDDEN } else { body.expose() }),
+    );
+}
+
+fn content_keys(
+    keys: &mut Keys<'_, '_>,
+    body: &mut Option<String>,
+    body_absent: &mut Option<String>,
+    json: &mut Vec<JsonField>,
+) {
+    keys.validated_string("body", body, "text in quotes", check_text);
+    keys.validated_string("body_absent", body_absent, "text in quotes", check_text);
+    keys.key("json", json, read_json_fields, |fields| write_json_fields(fields));
+}
+
+fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
+    keys.text("redirects", slot, "\"same-host\", \"any\" or \"none\"");
+}
+
+/// Reads a string like [`ParseContext::string`], but never quotes the value in a problem.
+fn read_secret<T>(
+    cx: &mut ParseContext<'_, '_>,
+    parse: fn(&str) -> Result<T, String>,
+) -> Option<T> {
+    let parsed = match cx.value.str() {
+        Some(text) => parse(&text),
+        None => Err("expected text in quotes".to_string()),
+    };
+    parsed.map_err(|expected| cx.problem(expected)).ok()
+}
+
+fn parse_request_body(text: &str) -> Result<Secret, String> {
+    if text.len() > REQUEST_BODY_BYTES_MAX {
+        return Err(format!("expected at most {REQUEST_BODY_BYTES_MAX} bytes"));
+    }
+    Ok(Secret::new(text))
+}
+
+fn check_method(text: &str) -> Result<String, String> {
+    let is_valid = (1..=METHOD_BYTES_MAX).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'-');
+    if !is_valid {
+        return Err("expected a method in upper case, such as \"POST\"".to_string());
+    }
+    Ok(text.to_string())
+}
+
+/// Validates the path and query of a request.
+pub(super) fn check_path(text: &str) -> Result<String, String> {
+    let is_valid = text.starts_with('/')
+        && text.len() <= TEXT_BYTES_MAX / 2
+        && text.bytes().all(|byte| byte.is_ascii_graphic());
+    if !is_valid {
+        return Err("expected a path such as \"/health\", without spaces".to_string());
+    }
+    Ok(text.to_string())
+}
+
+pub(super) fn check_server_name(name: &str) -> Result<String, String> {
+    if !is_host(name) {
+        return Err("expected a host name such as \"www.example.org\"".to_string());
+    }
+    Ok(name.to_string())
+}
+
+fn check_text(text: &str) -> Result<String, String> {
+    if !(1..=TEXT_BYTES_MAX).contains(&text.len()) {
+        return Err(format!("expected 1 to {TEXT_BYTES_MAX} bytes"));
+    }
+    Ok(text.to_string())
+}
+
+fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader>> {
+    // Basic authentication adds a header to the custom ones.
+    read_headers(cx, HEADERS_MAX + 1, SecretHeader::new)
+}
+
+fn write_secret_headers(headers: &[SecretHeader]) -> String {
+    let mut members = Vec::new();
+    for SecretHeader { name, value } in headers {
+        members.push(format!("{}: {}", quote(name), quote(value.expose())));
+    }
+    write_members(&members)
+}
+
+/// Reads one status or a list of them.
+fn read_statuses(cx: &mut ParseContext<'_, '_>) -> Option<Vec<StatusPattern>> {
+    match cx.value.array() {
+        None => Some(vec![read_status(cx)?]),
+        Some(items) if items.is_empty() => {
+            cx.problem("expected at least one status");
+            None
+        }
+        Some(_) => cx.list(STATUSES_MAX, read_status),
+    }
+}
+
+fn read_status(cx: &mut ParseContext<'_, '_>) -> Option<StatusPattern> {
+    let status = match cx.value.kind() {
+        Kind::Number(text) => text.parse(),
+        _ => cx.value.str().unwrap_or_default().parse(),
+    };
+    cx.or_report(status)
+}
+
+fn write_statuses(statuses: &[StatusPattern]) -> String {
+    let mut items = Vec::new();
+    for status in statuses {
+        items.push(match status {
+            StatusPattern::Code(_) => status.to_string(),
+            StatusPattern::Class(_) => quote(&status.to_string()),
+        });
+    }
+    match statuses {
+        [StatusPattern::Code(_)] => items.concat(),
+        _ => format!("[{}]", items.join(", ")),
+    }
+}
+
+fn read_json_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonField>> {
+    let members = cx.value.object().unwrap_or_default();
+    if !(1..=JSON_FIELDS_MAX).contains(&members.len()) {
+        cx.problem(format!(
+            "expected 1 to {JSON_FIELDS_MAX} fields, such as {{ \"db.ok\": true }}"
+        ));
+        return None;
+    }
+
+    let mut fields: Vec<JsonField> = Vec::new();
+    for member in members {
+        let path = member.key.into_owned();
+        let expected = compact_json(member.value);
+        let problem = if !(1..=JSON_PATH_BYTES_MAX).contains(&path.len()) {
+            format!("expected a path of 1 to {JSON_PATH_BYTES_MAX} bytes, such as \"db.ok\"")
+        } else if path.starts_with("$.") {
+            "expected a path such as \"items.0.ok\", without \"$.\"".to_string()
+        } else if expected.len() > TEXT_BYTES_MAX {
+            format!("expected a value of at most {TEXT_BYTES_MAX} bytes")
+        } else if fields.iter().any(|field| field.path == path) {
+            "this field is given twice; remove one".to_string()
+        } else {
+            fields.push(JsonField { path, expected });
+            continue;
+        };
+        cx.problems.add(member.at, cx.path, || problem);
+    }
+    Some(fields)
+}
+
+fn write_json_fields(fields: &[JsonField]) -> String {
+    let mut members = Vec::new();
+    for JsonField { path, expected } in fields {
+        members.push(format!("{}: {expected}", quote(path)));
+    }
+    write_members(&members)
+}
+
+#[cfg(test)]
+mod tests;

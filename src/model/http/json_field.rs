@@ -1,0 +1,164 @@
+//! Compares a field of a JSON document with the value that a check expects.
+
+use crate::base::json::{self, Kind, Value, quote};
+
+/// A field that must have a certain value.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct JsonField {
+    /// Object keys and list indices, separated by dots.
+    pub(crate) path: String,
+    /// The expected value, as valid JSON.
+    pub(crate) expected: String,
+}
+
+impl JsonField {
+    /// Returns the field's value in `document`, or `None` if it is missing.
+    pub(crate) fn find<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
+        find(document, &self.path)
+    }
+
+    /// Returns whether `found` has the expected type and value.
+    pub(crate) fn accepts(&self, found: Value<'_>) -> bool {
+        json::parse(self.expected.as_bytes()).is_ok_and(|expected| is_equal(expected, found))
+    }
+}
+
+/// Follows a dotted path. Keys may contain dots themselves, so the longest key that exists is used.
+fn find<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> {
+    if let Some(found) = child(value, path) {
+        return Some(found);
+    }
+    for (dot, _) in path.rmatch_indices('.') {
+        if let Some(parent) = child(value, &path[..dot]) {
+            return find(parent, &path[dot + 1..]);
+        }
+    }
+    None
+}
+
+fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {
+    if value.kind() != Kind::Array {
+        return value.get(key);
+    }
+    let wanted: usize = key.parse().ok()?;
+    let mut index = 0;
+    let mut found = None;
+    value.each_item(|item| {
+        if index == wanted {
+            found = Some(item);
+        }
+        index += 1;
+    });
+    found
+}
+
+/// Compares two values. The order of keys and the notation of numbers and strings don't matter.
+fn is_equal(left: Value<'_>, right: Value<'_>) -> bool {
+    match (left.kind(), right.kind()) {
+        (Kind::Number(left), Kind::Number(right)) => Decimal::parse(left) == Decimal::parse(right),
+        (Kind::Array, Kind::Array) => {
+            let left = left.array().unwrap_or_default();
+            let right = right.array().unwrap_or_default();
+            left.len() == right.len() && left.into_iter().zip(right).all(|(a, b)| is_equal(a, b))
+        }
+        (Kind::Object, Kind::Object) => {
+            let members = left.object().unwrap_or_default();
+            let mut right_len = 0;
+            right.each_member(|_| right_len += 1);
+            members.len() == right_len
+                && members.iter().all(|member| {
+                    right.get(&member.key).is_some_and(|other| is_equal(member.value, other))
+                })
+        }
+        (left, right) => left == right,
+    }
+}
+
+/// A number in a form that is the same for `1`, `1.0` and `10e-1`. Unlike a float, it is exact.
+#[derive(PartialEq, Default)]
+struct Decimal {
+    is_negative: bool,
+    /// The digits without leading and trailing zeros. Empty for zero.
+    digits: String,
+    /// The power of ten by which the digits are multiplied.
+    exponent: i64,
+}
+
+impl Decimal {
+    fn parse(number: &str) -> Decimal {
+        let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let all_digits = format!("{whole}{fraction}");
+        let all_digits = all_digits.trim_start_matches(['-', '0']);
+        let digits = all_digits.trim_end_matches('0');
+        if digits.is_empty() {
+            return Decimal::default();
+        }
+        let shift = (all_digits.len() - digits.len()) as i64 - fraction.len() as i64;
+        Decimal {
+            is_negative: whole.starts_with('-'),
+            digits: digits.to_string(),
+            exponent: exponent.parse().unwrap_or(i64::MAX).saturating_add(shift),
+        }
+    }
+}
+
+/// Serializes a value on one line.
+pub(crate) fn compact_json(value: Value<'_>) -> String {
+    let mut parts = Vec::new();
+    match value.kind() {
+        Kind::Null => "null".to_string(),
+        Kind::Bool(value) => value.to_string(),
+        Kind::Number(text) => text.to_string(),
+        Kind::String(text) => quote(&text),
+        Kind::Array => {
+            value.each_item(|item| parts.push(compact_json(item)));
+            format!("[{}]", parts.join(","))
+        }
+        Kind::Object => {
+            value.each_member(|member| {
+                parts.push(format!("{}:{}", quote(&member.key), compact_json(member.value)));
+            });
+            format!("{{{}}}", parts.join(","))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_are_found_by_path_and_compared_with_their_types() {
+        let document =
+            br#"{"a": {"b": [5, {"c": null}]}, "x.y": {"z": "\u00e9"}, "n": 1500, "zero": -0.0,
+            "id": 9007199254740993, "flag": true, "0": {"p": 1, "q": [2]}}"#;
+        let document = json::parse(document).unwrap();
+        for (path, expected, outcome) in [
+            ("a.b.0", "5", Some(true)),
+            ("a.b.0", "\"5\"", Some(false)),
+            ("a.b.1.c", "null", Some(true)),
+            ("a.b.2", "null", None),
+            ("a.c", "null", None),
+            ("flag.x", "true", None),
+            ("flag", "\"true\"", Some(false)),
+            ("flag", "1", Some(false)),
+            ("x.y.z", "\"é\"", Some(true)),
+            ("n", "1.50e+3", Some(true)),
+            ("n", "150", Some(false)),
+            ("n", "-1500", Some(false)),
+            ("zero", "0", Some(true)),
+            ("id", "9007199254740992", Some(false)),
+            ("0", r#"{"q":[2.0],"p":1}"#, Some(true)),
+            ("0", r#"{"p":1}"#, Some(false)),
+            ("0.q", "[]", Some(false)),
+        ] {
+            let field = JsonField { path: path.to_string(), expected: expected.to_string() };
+            assert_eq!(
+                field.find(document).map(|found| field.accepts(found)),
+                outcome,
+                "{field:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! The settings of an HTTP check: the request to send, and what the response must satisfy.
+//!
+//! A fleet file states them as options of the presets `http` and `https`, possibly with references to
+//! environment variables. The manager expands those and sends agents an [`HttpCheck`]. An agent never
+//! expands variables in a manager's configuration, because that would expose its own environment.
+
+mod json_field;
+
+use std::fmt;
+use std::str::FromStr;
+
+pub(crate) use json_field::{JsonField, compact_json};
+
+use crate::base::keyword::words;
+use crate::base::secret::{HeaderTemplate, Secret, SecretHeader, Template};
+
+/// The headers that are credentials even if their values don't come from the environment.
+const CREDENTIAL_HEADERS: [&str; 3] = ["authorization", "proxy-authorization", "cookie"];
+
+words! {
+    /// Which redirects a check follows.
+    #[derive(Default)]
+    pub enum Redirects {
+        /// Those to the same host, ignoring `www.`, the scheme and the port.
+        #[default]
+        SameHost = "same-host",
+        Any = "any",
+        None = "none",
+    }
+}
+
+/// A status code, or a class of codes such as `2xx`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StatusPattern {
+    Code(u16),
+    /// The first digit of the codes.
+    Class(u16),
+}
+
+impl StatusPattern {
+    /// The statuses that are accepted if a check lists none.
+    pub(crate) const DEFAULT: [StatusPattern; 2] =
+        [StatusPattern::Class(2), StatusPattern::Class(3)];
+
+    pub(crate) fn matches(self, status: u16) -> bool {
+        match self {
+            StatusPattern::Code(code) => status == code,
+            StatusPattern::Class(class) => status / 100 == class,
+        }
+    }
+
+    pub(crate) fn is_redirect(self) -> bool {
+        matches!(self, StatusPattern::Code(300..=399) | StatusPattern::Class(3))
+    }
+}
+
+impl FromStr for StatusPattern {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<StatusPattern, String> {
+        match (text.as_bytes(), text.parse()) {
+            ([digit @ b'1'..=b'5', b'x' | b'X', b'x' | b'X'], _) => {
+                Ok(StatusPattern::Class(u16::from(digit - b'0')))
+            }
+            (_, Ok(code @ 100..=599)) => Ok(StatusPattern::Code(code)),
+            _ => Err("expected a code from 100 to 599, or a class such as \"2xx\"".to_string()),
+        }
+    }
+}
+
+impl fmt::Display for StatusPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StatusPattern::Code(code) => write!(f, "{code}"),
+            StatusPattern::Class(class) => write!(f, "{class}xx"),
+        }
+    }
+}
+
+/// The options of an HTTP preset that have no equivalent in a script, as written in a fleet file.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct HttpOptions {
+    pub(crate) method: Option<String>,
+    pub(crate) headers: Vec<HeaderTemplate>,
+    pub(crate) request_body: Option<Secret>,
+    /// The password for Basic authentication, which goes with the preset's `user`.
+    pub(crate) password: Option<Template>,
+    pub(crate) body_absent: Option<String>,
+    pub(crate) json: Vec<JsonField>,
+    pub(crate) redirects: Redirects,
+}
+
+/// Returns whether a header grants access, so that only selected agents may receive it.
+pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
+    header.value.has_variables()
+        || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))
+}
+
+/// An HTTP check as an agent runs it. For HTTPS, the target's script holds the TLS step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HttpCheck {
+    /// The name of the site, if it differs from the host in the target's address.
+    pub(crate) server_name: Option<String>,
+    pub(crate) method: String,
+    /// The path and query.
+    pub(crate) path: String,
+    /// The custom headers, including the one for Basic authentication.
+    pub(crate) headers: Vec<SecretHeader>,
+    pub(crate) request_body: Option<Secret>,
+    /// Whether any of the headers is a credential.
+    pub(crate) has_credentials: bool,
+    /// The accepted statuses, or empty for [`StatusPattern::DEFAULT`].
+    pub(crate) status: Vec<StatusPattern>,
+    pub(crate) body: Option<String>,
+    pub(crate) body_absent: Option<String>,
+    pub(crate) json: Vec<JsonField>,
+    pub(crate) redirects: Redirects,
+    /// The reason that the check can't run, such as a missing variable. Every probe reports it
+    /// without connecting.
+    pub(crate) disabled: Option<String>,
+}
+
+impl Default for HttpCheck {
+    fn default() -> HttpCheck {
+        HttpCheck {
+            server_name: None,
+            method: "GET".to_string(),
+            path: "/".to_string(),
+            headers: Vec::new(),
+            request_body: None,
+            has_credentials: false,
+            status: Vec::new(),
+            body: None,
+            body_absent: None,
+            json: Vec::new(),
+            redirects: Redirects::default(),
+            disabled: None,
+        }
+    }
+}
+
+impl HttpCheck {
+    /// Returns whether the check examines the body of the response.
+    pub(crate) fn needs_body(&self) -> bool {
+        self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
+    }
+
+    /// Returns whether the check must reach the final page. Otherwise, a redirect to a login or to a
+    /// place where the agent can't follow is enough to show that the site works.
+    pub(crate) fn is_strict(&self) -> bool {
+        !self.status.is_empty() || self.needs_body() || self.has_credentials
+    }
+
+    /// Returns the value of a custom header.
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        let header = self.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+        Some(header.value.expose())
+    }
+}

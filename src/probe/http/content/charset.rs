@@ -1,0 +1,88 @@
+//! Determines the character set of a body, and converts text from and to Latin-1.
+
+use crate::base::text::truncate;
+
+/// The number of bytes at the start of a document in which it may declare its character set (HTML
+/// standard, section 13.2.3.2).
+pub(super) const DECLARATION_BYTES_MAX: usize = 1024;
+const NAME_BYTES_MAX: usize = 40;
+
+const UTF8_NAMES: [&str; 2] = ["utf-8", "utf8"];
+/// Browsers decode all of these as Windows-1252, which extends Latin-1.
+const LATIN1_NAMES: [&str; 10] = [
+    "iso-8859-1",
+    "iso8859-1",
+    "iso_8859-1",
+    "latin1",
+    "latin-1",
+    "l1",
+    "windows-1252",
+    "cp1252",
+    "us-ascii",
+    "ascii",
+];
+/// The characters that Windows-1252 has for the bytes from 0x80 to 0x9f.
+const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Charset {
+    Utf8,
+    Latin1,
+    /// A character set that can't be decoded, with its name.
+    Other(String),
+}
+
+impl Charset {
+    /// Returns the character set that follows `charset=` in a header or a `meta` element.
+    pub(super) fn from_parameter(text: &[u8]) -> Option<Charset> {
+        Charset::named_after(text, "charset=")
+    }
+
+    /// Returns the character set that the start of a document declares.
+    pub(super) fn from_document(start: &[u8]) -> Option<Charset> {
+        match start {
+            [0xef, 0xbb, 0xbf, ..] => Some(Charset::Utf8),
+            [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Charset::Other("utf-16".to_string())),
+            _ if start.trim_ascii_start().starts_with(b"<") => {
+                Charset::from_parameter(start).or_else(|| Charset::named_after(start, " encoding="))
+            }
+            _ => None,
+        }
+    }
+
+    fn named_after(text: &[u8], key: &str) -> Option<Charset> {
+        let text = String::from_utf8_lossy(text).to_ascii_lowercase();
+        let rest = text.split_once(key)?.1.trim_start_matches([' ', '"', '\'']);
+        let name =
+            rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_').next()?;
+        match name {
+            "" => None,
+            _ if UTF8_NAMES.contains(&name) => Some(Charset::Utf8),
+            _ if LATIN1_NAMES.contains(&name) => Some(Charset::Latin1),
+            _ => Some(Charset::Other(truncate(name, NAME_BYTES_MAX).to_string())),
+        }
+    }
+}
+
+/// Encodes text as Latin-1, or returns `None` if it has other characters.
+pub(super) fn encode_latin1(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for character in text.chars() {
+        match WINDOWS_1252.chars().position(|other| other == character) {
+            Some(index) => bytes.push(0x80 + index as u8),
+            None => bytes.push(u8::try_from(character).ok()?),
+        }
+    }
+    Some(bytes)
+}
+
+pub(super) fn decode_latin1(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for &byte in bytes {
+        match byte {
+            0x80..=0x9f => text.extend(WINDOWS_1252.chars().nth(usize::from(byte - 0x80))),
+            _ => text.push(char::from(byte)),
+        }
+    }
+    text
+}

@@ -1,0 +1,116 @@
+//! Stores the cookies that servers set during one probe (RFC 6265, section 5).
+
+use crate::base::units::{Host, HttpUrl, parse_http_date};
+use crate::model::Wall;
+
+/// Maximum number of cookies, and maximum length of one with its attributes. Section 6.1 requires
+/// these capacities.
+const COOKIES_MAX: usize = 50;
+const COOKIE_BYTES_MAX: usize = 4096;
+
+struct Cookie {
+    name: String,
+    value: String,
+    /// The host or domain, in lower case.
+    domain: String,
+    includes_subdomains: bool,
+    path: String,
+    is_secure: bool,
+}
+
+#[derive(Default)]
+pub(super) struct CookieJar(Vec<Cookie>);
+
+impl CookieJar {
+    /// Applies a `Set-Cookie` header from the response to `url`. An invalid one is ignored.
+    pub(super) fn store(&mut self, header: &str, url: &HttpUrl, now: Wall) {
+        let Some(cookie) = parse_cookie(header, url) else { return };
+        self.0.retain(|old| {
+            old.name != cookie.name || old.domain != cookie.domain || old.path != cookie.path
+        });
+        if self.0.len() < COOKIES_MAX && !has_expired(header, now) {
+            self.0.push(cookie);
+        }
+    }
+
+    /// Returns the `name=value` pairs to send to `url`.
+    pub(super) fn pairs_for(&self, url: &HttpUrl) -> Vec<String> {
+        let mut pairs = Vec::new();
+        for cookie in &self.0 {
+            let host = host_of(url);
+            let has_domain = host == cookie.domain
+                || (cookie.includes_subdomains && is_subdomain(&host, &cookie.domain));
+            let is_protected = url.is_secure || !cookie.is_secure;
+            if has_domain && is_protected && is_below(url.path(), &cookie.path) {
+                pairs.push(format!("{}={}", cookie.name, cookie.value));
+            }
+        }
+        pairs
+    }
+}
+
+fn parse_cookie(header: &str, url: &HttpUrl) -> Option<Cookie> {
+    let (name, value) = header.split(';').next()?.split_once('=')?;
+    if name.trim().is_empty() || header.len() > COOKIE_BYTES_MAX {
+        return None;
+    }
+
+    let host = host_of(url);
+    let domain = attribute(header, "domain").unwrap_or_default();
+    let domain = domain.trim_start_matches('.').to_ascii_lowercase();
+    let is_name = matches!(url.address.host, Host::Name(_));
+    let is_parent = is_name && domain.contains('.') && is_subdomain(&host, &domain);
+    if !domain.is_empty() && domain != host && !is_parent {
+        return None;
+    }
+
+    let directory = url.path().rsplit_once('/').map_or("", |(directory, _)| directory);
+    let path = attribute(header, "path").filter(|path| path.starts_with('/')).unwrap_or(directory);
+    Some(Cookie {
+        name: name.trim().to_string(),
+        value: value.trim().to_string(),
+        includes_subdomains: !domain.is_empty(),
+        domain: if domain.is_empty() { host } else { domain },
+        path: if path.is_empty() { "/" } else { path }.to_string(),
+        is_secure: attribute(header, "secure").is_some(),
+    })
+}
+
+/// Returns the value of the last attribute with this name.
+fn attribute<'a>(header: &'a str, name: &str) -> Option<&'a str> {
+    let mut found = None;
+    for attribute in header.split(';').skip(1) {
+        let (key, value) = attribute.split_once('=').unwrap_or((attribute, ""));
+        if key.trim().eq_ignore_ascii_case(name) {
+            found = Some(value.trim());
+        }
+    }
+    found
+}
+
+/// Returns whether the header deletes its cookie.
+fn has_expired(header: &str, now: Wall) -> bool {
+    if let Some(seconds) = attribute(header, "max-age").and_then(|text| text.parse::<i64>().ok()) {
+        return seconds <= 0;
+    }
+    // Many servers write the date as `01-Jan-1970`.
+    let date = attribute(header, "expires").unwrap_or_default().replace('-', " ");
+    parse_http_date(&date).is_some_and(|expires| expires <= now)
+}
+
+fn host_of(url: &HttpUrl) -> String {
+    url.address.host.to_string().to_ascii_lowercase()
+}
+
+fn is_subdomain(host: &str, domain: &str) -> bool {
+    host.strip_suffix(domain).is_some_and(|prefix| prefix.ends_with('.'))
+}
+
+/// Returns whether `path` is `parent` or lies below it.
+fn is_below(path: &str, parent: &str) -> bool {
+    path.strip_prefix(parent)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || parent.ends_with('/'))
+}
+
+#[cfg(test)]
+mod tests;

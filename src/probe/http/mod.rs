@@ -1,0 +1,277 @@
+//! Probes an HTTP target: sends its request, follows redirects, and checks the final response.
+//!
+//! Every connection, including those after a redirect, is opened by the TCP probe. Retries, multiple
+//! addresses, `--allow`, `--deny` and the certificate rules therefore apply to all of them. The result
+//! has the phases and the certificate of the first connection, and the time of the whole chain.
+//!
+//! This file does the I/O. `navigation` decides where to go, and `content` examines the body.
+
+mod content;
+mod cookies;
+mod navigation;
+mod redaction;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::tcp::script_runner::{quoted, with_address};
+use super::tcp::{self, OpenConnection, io_failure};
+use super::{ProbeOutcome, ProbeRequest, start_sample};
+use crate::base::units::{HostPort, format_duration, format_size};
+use crate::model::http::HttpCheck;
+use crate::model::script::Script;
+use crate::model::{Failure, FailureKind, Mono, Sample, Target, micros};
+use crate::net::http::exchange::{self, ExchangeError, RESPONSE_HEAD_BYTES_MAX};
+use crate::net::http::message::MessageError;
+use crate::sys::clock;
+use content::ContentError;
+use navigation::{Navigation, Next, Obstacle, Verdict};
+use redaction::redact;
+
+/// Maximum number of unneeded body bytes that are read so that the connection can end without a
+/// reset. Larger bodies are cut off, because many agents are on metered links.
+const DRAIN_BYTES_MAX: usize = 32 * 1024;
+/// Maximum number of bytes that are quoted from a response in another protocol.
+const EXCERPT_BYTES_MAX: usize = 40;
+
+/// Runs a scheduled probe, and closes its last connection gracefully.
+pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeOutcome, String> {
+    let mut note = None;
+    let sample = tcp::run_with(request, &mut |due| {
+        let result = probe_once(ProbeRequest { due, ..request }, check)?;
+        note = result.note;
+        Ok((result.sample, result.connection))
+    })?;
+    Ok(ProbeOutcome { sample, note })
+}
+
+/// The result of [`probe_once`].
+pub(crate) struct HttpResult {
+    pub(crate) sample: Sample,
+    /// Why the target counts as up although its final page was not seen.
+    note: Option<String>,
+    /// The last connection, which the caller must close.
+    pub(crate) connection: Option<OpenConnection>,
+}
+
+/// Probes the target at its current addresses, and returns within its timeout.
+///
+/// # Errors
+///
+/// Fails only if this host is out of file descriptors or memory.
+pub(crate) fn probe_once(
+    request: ProbeRequest<'_>,
+    check: &HttpCheck,
+) -> Result<HttpResult, String> {
+    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
+    if let Some(reason) = &check.disabled {
+        return Ok(HttpResult { sample: disabled(request, reason), note: None, connection: None });
+    }
+
+    let deadline = clock::mono().after(target.timeout);
+    let (sample, connection) = tcp::probe_once(resolver, reach, target, retries, due)?;
+    let mut result = HttpResult { sample, note: None, connection };
+    if !result.sample.ok() {
+        return Ok(result);
+    }
+
+    let connected_us = result.sample.us;
+    let navigation = Navigation::new(target, check);
+    let verdict = Chain { request, check, deadline, navigation }.follow(&mut result)?;
+    result.sample.phases.matched = verdict.is_ok().then_some(result.sample.us - connected_us);
+    match verdict {
+        Ok(note) => result.note = note,
+        Err(failure) => result.sample.failure = Some(failure),
+    }
+    Ok(result)
+}
+
+/// Returns the result of a check that can't run.
+fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
+    let mut sample = start_sample(request.target, request.due);
+    sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
+    // A local failure without this phase would mean that no name server responds.
+    sample.phases.dns = Some(0);
+    sample
+}
+
+/// The requests of one probe.
+struct Chain<'a> {
+    request: ProbeRequest<'a>,
+    check: &'a HttpCheck,
+    deadline: Mono,
+    navigation: Navigation<'a>,
+}
+
+impl Chain<'_> {
+    /// Sends requests until there is a verdict, starting on the connection in `result`. Their times
+    /// are added to the sample, without the time spent on closing connections.
+    fn follow(&mut self, result: &mut HttpResult) -> Result<Verdict, String> {
+        while let Some(open) = &mut result.connection {
+            let began = clock::mono();
+            let next = self.fetch(open, began, &mut result.sample.phases.first_byte);
+            result.sample.us += micros(clock::mono().since(began));
+            if let Next::Finish(verdict) = next {
+                return Ok(verdict);
+            }
+            if let Some(verdict) = self.reconnect(result)? {
+                return Ok(verdict);
+            }
+        }
+        Ok(Ok(None))
+    }
+
+    /// Sends the current request and evaluates its response. Sets `first_byte_us` if it is unset.
+    fn fetch(
+        &mut self,
+        open: &mut OpenConnection,
+        began: Mono,
+        first_byte_us: &mut Option<u64>,
+    ) -> Next {
+        open.drain_limit = DRAIN_BYTES_MAX;
+        open.connection.stream.deadline = self.deadline;
+        let response =
+            self.navigation.with_request(|request| exchange::send(&mut open.connection, request));
+        if matches!(response, Ok(_) | Err(ExchangeError::NotHttp(_))) {
+            first_byte_us.get_or_insert_with(|| micros(clock::mono().since(began)));
+        }
+        let mut response = match response {
+            Ok(response) => response,
+            Err(error) => return self.fail(self.exchange_failure(error)),
+        };
+
+        let status = response.status;
+        let may_follow = self.navigation.may_follow(status);
+        let needs_body = self.check.needs_body() && self.navigation.accepts(status);
+        if !may_follow && !needs_body {
+            if response.peek_length().is_some_and(|length| length > DRAIN_BYTES_MAX as u64) {
+                open.drain_limit = 0;
+            }
+            return Next::Finish(self.navigation.evaluate_status(status));
+        }
+
+        match response.read_headers() {
+            // Some devices close the connection instead of ending their headers.
+            Ok(()) | Err(MessageError::Truncated) => {}
+            Err(error) => return self.fail(self.read_failure(error, "headers")),
+        }
+        if let Some(location) = response.headers.get("location").filter(|_| may_follow) {
+            return self.navigation.redirect(status, location, &response.headers, clock::wall());
+        }
+        if !needs_body {
+            return Next::Finish(self.navigation.evaluate_status(status));
+        }
+        match content::examine(self.check, &mut response) {
+            Ok(()) => Next::Finish(Ok(None)),
+            Err(ContentError::Read(error)) => self.fail(self.read_failure(error, "body")),
+            Err(ContentError::Unmet(failure)) => {
+                Next::Finish(Err(self.navigation.explain_content(status, failure)))
+            }
+        }
+    }
+
+    /// Replaces the connection in `result` with one for the current URL. Returns a verdict if that
+    /// is not possible.
+    fn reconnect(&self, result: &mut HttpResult) -> Result<Option<Verdict>, String> {
+        let ProbeRequest { resolver, reach, target, retries, .. } = self.request;
+        let mut certificate = Vec::new();
+        if let Some(mut previous) = result.connection.take() {
+            certificate = std::mem::take(&mut previous.connection.certificate);
+            // A device that serves one client at a time may be waiting for this side to close.
+            previous.connection.graceful_close.abandon();
+            previous.close(self.deadline.since(clock::mono()));
+        }
+
+        let now = clock::mono();
+        let hop = self.hop_target(self.deadline.since(now));
+        let (sample, connection) = tcp::probe_once(resolver, reach, &hop, retries, now)?;
+        result.sample.us += sample.us;
+        result.connection = connection;
+        if let Some(open) = &mut result.connection {
+            // Callers expect the target's own certificate.
+            open.connection.certificate = certificate;
+        }
+
+        let Some(failure) = sample.failure else {
+            return Ok(None);
+        };
+        let verdict = match failure.why {
+            FailureKind::Unsupported => self.navigation.stop_at(Obstacle::UnsupportedTls, failure),
+            FailureKind::Local if self.is_forbidden(&hop.address) => {
+                self.navigation.stop_at(Obstacle::Forbidden, failure)
+            }
+            // The name of the next host was never looked up, so the name server is not to blame.
+            _ if now >= self.deadline => {
+                let text = format!("the timeout of {} ran out", format_duration(target.timeout));
+                Err(self.navigation.explain(Failure { why: FailureKind::Timeout, text }))
+            }
+            _ => Err(self.navigation.explain(failure)),
+        };
+        Ok(Some(verdict))
+    }
+
+    /// Returns a target that connects to the current URL's server within `timeout`.
+    fn hop_target(&self, timeout: Duration) -> Target {
+        let mut hop = self.request.target.clone();
+        hop.address = self.navigation.endpoint();
+        let settings = Arc::make_mut(&mut hop.terms);
+        settings.timeout = timeout;
+        settings.script = Script { steps: self.navigation.tls_step().into_iter().collect() };
+        hop
+    }
+
+    /// Returns whether the agent may contact none of the addresses of a host that it has looked up.
+    fn is_forbidden(&self, address: &HostPort) -> bool {
+        let ProbeRequest { resolver, reach, target, .. } = self.request;
+        let addrs = resolver.resolve(address, clock::mono()).unwrap_or_default();
+        let mut usable = addrs.iter().filter(|addr| target.family.includes(addr.ip()));
+        !addrs.is_empty() && usable.all(|addr| reach.denial_reason(addr.ip()).is_some())
+    }
+
+    /// Ends the probe with a failure of the current connection.
+    fn fail(&self, failure: Failure) -> Next {
+        let failure = with_address(&self.navigation.endpoint(), failure);
+        Next::Finish(Err(self.navigation.explain(failure)))
+    }
+
+    fn exchange_failure(&self, error: ExchangeError) -> Failure {
+        match error {
+            ExchangeError::Send(error) => io_failure("send", &error),
+            ExchangeError::Receive(MessageError::Truncated) => {
+                Failure { why: FailureKind::Closed, text: "closed without a response".to_string() }
+            }
+            ExchangeError::Receive(error) => self.read_failure(error, "response"),
+            ExchangeError::NotHttp(line) => {
+                let line = redact(self.check, &String::from_utf8_lossy(&line));
+                let text =
+                    format!("expected HTTP, got {}", quoted(line.as_bytes(), EXCERPT_BYTES_MAX));
+                Failure { why: FailureKind::Mismatch, text }
+            }
+        }
+    }
+
+    /// Describes an error while reading `part` of the response, such as "body".
+    fn read_failure(&self, error: MessageError, part: &str) -> Failure {
+        let (why, text) = match error {
+            MessageError::Io(error) => match io_failure("read", &error) {
+                Failure { why: FailureKind::Timeout, .. } => {
+                    let timeout = format_duration(self.request.target.timeout);
+                    (FailureKind::Timeout, format!("timed out waiting {timeout} for the {part}"))
+                }
+                failure => return failure,
+            },
+            MessageError::Truncated => {
+                (FailureKind::Closed, format!("closed in the middle of the {part}"))
+            }
+            MessageError::TooLong => {
+                let limit = format_size(RESPONSE_HEAD_BYTES_MAX as u64);
+                (FailureKind::Mismatch, format!("the headers are larger than {limit}"))
+            }
+            MessageError::Malformed(what) => (FailureKind::Mismatch, format!("invalid {what}")),
+        };
+        Failure { why, text }
+    }
+}
+
+#[cfg(test)]
+mod tests;

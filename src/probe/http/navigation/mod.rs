@@ -1,0 +1,375 @@
+//! Decides what a probe requests next, which secrets go with the request, and what a status means.
+//!
+//! This module does no I/O. It distinguishes the *site*, which is the host in URLs, from the
+//! *endpoint* that the probe connects to. The two differ if the target has a `server_name` or a
+//! `Host` header, as it does when it is one server behind a load balancer.
+
+use super::cookies::CookieJar;
+use super::redaction::redact;
+use crate::base::text::http::decode_header_value;
+use crate::base::text::truncate;
+use crate::base::units::{Host, HostPort, HttpUrl, JoinError};
+use crate::model::http::{HttpCheck, Redirects, StatusPattern};
+use crate::model::script::{StartTls, Step};
+use crate::model::{Failure, FailureKind, Target, Wall};
+use crate::net::http::exchange::ClientRequest;
+use crate::net::http::message::Headers;
+use crate::net::http::reply::reason_phrase;
+
+pub(super) const REDIRECTS_MAX: usize = 10;
+/// Maximum length of a URL in a message, which leaves room for the rest of the reason.
+const SHOWN_URL_BYTES_MAX: usize = 100;
+/// The headers that are sent unless the check has its own. Compression is declined, because the
+/// probe could not search a compressed body.
+const DEFAULT_HEADERS: [(&str, &str); 3] =
+    [("User-Agent", "tcpmon"), ("Accept", "*/*"), ("Accept-Encoding", "identity")];
+
+/// The result of a check. A success has a note if the final page was not seen.
+pub(super) type Verdict = Result<Option<String>, Failure>;
+
+/// What the probe does after a response.
+#[derive(Debug, PartialEq)]
+pub(super) enum Next {
+    /// Connect to the new endpoint and send another request.
+    Follow,
+    Finish(Verdict),
+}
+
+/// A reason for not following a redirect that says nothing about the site's health.
+#[derive(Clone, Copy)]
+pub(super) enum Obstacle {
+    OtherHost,
+    OtherProtocol,
+    Forbidden,
+    UnsupportedTls,
+}
+
+impl Obstacle {
+    fn description(self) -> &'static str {
+        match self {
+            Obstacle::OtherHost => "it leads to another host (see \"redirects\")",
+            Obstacle::OtherProtocol => "it leads to another protocol",
+            Obstacle::Forbidden => "--allow or --deny forbids that address",
+            Obstacle::UnsupportedTls => "the agent does not support that server's TLS",
+        }
+    }
+}
+
+/// What identifies a request. Sending the same one twice means that the site redirects in a loop.
+#[derive(PartialEq)]
+struct SentRequest {
+    url: HttpUrl,
+    is_rewritten: bool,
+    cookies: Vec<String>,
+}
+
+/// The position of a probe in a chain of redirects.
+pub(super) struct Navigation<'a> {
+    target: &'a Target,
+    check: &'a HttpCheck,
+    start: HttpUrl,
+    /// The URL after the latest redirect, or `None` before the first.
+    redirected: Option<HttpUrl>,
+    /// Whether a redirect has turned the request into a GET without a body.
+    is_rewritten: bool,
+    cookies: CookieJar,
+    /// The requests that were answered with a redirect.
+    history: Vec<SentRequest>,
+}
+
+impl<'a> Navigation<'a> {
+    pub(super) fn new(target: &'a Target, check: &'a HttpCheck) -> Navigation<'a> {
+        let host_header = check.header("host").map(without_port);
+        let site = host_header.or(check.server_name.as_deref());
+        let host = site.map_or_else(|| target.address.host.clone(), Host::from);
+        let start = HttpUrl {
+            is_secure: target.script.has_tls(),
+            address: HostPort { host, port: target.address.port },
+            target: check.path.as_str().into(),
+        };
+        Navigation {
+            target,
+            check,
+            start,
+            redirected: None,
+            is_rewritten: false,
+            cookies: CookieJar::default(),
+            history: Vec::new(),
+        }
+    }
+
+    fn url(&self) -> &HttpUrl {
+        self.redirected.as_ref().unwrap_or(&self.start)
+    }
+
+    /// Returns the names under which the target's own server is known.
+    fn own_names(&self) -> [Host; 3] {
+        let address = &self.target.address.host;
+        let server_name = self.check.server_name.as_deref().map_or(address.clone(), Host::from);
+        [address.clone(), server_name, self.start.address.host.clone()]
+    }
+
+    /// Returns the host and port to connect to for the current URL.
+    pub(super) fn endpoint(&self) -> HostPort {
+        let own = &self.target.address;
+        let url = self.url();
+        let host = &url.address.host;
+        let mut aliases =
+            self.own_names().into_iter().filter(|name| !is_same_host(name, &own.host));
+        if is_same_host(host, &own.host) || !aliases.any(|alias| is_same_site(&alias, host)) {
+            return url.address.clone();
+        }
+        // A server behind a load balancer redirects to the site's public port, not to its own.
+        if url.is_secure == self.start.is_secure && url.has_default_port() {
+            return own.clone();
+        }
+        HostPort { host: own.host.clone(), port: url.address.port }
+    }
+
+    /// Returns the TLS handshake for the current URL, or `None` if it is plain HTTP.
+    pub(super) fn tls_step(&self) -> Option<Step> {
+        let url = self.url();
+        if !url.is_secure {
+            return None;
+        }
+        let mut tls = match self.target.script.steps.first() {
+            Some(Step::Tls(tls)) => tls.clone(),
+            _ => StartTls::default(),
+        };
+        if !self.start.is_secure || !is_same_host(&url.address.host, &self.start.address.host) {
+            tls.host = match &url.address.host {
+                Host::Name(name) => name.to_string(),
+                Host::Ip(_) => String::new(),
+            };
+        }
+        Some(Step::Tls(tls))
+    }
+
+    /// Returns whether the custom headers may go to the current URL: it has the original host, and
+    /// either uses TLS or is the original plain-text port.
+    fn may_send_secrets(&self) -> bool {
+        let Some(url) = &self.redirected else { return true };
+        let is_own_host = self.own_names().iter().any(|name| is_same_host(name, &url.address.host));
+        let is_original_port =
+            !self.start.is_secure && self.endpoint().port == self.target.address.port;
+        is_own_host && (url.is_secure || is_original_port)
+    }
+
+    /// Builds the current request and passes it to `send`.
+    pub(super) fn with_request<T>(&self, send: impl FnOnce(ClientRequest<'_>) -> T) -> T {
+        let url = self.url();
+        let mut headers = Vec::with_capacity(self.check.headers.len() + DEFAULT_HEADERS.len() + 1);
+        let mut cookies = self.cookies.pairs_for(url);
+        let custom = if self.may_send_secrets() { &self.check.headers[..] } else { &[] };
+        for header in custom {
+            let name = header.name.as_str();
+            let is_outdated = (name.eq_ignore_ascii_case("host")
+                && url.address != self.start.address)
+                || (name.eq_ignore_ascii_case("content-type") && self.is_rewritten);
+            if name.eq_ignore_ascii_case("cookie") {
+                cookies.insert(0, header.value.expose().to_string());
+            } else if !is_outdated {
+                headers.push((name, header.value.expose()));
+            }
+        }
+        for (name, value) in DEFAULT_HEADERS {
+            if !headers.iter().any(|header| header.0.eq_ignore_ascii_case(name)) {
+                headers.push((name, value));
+            }
+        }
+        let cookies = cookies.join("; ");
+        if !cookies.is_empty() {
+            headers.push(("Cookie", &cookies));
+        }
+
+        let method = self.method();
+        let body = match &self.check.request_body {
+            Some(body) if !self.is_rewritten => Some(body.expose().as_bytes()),
+            // Servers require a length for these methods.
+            _ if matches!(method, "POST" | "PUT" | "PATCH") => Some(&[][..]),
+            _ => None,
+        };
+        let host = url.authority();
+        send(ClientRequest { method, target: &url.target, host: &host, headers: &headers, body })
+    }
+
+    fn method(&self) -> &str {
+        if self.is_rewritten { "GET" } else { &self.check.method }
+    }
+
+    /// Returns whether `status` is one that the check wants.
+    pub(super) fn accepts(&self, status: u16) -> bool {
+        let listed = &self.check.status[..];
+        let patterns = if listed.is_empty() { &StatusPattern::DEFAULT } else { listed };
+        patterns.iter().any(|pattern| pattern.matches(status))
+    }
+
+    /// Returns whether `status` is a redirect that the check would follow. A check that expects this
+    /// redirect, or nothing but redirects, does not.
+    pub(super) fn may_follow(&self, status: u16) -> bool {
+        let listed = &self.check.status;
+        let expects_redirect = !listed.is_empty()
+            && (self.accepts(status) || listed.iter().all(|pattern| pattern.is_redirect()));
+        status / 100 == 3
+            && status != 304
+            && self.check.redirects != Redirects::None
+            && !expects_redirect
+    }
+
+    /// Handles a redirect to `location`.
+    pub(super) fn redirect(
+        &mut self,
+        status: u16,
+        location: &[u8],
+        headers: &Headers,
+        now: Wall,
+    ) -> Next {
+        let from = self.url().clone();
+        self.history.push(self.sent_request());
+        for header in headers.values("set-cookie") {
+            self.cookies.store(&decode_header_value(header), &from, now);
+        }
+
+        let url = match from.join(location) {
+            Ok(url) => url,
+            Err(JoinError::OtherScheme) => {
+                return Next::Finish(self.refuse(status, "", Obstacle::OtherProtocol));
+            }
+            Err(JoinError::InvalidHost) => {
+                let text = format!("{} with an invalid Location", describe_status(status));
+                return Next::Finish(Err(mismatch(text)));
+            }
+        };
+        let is_own_site = self.own_names().iter().any(|name| is_same_site(name, &url.address.host));
+        if !is_own_site && self.check.redirects != Redirects::Any {
+            let destination = format!(" to {}", self.describe_url(&url));
+            return Next::Finish(self.refuse(status, &destination, Obstacle::OtherHost));
+        }
+
+        // Browsers and curl change the method in these cases (RFC 9110, section 15.4).
+        self.is_rewritten |= match self.method() {
+            "GET" | "HEAD" => false,
+            "POST" => matches!(status, 301..=303),
+            _ => status == 303,
+        };
+        self.redirected = Some(url);
+        let problem = if self.history.contains(&self.sent_request()) {
+            "redirect loop".to_string()
+        } else if self.history.len() > REDIRECTS_MAX {
+            format!("more than {REDIRECTS_MAX} redirects")
+        } else {
+            return Next::Follow;
+        };
+        Next::Finish(Err(mismatch(format!("{problem} at {}", self.describe_url(self.url())))))
+    }
+
+    fn sent_request(&self) -> SentRequest {
+        let url = self.url().clone();
+        let cookies = self.cookies.pairs_for(&url);
+        SentRequest { url, is_rewritten: self.is_rewritten, cookies }
+    }
+
+    /// Returns the verdict for a redirect that the check's settings don't allow it to follow.
+    fn refuse(&self, status: u16, destination: &str, obstacle: Obstacle) -> Verdict {
+        let text = describe_unfollowed(destination, obstacle);
+        if self.check.is_strict() {
+            return Err(mismatch(format!("{}: {text}", describe_status(status))));
+        }
+        Ok(Some(text))
+    }
+
+    /// Returns the verdict if this agent can't connect to the current URL, because of `failure`.
+    pub(super) fn stop_at(&self, obstacle: Obstacle, failure: Failure) -> Verdict {
+        if self.check.is_strict() {
+            return Err(self.explain(failure));
+        }
+        let destination = format!(" to {}", self.describe_url(self.url()));
+        Ok(Some(describe_unfollowed(&destination, obstacle)))
+    }
+
+    /// Returns the verdict for a final response whose body is not examined.
+    pub(super) fn evaluate_status(&self, status: u16) -> Verdict {
+        if self.accepts(status) {
+            return Ok(None);
+        }
+        let mut failure = self.explain(mismatch(describe_status(status)));
+        if matches!(status, 401 | 403) && self.redirected.is_some() && !self.check.is_strict() {
+            return Ok(Some(format!("{}, which is taken for a login", failure.text)));
+        }
+        if !self.check.status.is_empty() {
+            let expected: Vec<String> = self.check.status.iter().map(ToString::to_string).collect();
+            failure.text += &format!(", expected {}", expected.join(" or "));
+        }
+        Err(failure)
+    }
+
+    /// Like [`Navigation::explain`], and also mentions if the examined body was that of a redirect.
+    pub(super) fn explain_content(&self, status: u16, mut failure: Failure) -> Failure {
+        if status / 100 == 3 {
+            failure.text += &format!(" (the response is {})", describe_status(status));
+        }
+        self.explain(failure)
+    }
+
+    /// Appends the redirects that led to `failure` to its text.
+    pub(super) fn explain(&self, mut failure: Failure) -> Failure {
+        if let Some(url) = &self.redirected {
+            let redirects = match self.history.len() {
+                1 => "a redirect".to_string(),
+                count => format!("{count} redirects"),
+            };
+            failure.text += &format!(" after {redirects} to {}", self.describe_url(url));
+        }
+        failure
+    }
+
+    /// Formats a URL for a message. The origin is omitted if it is the target's own, and parameters
+    /// are always omitted, because they often hold session tokens.
+    fn describe_url(&self, url: &HttpUrl) -> String {
+        let origin = url.origin();
+        let origin = if origin == self.start.origin() { "" } else { &origin };
+        let path = url.path().split(';').next().unwrap_or_default();
+        let text = redact(self.check, &format!("{origin}{path}"));
+        truncate(&text, SHOWN_URL_BYTES_MAX).to_string()
+    }
+}
+
+fn mismatch(text: String) -> Failure {
+    Failure { why: FailureKind::Mismatch, text }
+}
+
+/// Formats a status with its standard reason phrase. The server's own phrase could be any text.
+fn describe_status(status: u16) -> String {
+    format!("{status} {}", reason_phrase(status)).trim_end().to_string()
+}
+
+fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
+    format!("the redirect{destination} was not followed, because {}", obstacle.description())
+}
+
+/// Returns the host in the value of a `Host` header.
+fn without_port(authority: &str) -> &str {
+    match authority.strip_prefix('[') {
+        Some(bracketed) => bracketed.split(']').next().unwrap_or_default(),
+        None => authority.split(':').next().unwrap_or_default(),
+    }
+}
+
+/// Returns a host in the form in which hosts are compared.
+fn normalize(host: &Host) -> String {
+    host.to_string().trim_end_matches('.').to_ascii_lowercase()
+}
+
+fn is_same_host(left: &Host, right: &Host) -> bool {
+    normalize(left) == normalize(right)
+}
+
+/// Like [`is_same_host`], but ignores a leading `www.`.
+fn is_same_site(left: &Host, right: &Host) -> bool {
+    let left = normalize(left);
+    let right = normalize(right);
+    left.strip_prefix("www.").unwrap_or(&left) == right.strip_prefix("www.").unwrap_or(&right)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,235 @@
+//! Tests whole probes against a scripted server.
+
+use std::io::{BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Mutex;
+
+use super::*;
+use crate::base::units::AddressFilter;
+use crate::model::CheckKind;
+use crate::model::config::{KeyRule, parse_fleet};
+use crate::net::http::request::{self, Request};
+use crate::net::resolve::Resolver;
+use crate::net::tls::tests::server;
+
+/// Returns a target with the preset `http`. `keys` are further keys of the target, each followed by a
+/// comma, and `options` are those of the preset. Only the variable `TOKEN` is set.
+pub(super) fn target(address: &str, keys: &str, options: &str) -> Target {
+    let comma = if options.is_empty() { "" } else { "," };
+    let text = format!(
+        r#"{{"targets": [{{"name": "t", "address": "{address}", {keys}
+            "script": {{"preset": "http" {comma} {options}}}}}]}}"#
+    );
+    let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let environment = |name: &str| (name == "TOKEN").then(|| "hunter2".to_string());
+    fleet.targets_to_send(&"local".parse().unwrap(), &environment).remove(0)
+}
+
+pub(super) fn check_of(target: &Target) -> &HttpCheck {
+    let CheckKind::Http(check) = &target.kind else { panic!("expected an HTTP check") };
+    check
+}
+
+/// Starts a server that calls `handle` for each connection, and returns its port.
+fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || listener.incoming().flatten().for_each(handle));
+    port
+}
+
+fn read_request(stream: &TcpStream) -> Request {
+    request::read(&mut BufReader::new(stream), [127, 0, 0, 1].into()).unwrap()
+}
+
+/// Answers according to the path. `/go?to=URL` redirects, and a number is returned as the status.
+fn site(mut stream: TcpStream) {
+    let request = read_request(&stream);
+    let moved = |to: &str| format!("HTTP/1.1 302 Found\r\nLocation: {to}\r\n\r\n");
+    let response = match request.path.as_str() {
+        "/go" => moved(request.query("to").unwrap()),
+        "/self" => moved(""),
+        "/gate" if request.header("cookie") == Some("seen=1") => "HTTP/1.0 200\n\nhello".into(),
+        "/gate" => moved("/gate\r\nSet-Cookie: seen=1"),
+        "/echo" => moved(&format!("/500/{}", request.header("x-key").unwrap())),
+        "/ssh" => "SSH-2.0-x\r\n".to_string(),
+        "/nothing" => String::new(),
+        "/cut" => "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhel".to_string(),
+        "/stall" => {
+            stream.write_all(b"HTTP/1.1 200 OK\r\n").unwrap();
+            return drop(stream.read(&mut [0]));
+        }
+        path => format!("HTTP/1.1 {} Whatever\r\n\r\nhello", &path[1..4]),
+    };
+    stream.write_all(response.as_bytes()).unwrap();
+}
+
+/// Runs a probe on a network where `www.site.test` is at a forbidden address.
+fn probe(target: &Target) -> ProbeOutcome {
+    let resolver = Resolver::with(|name| match name {
+        "site.test" => Ok(vec![[127, 0, 0, 1].into()]),
+        "www.site.test" => Ok(vec![[127, 0, 0, 2].into()]),
+        _ => Ok(Vec::new()),
+    });
+    let reach = AddressFilter::parse([].into_iter(), ["127.0.0.2/32"].into_iter()).unwrap();
+    let due = clock::mono();
+    let request = ProbeRequest {
+        resolver: &resolver,
+        heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
+        reach: &reach,
+        target,
+        retries: 0,
+        due,
+        is_first: false,
+    };
+    crate::probe::run(request).unwrap()
+}
+
+fn describe(outcome: ProbeOutcome) -> String {
+    match (outcome.sample.failure, outcome.note) {
+        (Some(failure), _) => format!("{}: {}", failure.why, failure.text),
+        (None, Some(note)) => format!("up: {note}"),
+        (None, None) => "up".to_string(),
+    }
+}
+
+#[test]
+fn each_response_has_its_verdict_and_reason() {
+    let port = serve(site);
+    let strict = r#", "status": 200"#;
+    let hello = r#", "body": "hello""#;
+    for (path, options, expected) in [
+        ("/204", "", "up"),
+        ("/302", "", "up"),
+        ("/401", "", "mismatch: 401 Unauthorized"),
+        ("/404", r#", "status": ["2xx", 401]"#, "mismatch: 404 Not Found, expected 2xx or 401"),
+        ("/500", hello, "mismatch: 500 Internal Server Error"),
+        ("/go?to=/200", hello, "up"),
+        ("/go?to=/502/", "", "mismatch: 502 Bad Gateway after a redirect to /502/"),
+        ("/go?to=/502/", r#", "redirects": "none""#, "up"),
+        (
+            "/go?to=403",
+            "",
+            "up: 403 Forbidden after a redirect to /403, which is taken for a login",
+        ),
+        ("/go?to=/401", r#", "user": "me""#, "mismatch: 401 Unauthorized after a redirect to /401"),
+        (
+            "/go?to=/200",
+            r#", "redirects": "none", "body": "hello""#,
+            "mismatch: body: \"hello\" not found in 0 bytes (the response is 302 Found)",
+        ),
+        (
+            "/go?to=app:open",
+            "",
+            "up: the redirect was not followed, because it leads to another protocol",
+        ),
+        ("/go?to=http://:1/", "", "mismatch: 302 Found with an invalid Location"),
+        (
+            "/go?to=//www.site.test/",
+            "",
+            "up: the redirect to http://www.site.test/ was not followed, because --allow or --deny \
+             forbids that address",
+        ),
+        ("/go?to=//www.site.test/", strict, "local: connect to www.site.test:80: "),
+        (
+            "/go?to=//gone.test/",
+            r#", "redirects": "any""#,
+            "dns: resolve gone.test: the name has no address after a redirect to http://gone.test/",
+        ),
+        ("/self", "", "mismatch: redirect loop at /self"),
+        ("/gate", hello, "up"),
+        (
+            "/echo",
+            r#", "headers": {"X-Key": "${TOKEN}"}"#,
+            "mismatch: 500 Internal Server Error after a redirect to /500/***",
+        ),
+        (
+            "/200",
+            r#", "headers": {"X-Key": "${UNSET}"}"#,
+            "local: disabled: the environment variable UNSET is not set",
+        ),
+        ("/ssh", "", "mismatch: site.test:PORT: expected HTTP, got \"SSH-2.0-x\\r\\n\""),
+        ("/nothing", "", "closed: site.test:PORT: closed without a response"),
+        ("/cut", "", "up"),
+        ("/cut", hello, "closed: site.test:PORT: closed in the middle of the body"),
+    ] {
+        let options = format!(r#""path": "{path}" {options}"#);
+        let outcome = probe(&target(&format!("site.test:{port}"), "", &options));
+        assert!(!outcome.sample.is_unresolved(), "{options}");
+        let found = describe(outcome).replace(&format!(":{port}"), ":PORT");
+        let is_prefix = expected.ends_with(' ') && found.starts_with(expected);
+        assert!(found == expected || is_prefix, "{options}: {found}");
+    }
+}
+
+#[test]
+fn only_a_check_of_the_body_waits_for_more_than_the_status() {
+    let address = format!("127.0.0.1:{}", serve(site));
+    let sample = probe(&target(&address, "", r#""path": "/stall""#)).sample;
+    assert_eq!(sample.failure, None);
+    let phases = sample.phases;
+    assert!(phases.connect.is_some() && phases.first_byte.is_some() && phases.close.is_some());
+    assert!(phases.matched >= phases.first_byte && Some(sample.us) >= phases.matched);
+
+    let address = format!("127.0.0.1:{}", serve(site));
+    let waiting = target(&address, r#""timeout": "300ms","#, r#""path": "/stall", "body": "x""#);
+    let failure = probe(&waiting).sample.failure.unwrap();
+    assert_eq!(failure.why, FailureKind::Timeout, "{}", failure.text);
+}
+
+#[test]
+fn a_large_body_is_not_downloaded() {
+    for framing in ["Content-Length: 1000000000", "Server: endless"] {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let port = serve(move |mut stream| {
+            read_request(&stream);
+            stream.write_all(format!("HTTP/1.1 200 OK\r\n{framing}\r\n\r\n").as_bytes()).unwrap();
+            let copied = std::io::copy(&mut std::io::repeat(0).take(256 << 20), &mut stream);
+            sender.send(copied.is_ok()).unwrap();
+        });
+        assert_eq!(describe(probe(&target(&format!("127.0.0.1:{port}"), "", ""))), "up");
+        assert!(!receiver.recv().unwrap(), "{framing}");
+    }
+}
+
+#[test]
+fn a_redirect_to_tls_records_no_certificate_but_is_checked() {
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&requests);
+    let secure_port = serve(move |stream| {
+        let mut session = server::serve(stream, &[]).unwrap();
+        seen.lock().unwrap().extend(session.heard().unwrap());
+        session.say(b"HTTP/1.1 503 Busy\r\n\r\n").unwrap();
+    });
+    let options = format!(r#""path": "/go?to=https://site.test:{secure_port}/a", "user": "me""#);
+    let outcome = probe(&target(&format!("site.test:{}", serve(site)), "", &options));
+    assert_eq!(outcome.sample.tls, None);
+    assert!(describe(outcome).starts_with("mismatch: 503 Service Unavailable after a redirect"));
+    let request = String::from_utf8(requests.lock().unwrap().clone()).unwrap();
+    assert!(request.starts_with("GET /a ") && request.contains("Authorization"), "{request}");
+}
+
+#[test]
+fn unsupported_tls_is_unknown_unless_a_plain_check_was_redirected_to_it() {
+    // The server has only `TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA`, and refuses offers without it.
+    let suite = [0xc0, 0x13];
+    let old_port = serve(move |mut stream| {
+        let mut header = [0; 5];
+        stream.read_exact(&mut header).unwrap();
+        let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
+        stream.read_exact(&mut hello).unwrap();
+        let suites = &hello[73..][..usize::from(u16::from_be_bytes([hello[71], hello[72]]))];
+        let is_offered = suites.chunks(2).any(|offered| offered == suite);
+        let refusal = vec![21, 3, 3, 0, 2, 2, 40];
+        stream.write_all(&if is_offered { server::old_greeting(suite) } else { refusal }).unwrap();
+    });
+
+    let direct = probe(&target(&format!("site.test:{old_port}"), r#""tls": true,"#, "")).sample;
+    assert!(direct.is_unknown() && direct.tls.unwrap().certificate.is_some());
+
+    let address = format!("site.test:{}", serve(site));
+    let path = format!(r#""path": "/go?to=https://site.test:{old_port}/""#);
+    let plain = describe(probe(&target(&address, "", &path)));
+    assert!(plain.starts_with("up: ") && plain.ends_with("that server's TLS"), "{plain}");
+    assert!(probe(&target(&address, "", &(path + r#", "status": 200"#))).sample.is_unknown());
+}

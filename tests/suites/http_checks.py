@@ -1,0 +1,336 @@
+"""Probes nginx and Apache with tcpmon and with `curl -fL`, and compares the verdicts. Run it through http.sh."""
+
+import gzip
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+from urllib.parse import urlsplit
+
+MANAGER = os.path.abspath(os.path.join(sys.argv[1], "tcpmon-manager"))
+TOKEN = "token-from-the-environment"
+PASSWORD = "p@ss:word"
+WAIT_SECONDS = 120
+
+NGINX = """
+daemon off; master_process off; pid nginx.pid; error_log nginx.log warn;
+events {}
+http {
+  access_log off; root www;
+  client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; scgi_temp_path tmp; uwsgi_temp_path tmp;
+  types { text/html html; application/json json; }
+  ssl_certificate site.crt; ssl_certificate_key site.key;
+  gzip on; gzip_min_length 1;
+  server { listen 80 default_server; return 404; }
+  server { listen 8443 ssl; ssl_protocols TLSv1.2; ssl_ciphers AES128-SHA; }
+  server {
+    listen 80; listen 443 ssl; server_name site.test www.site.test other.test backend.test;
+    location = /empty { return 204; }
+    location = /busy { return 503; }
+    location = /hang-up { return 444; }
+    location = /app { return 302 /app/; }
+    location /app/ { proxy_pass http://127.0.0.1:1; }
+    location /proxied/ { proxy_pass http://127.0.0.1:8080/; }
+    location = /relative { absolute_redirect off; return 302 "./dir/../index.html?a=b c"; }
+    location = /secure { return 301 https://$host/; }
+    location = /www { return 308 http://www.site.test/; }
+    location = /old-tls { return 301 https://$host:8443/; }
+    location = /elsewhere { return 302 http://other.test/; }
+    location = /elsewhere-broken { return 302 http://other.test/busy; }
+    location = /elsewhere-private { return 302 http://other.test/private/; }
+    location = /closed { return 302 http://site.test:1/; }
+    location = /ping { return 302 /pong; }
+    location = /pong { return 302 /ping; }
+    location ~ ^/chain/x(x*)$ { return 302 /chain/$1; }
+    location = /chain/ { return 200 "Welcome"; }
+    location = /cookie { if ($cookie_seen) { return 200 "Welcome"; } add_header Set-Cookie seen=1; return 302 /cookie; }
+    location = /to-login { return 302 /private/; }
+    location /private/ { auth_basic site; auth_basic_user_file passwords; }
+    location = /api { if ($http_authorization != "Bearer TOKEN") { return 401; } return 200; }
+    location = /post { if ($request_method != POST) { return 405; } return 201; }
+    location = /post-307 { return 307 /post; }
+    location = /post-303 { return 303 /post; }
+    location = /chunked { sub_filter_once off; sub_filter article story; try_files /long.html =404; }
+    location = /latin1.html { charset iso-8859-1; }
+    location = /koi8.html { charset koi8-r; }
+    location = /packed.html { gzip_static always; }
+  }
+}
+""".replace("TOKEN", TOKEN)
+
+APACHE_MODULES = "mpm_event authz_core authz_user authn_core authn_file auth_basic alias dir mime filter deflate include rewrite ssl"
+APACHE = """
+ServerName site.test
+Listen 8080
+Listen 8444
+User nobody
+Group nogroup
+PidFile apache.pid
+ErrorLog apache.log
+DocumentRoot www
+TypesConfig /dev/null
+AddType text/html .html
+AddCharset ISO-8859-1 .latin1
+SetOutputFilter DEFLATE
+Redirect 302 /moved /index.html
+Redirect 301 /lost /missing
+Redirect 302 /loop /loop
+Redirect gone /gone
+Redirect 301 /secure https://site.test:8444/
+RewriteEngine on
+RewriteCond %{HTTP_COOKIE} !session=1
+RewriteRule ^/shop$ /shop [R,L,CO=session:1:site.test]
+RewriteRule ^/shop$ /index.html
+<Location /private/>
+  AuthType Basic
+  AuthName site
+  AuthUserFile passwords
+  Require valid-user
+</Location>
+<Location /dir/>
+  Require all denied
+</Location>
+<Location /long.html>
+  Options +Includes
+  SetOutputFilter INCLUDES
+</Location>
+<VirtualHost *:8444>
+  SSLEngine on
+  SSLCertificateFile site.crt
+  SSLCertificateKeyFile site.key
+</VirtualHost>
+"""
+
+
+@dataclass
+class Case:
+    """A URL with the options of its check, and the state that tcpmon must report."""
+
+    url: str
+    state: str
+    options: dict = field(default_factory=dict)
+    # The target's address, if it is not the host of the URL.
+    address: str = ""
+    # The documented reason why curl comes to another verdict.
+    difference: str = ""
+
+
+LOGIN = {"user": "me", "password": "${PASSWORD}"}
+WELCOME = {"body": "Welcome"}
+ANY = {"redirects": "any"}
+N, A = "http://site.test", "http://site.test:8080"
+CASES = [
+    Case(f"{N}/", "up"),
+    Case(f"{N}/empty", "up"),
+    Case(f"{N}/missing", "down"),
+    Case(f"{N}/busy", "down"),
+    Case(f"{N}/hang-up", "down"),
+    Case(f"{N}/app", "down"),
+    Case(f"{N}/dir", "up", WELCOME),
+    Case(f"{N}/relative", "up", WELCOME),
+    Case(f"{N}/secure", "up", WELCOME),
+    Case(f"{N}/www", "up", WELCOME),
+    Case(f"{N}/closed", "down"),
+    Case(f"{N}/ping", "down"),
+    Case(f"{N}/chain/{'x' * 10}", "up", WELCOME),
+    Case(f"{N}/chain/{'x' * 11}", "down"),
+    Case(f"{N}/cookie", "up", WELCOME),
+    Case(f"{N}/elsewhere", "up", {**ANY, **WELCOME}),
+    Case(f"{N}/elsewhere-broken", "down", ANY),
+    Case(f"{N}/elsewhere-private", "down", {**ANY, **LOGIN}),
+    Case(f"{N}/private/", "down"),
+    Case(f"{N}/private/", "up", LOGIN),
+    Case(f"{N}/private/", "down", {"user": "me", "password": "wrong"}),
+    Case(f"{N}/to-login", "up", LOGIN),
+    Case(f"{N}/to-login", "down", {"status": 200}),
+    Case(f"{N}/api", "up", {"headers": {"Authorization": "Bearer ${TOKEN}"}}),
+    Case(f"{N}/api", "down", {"headers": {"Authorization": "Bearer wrong"}}),
+    Case(f"{N}/post", "down"),
+    Case(f"{N}/post", "up", {"request_body": "a=1"}),
+    Case(f"{N}/post-307", "up", {"request_body": "a=1"}),
+    Case(f"{N}/post-303", "down", {"request_body": "a=1"}),
+    Case(f"{N}/long.html", "up", {"method": "HEAD"}),
+    Case(f"{N}/long.html", "up", {"body": "Imprint"}),
+    Case(f"{N}/long.html", "down", {"body_absent": "Imprint"}),
+    Case(f"{N}/chunked", "up", {"body": "Imprint", "body_absent": "article"}),
+    Case(f"{N}/chunked", "down", WELCOME),
+    Case(f"{N}/latin1.html", "up", {"body": "Grüße"}),
+    Case(f"{N}/health.json", "up", {"json": {"status": "UP"}}),
+    Case(f"{N}/health.json", "down", {"json": {"workers": "4"}}),
+    Case(f"{N}/", "down", {"json": {"status": "UP"}}),
+    Case(f"{N}/proxied/long.html", "up", {"body": "Imprint"}),
+    Case("http://backend.test/secure", "up", WELCOME, address="127.0.0.1"),
+    Case("http://127.0.0.1/", "down"),
+    Case("https://site.test/long.html", "up", {"body": "Imprint"}),
+    Case("https://site.test/private/", "up", LOGIN),
+    Case("https://site.test/www", "up", WELCOME),
+    Case("https://other.test/", "down"),
+    Case("http://site.test:443/", "down"),
+    Case(f"{A}/", "up", WELCOME),
+    Case(f"{A}/moved", "up", WELCOME),
+    Case(f"{A}/lost", "down"),
+    Case(f"{A}/loop", "down"),
+    Case(f"{A}/gone", "down"),
+    Case(f"{A}/dir/", "down"),
+    Case(f"{A}/shop", "up", WELCOME),
+    Case(f"{A}/secure", "up", WELCOME),
+    Case(f"{A}/private", "up", LOGIN),
+    Case(f"{A}/private/", "down"),
+    Case(f"{A}/long.html", "up", {"body": "Imprint"}),
+    Case(f"{A}/page.html.latin1", "up", {"body": "Grüße"}),
+    Case(f"{A}/", "down", {"method": "DELETE"}),
+    Case("https://site.test:8444/long.html", "down", WELCOME),
+    Case("https://site.test:8444/moved", "up", WELCOME),
+    Case(f"{N}/to-login", "up", difference="a redirect to a login"),
+    Case(f"{N}/elsewhere-broken", "up", difference="a redirect to another host"),
+    Case(f"{N}/app", "up", {"status": 302}, difference="an explicit 3xx status"),
+    Case(f"{N}/private/", "up", {"status": ["2xx", 401]}, difference="an explicit status"),
+    Case(f"{N}/old-tls", "up"),
+    Case(f"{N}/old-tls", "unknown", WELCOME, difference="TLS that the agent lacks"),
+    Case(f"{N}/packed.html", "unknown", WELCOME, difference="a compressed body"),
+    Case(f"{N}/koi8.html", "unknown", {"body": "Привет"}, difference="another character set"),
+    Case(f"{N}/huge.html", "unknown", {"body": "Imprint"}, difference="a body above 16 MiB"),
+]
+
+
+def run(*command):
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+
+def prepare_files():
+    for directory in "www/dir", "www/private", "tmp":
+        os.makedirs(directory)
+    files = {
+        "index.html": b"Welcome",
+        "dir/index.html": b"Welcome",
+        "private/index.html": b"Welcome",
+        "long.html": b"<p>one more article</p>\n" * 20_000 + b"Imprint",
+        "huge.html": b" " * (17 << 20) + b"Imprint",
+        "latin1.html": "Grüße".encode("latin1"),
+        "page.html.latin1": "Grüße".encode("latin1"),
+        "koi8.html": "Привет".encode("koi8-r"),
+        "packed.html.gz": gzip.compress(b"Welcome"),
+        "health.json": b'{"status": "UP", "workers": 4}',
+    }
+    for name, content in files.items():
+        Path("www", name).write_bytes(content)
+    Path("passwords").write_text("me:" + run("openssl", "passwd", "-apr1", PASSWORD))
+    names = "subjectAltName=DNS:site.test,DNS:www.site.test,DNS:backend.test"
+    run(*"openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=site.test -keyout site.key -out site.crt -addext".split(), names)
+    Path("nginx.conf").write_text(NGINX)
+    modules = [f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so\n" for name in APACHE_MODULES.split()]
+    Path("apache.conf").write_text("".join(modules) + APACHE)
+    Path("hosts").write_text("127.0.0.1 localhost site.test www.site.test\n127.0.0.2 other.test\n")
+
+
+def port_of(url):
+    return url.port or (443 if url.scheme == "https" else 80)
+
+
+def target_of(number, case):
+    url = urlsplit(case.url)
+    target = {"name": f"t{number}", "address": f"{case.address or url.hostname}:{port_of(url)}"}
+    target["script"] = {"preset": url.scheme, "path": url.path, **case.options}
+    if case.address:
+        target["server_name"] = url.hostname
+    if url.scheme == "https":
+        target["cert"] = "trusted"
+    return target
+
+
+def curl_state(case):
+    """Returns what `curl -fL` and a look at its output say about a case."""
+    options = json.loads(json.dumps(case.options).replace("${PASSWORD}", PASSWORD).replace("${TOKEN}", TOKEN))
+    command = "curl -q -sfL --noproxy * --max-redirs 10 --max-time 60 --cookie /dev/null --compressed --cacert site.crt".split()
+    command += ["--output", "body", "--write-out", "%{content_type}"]
+    if case.address:
+        command += ["--connect-to", f"{urlsplit(case.url).hostname}::{case.address}:"]
+    if "user" in options:
+        command += ["--user", f"{options['user']}:{options['password']}"]
+    if "method" in options:
+        command += ["--head"] if options["method"] == "HEAD" else ["--request", options["method"]]
+    if "request_body" in options:
+        command += ["--data", options["request_body"]]
+    for name, value in options.get("headers", {}).items():
+        command += ["--header", f"{name}: {value}"]
+
+    Path("body").write_bytes(b"")
+    result = subprocess.run([*command, case.url], capture_output=True, text=True)
+    body = Path("body").read_bytes().decode(result.stdout.partition("charset=")[2] or "utf-8")
+    is_up = result.returncode == 0 and options.get("body", "") in body
+    if "body_absent" in options:
+        is_up = is_up and options["body_absent"] not in body
+    if "json" in options:
+        is_up = is_up and body.startswith("{") and options["json"].items() <= json.loads(body).items()
+    return "up" if is_up else "down"
+
+
+def wait_for(what, find):
+    deadline = time.monotonic() + WAIT_SECONDS
+    while time.monotonic() < deadline:
+        if found := find():
+            return found
+        time.sleep(0.5)
+    sys.exit(f"timed out waiting for {what}")
+
+
+def settled_states():
+    """Returns each target's state and reason once all have a result."""
+    result = subprocess.run([MANAGER, "status", "--json", "--data", "data"], capture_output=True, text=True)
+    targets = json.loads(result.stdout)["targets"] if result.stdout else []
+    states = {}
+    for target in targets:
+        reason = target["agents"][0].get("text") or ""
+        if target["state"] in ("up", "down") or target["why"] in ("local", "unsupported"):
+            states[target["name"]] = target["state"], reason
+    return states if len(states) == len(CASES) else None
+
+
+def main():
+    prepare_files()
+    run("ip", "link", "set", "lo", "up")
+    run("mount", "--bind", "hosts", "/etc/hosts")
+    servers = [
+        subprocess.Popen(["nginx", "-p", os.getcwd(), "-c", "nginx.conf", "-e", "nginx.log"]),
+        subprocess.Popen(["apache2", "-d", os.getcwd(), "-f", "apache.conf", "-DFOREGROUND"], start_new_session=True),
+    ]
+    for url in N, A:
+        wait_for(url, lambda: curl_state(Case(url, "up")) == "up")
+
+    defaults = {"interval": "1m", "timeout": "1m", "down_after": 1, "up_after": 1}
+    targets = [target_of(number, case) for number, case in enumerate(CASES)]
+    Path("fleet.json").write_text(json.dumps({"defaults": defaults, "targets": targets}))
+    environment = {**os.environ, "TOKEN": TOKEN, "PASSWORD": PASSWORD, "SSL_CERT_FILE": os.path.abspath("site.crt")}
+    with open("manager.log", "w") as log:
+        command = [MANAGER, "serve", "--config", "fleet.json", "--data", "data"]
+        servers.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
+    states = wait_for("a result for every target", settled_states)
+    for line in Path("nginx.log").read_text().splitlines():
+        print("nginx:", line)
+
+    agreed = failed = 0
+    for number, case in enumerate(CASES):
+        state, reason = states[f"t{number}"]
+        curl = curl_state(case)
+        is_right = state == case.state and (state == curl) != bool(case.difference)
+        agreed += state == curl
+        failed += not is_right
+        options = json.dumps(case.options, ensure_ascii=False) if case.options else ""
+        print(f"{'ok  ' if is_right else 'FAIL'} {state:7} curl {curl:4} {case.url} {options} {reason or case.difference}")
+    for server in servers:
+        server.terminate()
+        server.wait()
+    print(f"{len(CASES)} situations: {agreed} agree with curl, {failed} failed")
+    return 1 if failed else 0
+
+
+with tempfile.TemporaryDirectory() as directory:
+    # Apache serves the files as another user.
+    os.umask(0o022)
+    os.chmod(directory, 0o755)
+    os.chdir(directory)
+    sys.exit(main())
