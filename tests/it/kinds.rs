@@ -11,8 +11,8 @@ use super::web::http_of;
 const UP: &str = "\nprobe_success 1\n";
 const TRUNCATED: u8 = 0x02;
 
-/// Starts an agent that looks for `ping` in the site's directory first, and returns its HTTP address.
-fn agent(site: &Site, options: &[&str]) -> (Running, SocketAddr) {
+/// Starts an agent that looks for `ping` in the site's directory first.
+fn start_agent(site: &Site, options: &[&str]) -> Running {
     let modules =
         r#"{"modules":[{"name":"quick","timeout":"300ms"},{"name":"ssh","script":"ssh"}]}"#;
     fs::write(site.path("modules.json"), modules).unwrap();
@@ -20,9 +20,7 @@ fn agent(site: &Site, options: &[&str]) -> (Running, SocketAddr) {
     command.args(["--data", "a", "--name", "a", "--modules", "modules.json"]);
     command.args(["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]).args(options);
     command.current_dir(site.path("")).env("PATH", site.path(""));
-    let mut agent = Running::start(&mut command);
-    let http = http_of(&mut agent);
-    (agent, http)
+    Running::start(&mut command)
 }
 
 fn probe(http: SocketAddr, target: &str) -> Answer {
@@ -65,7 +63,8 @@ fn name_server() -> (UdpSocket, String) {
 #[test]
 fn a_dns_probe_ignores_replies_with_another_id_question_or_source() {
     let site = Site::new(1);
-    let (_agent, http) = agent(&site, &["--allow", "127.0.0.0/8"]);
+    let mut agent = start_agent(&site, &["--allow", "127.0.0.0/8"]);
+    let http = http_of(&mut agent);
     let (socket, target) = name_server();
     answer_once(socket, |query, client| {
         let stranger = UdpSocket::bind((own_loopback(), 0)).unwrap();
@@ -90,7 +89,8 @@ fn a_dns_probe_ignores_replies_with_another_id_question_or_source() {
 #[test]
 fn a_truncated_reply_is_fetched_over_tcp() {
     let site = Site::new(1);
-    let (_agent, http) = agent(&site, &["--allow", "127.0.0.0/8"]);
+    let mut agent = start_agent(&site, &["--allow", "127.0.0.0/8"]);
+    let http = http_of(&mut agent);
     let (socket, target) = name_server();
     let listener = TcpListener::bind(socket.local_addr().unwrap()).unwrap();
     answer_once(socket, |query, _| {
@@ -114,9 +114,10 @@ fn a_truncated_reply_is_fetched_over_tcp() {
 #[test]
 fn a_configured_target_permits_only_its_own_kind_of_probe() {
     let site = Site::new(1);
-    let (mut agent, http) = agent(&site, &[]);
-    let (socket, target) = name_server();
+    let mut agent = start_agent(&site, &[]);
     let at = agent.listening();
+    let http = http_of(&mut agent);
+    let (socket, target) = name_server();
     let fleet = format!(
         r#"{{"agents":[{{"name":"a","address":"{at}"}}],"defaults":{{"interval":"200ms"}},
             "targets":["{target}"]}}"#
@@ -149,7 +150,8 @@ esac
 "#;
     fs::write(site.path("ping"), script).unwrap();
     fs::set_permissions(site.path("ping"), fs::Permissions::from_mode(0o755)).unwrap();
-    let (_agent, http) = agent(&site, &["--allow", "127.0.0.0/29"]);
+    let mut agent = start_agent(&site, &["--allow", "127.0.0.0/29"]);
+    let http = http_of(&mut agent);
 
     probe(http, "ping://localhost").has(UP).has("\nprobe_duration_seconds 0.00025\n");
     probe(http, "ping://127.0.0.2").has(&reason("timeout"));
