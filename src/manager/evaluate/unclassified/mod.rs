@@ -38,7 +38,7 @@ struct Waiting<K, T> {
     is_doubted: bool,
     /// Whether this is the next result after a doubted one.
     is_next: bool,
-    is_asked: bool,
+
     /// Whether the network worked, once that is known.
     worked: Option<bool>,
     result: T,
@@ -143,14 +143,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             None => (is_known || way.heard >= Some(silence.began)).then_some(true),
         };
         self.changes += 1;
-        self.waiting.push(Waiting {
-            silence,
-            is_doubted,
-            is_next,
-            is_asked: false,
-            worked,
-            result,
-        });
+        self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
     /// Decides the held results if no host is left that could respond. `may_answer` returns whether
@@ -205,16 +198,6 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             out.push((result, worked));
         }
         out
-    }
-
-    /// The targets that are to be probed again now, each once.
-    pub fn to_probe_again(&mut self) -> Vec<K> {
-        let doubted = self.waiting.iter_mut().filter(|w| w.is_doubted && w.worked.is_none());
-        let new = doubted.filter_map(|waiting| {
-            (!std::mem::replace(&mut waiting.is_asked, true))
-                .then(|| waiting.silence.target.clone())
-        });
-        new.collect()
     }
 
     /// Forgets targets, and returns their held results.
