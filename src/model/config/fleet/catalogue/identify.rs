@@ -13,10 +13,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use super::Catalogue;
 use super::entry::TargetId;
 use super::target::CatalogueTarget;
-use super::update::check_of;
+
 use crate::base::units::HostPort;
-use crate::model::Name;
-use crate::model::config::{Fleet, FleetTarget};
+use crate::base::crc32::crc32;
+use crate::model::config::schema::to_json_line;
+use crate::model::{CheckKind, Name};
+use crate::model::config::{Exchange, Fleet, FleetTarget};
 
 /// An address and the first agent that probes it. Different sites use the same private addresses.
 type Location<'a> = (&'a HostPort, Option<&'a Name>);
@@ -143,7 +145,8 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            let is_undecided = identities.known[index].is_none() && !declared.contains_key(&index);
+            // A `was` with the target's own name says that it is not a renamed target.
+ let is_undecided = identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
                 arrivals.entry(location(target)).or_default().push(index);
             }
@@ -206,6 +209,17 @@ impl Catalogue {
 
 fn location(target: &FleetTarget) -> Location<'_> {
     (&target.address, target.probers().and_then(<[Name]>::first))
+}
+
+/// Returns a checksum that distinguishes checks of the same address, or 0 for a plain connection.
+/// The catalogue stores only this checksum, because a script may contain secrets.
+pub(super) fn check_of(target: &FleetTarget) -> u64 {
+    if target.exchange.script.is_none() && target.kind == CheckKind::Tcp {
+        return 0;
+    }
+    let exchange = Exchange { script: target.exchange.script.clone(), ..Exchange::default() };
+    let check = FleetTarget { exchange, kind: target.kind.clone(), ..FleetTarget::default() };
+    crc32(to_json_line(&check).as_bytes()).into()
 }
 
 fn declared_name(known: &CatalogueTarget) -> Option<&Name> {

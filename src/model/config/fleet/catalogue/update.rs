@@ -7,13 +7,13 @@ use super::build::{dates, just_after};
 use super::entry::{
     Change, Entry, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
 };
-use super::identify::{GroupChange, Identities, renamed_groups};
+use super::identify::{GroupChange, Identities, check_of, renamed_groups};
 use super::{Catalogue, NEVER};
-use crate::base::crc32::crc32;
-use crate::model::config::schema::to_json_line;
-use crate::model::config::{Exchange, Fleet, FleetTarget, Settings};
+
+
+use crate::model::config::{Fleet, FleetTarget, Settings};
 use crate::model::maintenance::{Maintenance, Pattern, Span};
-use crate::model::{CheckKind, Name, Versioned, Wall};
+use crate::model::{Name, Versioned, Wall};
 
 /// The IDs of a fleet's targets, by name.
 pub(super) type Ids<'f> = HashMap<&'f Name, TargetId>;
@@ -341,15 +341,4 @@ pub(super) fn traits_of(target: &FleetTarget, id_of: impl Fn(&Name) -> Option<Ta
         tags: target.tags.clone(),
         was: target.was.clone(),
     }
-}
-
-/// Returns the value of [`Traits::check`]. Only a checksum is stored, because a script may contain
-/// secrets.
-pub(super) fn check_of(target: &FleetTarget) -> u64 {
-    if target.exchange.script.is_none() && target.kind == CheckKind::Tcp {
-        return 0;
-    }
-    let exchange = Exchange { script: target.exchange.script.clone(), ..Exchange::default() };
-    let check = FleetTarget { exchange, kind: target.kind.clone(), ..FleetTarget::default() };
-    crc32(to_json_line(&check).as_bytes()).into()
 }
