@@ -2,16 +2,17 @@
 //! offline.
 //!
 //! The checks are that reports on past periods never change, that they include every announced
-//! outage, that the pages, API and badges agree with them, and that renamed targets keep all their
-//! results.
+//! outage, that the pages, API and badges agree with them, that renamed targets keep all their
+//! results, and that no result counts for the wrong target.
 
 use std::time::Duration;
 
 use super::check::Violation;
+use super::devices::{Devices, check_results, is_device};
 use super::fleet::{AGENTS, Fleet, TARGETS};
 use super::operator::number;
 use super::wire::Quality;
-use crate::manager::history::report::Report;
+use crate::manager::history::report::{Report, ReportStats, TargetReport};
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
 use crate::manager::silences::SilenceRequest;
@@ -47,6 +48,8 @@ fn live(seed: u64) -> Found {
     let mut fleet = Fleet::new(seed);
     fleet.room = u64::MAX;
     fleet.operator.down_after = &[1, 1, 3, 6];
+        fleet.operator.devices = Devices::new();
+    fleet.save_fleet();
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
     let mut run = Run { fleet, is_exact: seed % 2 == 0, cuts: Vec::new(), reports: Vec::new() };
@@ -60,7 +63,9 @@ impl Run {
         while clock::mono() < end {
             self.rest(60_000)?;
             self.remember_reports();
-            self.act()?;
+                        self.act()?;
+            self.edit_devices()?;
+
         }
         self.fleet.operator.delete_exceptions();
         self.fleet.save_fleet();
@@ -114,6 +119,20 @@ impl Run {
         }
     }
 
+        /// Applies a few operations to the devices, whether or not their agents are connected.
+    fn edit_devices(&mut self) -> Result<(), Violation> {
+        for _ in 0..self.fleet.dice.below(4) {
+            // A manager that missed an edit would see several swaps as one, and `was` would mislead it.
+            if self.fleet.managers.iter().any(|host| host.program.is_none()) {
+                break;
+            }
+            self.fleet.operator.devices.edit(&mut self.fleet.dice);
+            self.fleet.save_fleet();
+            self.fleet.live(clock::mono().after(LOADED_WITHIN))?;
+        }
+        Ok(())
+    }
+
     /// Silences a target, or lifts all silences.
     fn silence(&mut self, m: usize, until: Wall) {
         let name = self.fleet.operator.name(self.fleet.dice.below(TARGETS as u64) as usize);
@@ -163,7 +182,8 @@ impl Run {
             .try_for_each(|(_, then)| says_the_same(then, &manager.report(then.until)))
             .and_then(|()| told.try_for_each(|event| self.is_reported(m, event, &report.outages)))
             .and_then(|()| is_shown(&report, manager))
-            .and_then(|()| self.has_all_results(&report, manager))
+                        .and_then(|()| self.has_all_results(&report, manager))
+            .and_then(|()| devices_of(&report).try_for_each(check_results))
             .map_err(|wrong| format!("manager {m}: {wrong}"))
     }
 
@@ -199,19 +219,21 @@ impl Run {
             || operator.anchored_from.is_some_and(|from| from < told.until);
         // Late results may have said that the target answered.
         let was_late = self.cuts.iter().any(|(of, cut)| *of == m && touches(cut));
-        operator.has_left(t)
-            || may_be_suppressed
+                may_be_suppressed
             || was_late
             || operator.excluded.iter().any(touches)
     }
 
-    /// Each target has one history from its first day on.
+        /// Checks that each target that was never withdrawn has all its results.
     fn has_all_results(&self, report: &Report, manager: &SimManager) -> Found {
         if !self.fleet.operator.excluded.is_empty() {
             return Ok(());
         }
         let results = manager.results();
-        for target in &report.targets {
+                for target in &report.targets {
+            if number(&target.name).is_none_or(|t| self.fleet.operator.was_withdrawn(t)) {
+                continue;
+            }
             let stored = results.iter().filter(|of| number(of) == number(&target.name)).count();
             let counted = target.all.counted.probes;
             if counted < stored as u64 {
@@ -222,23 +244,39 @@ impl Run {
     }
 }
 
-/// Two reports of the same time, of each target that both have.
+fn devices_of(report: &Report) -> impl Iterator<Item = &TargetReport> {
+    report.targets.iter().filter(|target| is_device(&target.name))
+}
+
+/// Checks that two reports of the same period have the same figures for each target and group.
 fn says_the_same(then: &Report, now: &Report) -> Found {
-    for was in &then.targets {
-        let is = now.targets.iter().find(|is| number(&is.name) == number(&was.name));
-        let differs = |is: &&Uptime| **is != was.all.uptime;
-        if let Some(is) = is.map(|is| &is.all.uptime).filter(differs) {
-            let (name, was) = (&was.name, &was.all.uptime);
-            return Err(format!("until {:?}, {name} had {was:?}, and now has {is:?}", then.until));
-        }
+    let [was, is] = [then, now].map(figures);
+    if was == is {
+        return Ok(());
     }
-    Ok(())
+    let lost: Vec<&String> = was.iter().filter(|line| !is.contains(line)).collect();
+    let gained: Vec<&String> = is.iter().filter(|line| !was.contains(line)).collect();
+    Err(format!("until {:?}, the report had {lost:#?}, and now has {gained:#?}", then.until))
+}
+
+/// Describes each target and group of a report in a way that doesn't depend on targets' names.
+fn figures(report: &Report) -> Vec<String> {
+    let mut lines = Vec::new();
+    for TargetReport { name, tags, group, all, .. } in &report.targets {
+        lines.push(format!("{:?} {tags:?} {group:?} {:?}", number(name), all.uptime));
+    }
+    for (group, ReportStats { counted, uptime, .. }) in &report.groups {
+        let Uptime { known_ms, down_ms, outages, .. } = uptime;
+        lines.push(format!("{group} {} {known_ms} {down_ms} {}", counted.probes, outages.len()));
+    }
+    lines.sort();
+    lines
 }
 
 /// Pages, the API and badges say what the report does.
 fn is_shown(report: &Report, manager: &SimManager) -> Found {
     let mut due: Vec<(String, String)> = Vec::new();
-    for target in report.targets.iter().filter(|target| number(&target.name).is_some()) {
+    for target in report.targets.iter().filter(|target| number(&target.name).is_some() && !target.removed) {
         let (name, Uptime { known_ms, down_ms, .. }) = (&target.name, &target.all.uptime);
         let figures = format!(r#""known_ms":{known_ms},"down_ms":{down_ms}}}"#);
         due.push((format!("/api/v1/targets/{name}"), figures));

@@ -12,6 +12,7 @@
 
 mod blinded;
 mod check;
+mod devices;
 mod extremes;
 mod fault;
 mod fleet;

@@ -2,10 +2,12 @@
 //!
 //! The operator renames, removes and restores targets, and changes rules, dependencies, anchors,
 //! agent assignments and maintenance windows. A target always keeps its address. Odd-numbered
-//! targets declare their previous name when they are renamed.
+//! targets declare their previous name when they are renamed. The operations that change which
+//! target a name refers to are in [`super::devices`].
 
 use std::time::Duration;
 
+use super::devices::Devices;
 use super::fleet::{AGENTS, TARGETS};
 use crate::base::units::timestamp;
 use crate::model::maintenance::Span;
@@ -28,7 +30,10 @@ struct Entry {
     up_after: u64,
     /// Whether it depends on the first target, and ever did.
     depends: bool,
-    has_depended: bool,
+        has_depended: bool,
+    /// Whether the target was ever removed, or taken from an agent.
+    was_withdrawn: bool,
+
 }
 
 /// What keeps a manager from saying simply how each target is. Only the first target is an anchor.
@@ -51,7 +56,9 @@ pub struct Operator {
     exceptions: Exceptions,
     /// When there may have been an anchor, and maintenance that reports exclude.
     pub anchored_from: Option<Wall>,
-    pub excluded: Vec<Span>,
+        pub excluded: Vec<Span>,
+    pub devices: Devices,
+
 }
 
 impl Operator {
@@ -66,6 +73,7 @@ impl Operator {
             up_after: 2,
             depends: false,
             has_depended: false,
+ was_withdrawn: false,
         };
         let mut operator = Operator {
             targets: vec![entry; TARGETS],
@@ -73,6 +81,7 @@ impl Operator {
             exceptions: Exceptions::default(),
             anchored_from: None,
             excluded: Vec::new(),
+ devices: Devices::default(),
         };
         operator.edit(dice);
         operator
@@ -89,6 +98,7 @@ impl Operator {
                 0 => entry.names += 1,
                 1 if t > 0 && (!entry.is_listed || listed > HOSTS_MIN) => {
                     entry.is_listed = !entry.is_listed;
+ entry.was_withdrawn = true;
                 }
                 2 => entry.down_after = *dice.one_of(self.down_after),
                 3 => entry.up_after = 1 + dice.below(3),
@@ -119,7 +129,10 @@ impl Operator {
                 self.anchored_from.get_or_insert(now);
             }
             1 => self.exceptions.down_when[t] = Some(*dice.one_of(&["\"any\"", "\"all\"", "2"])),
-            2 if t > 0 => self.exceptions.agents_less[t] = a,
+            2 if t > 0 => {
+ self.exceptions.agents_less[t] = a;
+ self.targets[t].was_withdrawn |= a > 0;
+ }
             3 => _ = self.exceptions.maintenance.pop(),
             _ => self.plan_maintenance(dice, now, t),
         }
@@ -166,6 +179,11 @@ impl Operator {
         !self.targets[t].is_listed
     }
 
+        /// Returns whether an agent may have probed a target after it was taken away.
+    pub fn was_withdrawn(&self, t: usize) -> bool {
+ self.targets[t].was_withdrawn
+ }
+
     pub fn has_depended(&self, t: usize) -> bool {
         self.targets[t].has_depended
     }
@@ -183,7 +201,7 @@ impl Operator {
             format!(r#"{{"targets":["{targets}"],{when}}}"#)
         };
         let all = self.exceptions.maintenance.iter();
-        all.filter(|(_, of)| !of.is_some_and(|t| self.has_left(t))).map(entry).collect()
+        all.filter(|(_, of)| !of.is_some_and(|t| self.has_left(t))).map(entry).chain(self.devices.maintenance()).collect()
     }
 
     /// The entries of all targets, for a fleet file.
@@ -206,7 +224,7 @@ impl Operator {
                 self.name(t)
             )
         };
-        self.targets.iter().enumerate().filter(|(_, entry)| entry.is_listed).map(entry).collect()
+        self.targets.iter().enumerate().filter(|(_, entry)| entry.is_listed).map(entry).chain(self.devices.targets()).collect()
     }
 }
 

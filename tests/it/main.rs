@@ -14,6 +14,7 @@ mod heartbeats;
 mod help;
 mod history;
 mod http_checks;
+mod identity;
 mod kinds;
 mod protocol;
 mod reference;

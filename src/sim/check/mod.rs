@@ -32,6 +32,7 @@ use times::Times;
 use super::extremes::{HOSTILE, HOSTILE_ID};
 use super::fleet::Fleet;
 use super::host::Host;
+use super::devices::is_device;
 use super::operator::{first_name, number};
 use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent};
 use crate::base::json;
@@ -657,7 +658,7 @@ impl Fleet {
                     ));
                 }
             }
-            let of_ours = |(_, agent, _): &RowState| agent.as_str() != HOSTILE;
+            let of_ours = |(target, agent, _): &RowState| agent.as_str() != HOSTILE && !is_device(target);
             for (target, agent, state) in manager.rows().into_iter().filter(of_ours) {
                 let due = is_up(&target);
                 let is_right = match state {
@@ -670,7 +671,7 @@ impl Fleet {
                 }
             }
             let ours =
-                |(target, ..): &(Name, State, bool)| target.as_str() != "web" && !is_hidden(target);
+                |(target, ..): &(Name, State, bool)| number(target).is_some() && !is_hidden(target);
             for (target, state, is_flapping) in manager.verdicts().into_iter().filter(ours) {
                 let due = is_up(&target);
                 let notified = &self.truth.managers[m].notified;
