@@ -1,9 +1,10 @@
-//! Measures how a year of fleet edit history affects startup time, memory use and report time.
+//! Measures how a year of edits to the fleet affects startup time, memory use and report time.
 
+use std::fmt::Write as _;
 use std::fs;
+use std::time::Duration;
 
-use tcpmon::base::units::{format_count, format_utc};
-use tcpmon::model::Wall;
+use tcpmon::base::units::format_count;
 use tcpmon::sys::clock;
 
 use crate::fake::Waiting;
@@ -13,63 +14,103 @@ use crate::table::Table;
 use crate::web::complete;
 
 const DAY_MS: u64 = 86_400_000;
+const EDITS_PER_DAY: u64 = 10;
 const FIGURES: [&str; 3] = ["start until the page is complete", "memory", "report"];
 
 pub fn edits(_: &Dir, table: &mut Table) {
-    for (count, goal) in [(1_000, 1.1), (100_000, 1.5)] {
-        let (dir, waiting) = (Dir::new(&format!("edits-{count}")), [Waiting::new(0)]);
+    for (count, memory_goal) in [(1_000, 1.3), (100_000, 1.2)] {
+        let dir = Dir::new(&format!("edits-{count}"));
+        let waiting = [Waiting::new(0)];
         let (manager, data) = serve(&dir, &waiting, &targets(count), "1h");
         fill(&dir, &waiting, &targets(count), 1_000_000, 1_000_000 / count as u64);
         drop(manager);
         age(&data);
-        // In turns, and the least of each, as other programs disturb.
+
+        let path = data.join("fleet.catalogue");
+        let stored = fs::read_to_string(&path).expect("read the catalogue");
+        let year_ago = clock::wall().before(Duration::from_millis(366 * DAY_MS)).0;
+        let unedited = backdate(&stored, year_ago);
+        let edited = unedited.clone() + &year_of_edits(&unedited, year_ago);
+
+        // Alternate between the two and keep the minimums, because other programs add noise.
         let mut least = [[f64::MAX; 3]; 2];
         for _ in 0..9 {
-            for (text, least) in [String::new(), year(count as u64)].iter().zip(&mut least) {
-                fs::write(data.join("fleet.edits"), text).expect("write the edits");
-                least
-                    .iter_mut()
-                    .zip(measure(&dir))
-                    .for_each(|(least, now)| *least = now.min(*least));
+            for (text, least) in [&unedited, &edited].into_iter().zip(&mut least) {
+                fs::write(&path, text).expect("write the catalogue");
+                for (least, measured) in least.iter_mut().zip(measure(&dir)) {
+                    *least = measured.min(*least);
+                }
+                let loaded = fs::read_to_string(&path).expect("read the catalogue");
+                assert!(loaded == *text, "the edits must be valid, and lead to the current fleet");
             }
         }
-        for (no, figure) in FIGURES.iter().enumerate() {
-            let what = format!("{} targets, edited daily: {figure}", format_count(count as u64));
+        for (no, goal) in [1.2, memory_goal, 1.2].into_iter().enumerate() {
+            let what = format!("{} targets, ten edits a day: {}", format_count(count as u64), FIGURES[no]);
             table.at_most(&what, "x", goal, least[1][no] / least[0][no]);
         }
     }
 }
 
-/// An edit a day: of one target in a thousand, and once a week each of the defaults, a name, and maintenance.
-fn year(count: u64) -> String {
-    let line = |day: u64| {
-        let until = clock::wall().0 - (365 - day) * DAY_MS;
-        let name = |no: u64| format!("target-{}", (day + 365 * no) * 53 % count);
-        let target =
-            |no| format!(r#"{{"name":"{}","address":"10.0.0.7:5432","down_after":2}}"#, name(no));
-        let targets: Vec<String> = (0..count / 1_000).map(target).collect();
-        let [from, to] = [7_200_000, 3_600_000].map(|ms| format_utc(Wall(until - ms)));
-        let more = match day % 7 {
-            0 => format!(r#","defaults":{{"interval":"1h","up_after":{}}}"#, 1 + day % 2),
-            1 => format!(r#","renamed":[{{"was":"old-{day}","is":"{}"}}]"#, name(0)),
-            2 => format!(
-                r#","maintenance":[{{"targets":["*7"],"from":"{from}","to":"{to}","exclude":true}}]"#
-            ),
-            _ => String::new(),
-        };
-        format!("{{\"until\":{until},\"targets\":[{}]{more}}}\n", targets.join(","))
-    };
-    (0..365).map(line).collect()
+/// Returns the members of a catalogue line that follow its time.
+fn without_time(line: &str) -> &str {
+    line.split_once(',').expect("a line has a time").1
 }
 
-/// The [`FIGURES`], in seconds and KiB.
+fn backdate(catalogue: &str, at_ms: u64) -> String {
+    catalogue.lines().map(|line| format!("{{\"at\":{at_ms},{}\n", without_time(line))).collect()
+}
+
+/// Returns the catalogue entries for a year of edits. Every second edit undoes the previous one, so
+/// the fleet ends up as it began.
+fn year_of_edits(catalogue: &str, start_ms: u64) -> String {
+    let entries: Vec<&str> = catalogue.lines().map(without_time).collect();
+    let targets: Vec<&str> = entries.iter().copied().filter(|entry| entry.contains(r#""target","#)).collect();
+    let defaults = entries.iter().find(|entry| entry.contains(r#""defaults""#)).expect("defaults");
+
+    let mut text = String::new();
+    for pair in 0..365 * EDITS_PER_DAY / 2 {
+        let at = start_ms + (pair + 1) * 2 * DAY_MS / EDITS_PER_DAY;
+        let target = targets[pair as usize * 53 % targets.len()];
+        let [edit, undo] = match pair % 7 {
+            // The defaults change once a week.
+            0 if pair % 70 == 0 => [with(defaults, r#""up_after":1"#), defaults.to_string()],
+            0 | 1 => [with(target, r#""down_after":2"#), target.to_string()],
+            2 => [target.replace("target-", "renamed-"), target.to_string()],
+            3 => [target.replace(":5432", ":5433"), target.to_string()],
+            4 => [with(target, &format!(r#""group":"customer-{}""#, pair % 40)), target.to_string()],
+            5 => [
+                format!(r#""entry":"target","id":"{pair:x}","name":"guest-{pair}","address":"10.0.0.8:80"}}"#),
+                format!(r#""entry":"removed","id":"{pair:x}"}}"#),
+            ],
+            _ => [
+                format!(
+                    r#""entry":"window","number":{pair},"targets":["*7"],"from":{at},"to":{},"exclude":true}}"#,
+                    at + 3_600_000
+                ),
+                format!(r#""entry":"window deleted","number":{pair}}}"#),
+            ],
+        };
+        let _ = writeln!(text, "{{\"at\":{at},{edit}");
+        let _ = writeln!(text, "{{\"at\":{},{undo}", at + DAY_MS / EDITS_PER_DAY);
+    }
+    text
+}
+
+/// Adds a member to the end of an entry.
+fn with(entry: &str, member: &str) -> String {
+    format!("{},{member}}}", entry.trim_end_matches('}'))
+}
+
+/// Returns the [`FIGURES`], in seconds and KiB.
 fn measure(dir: &Dir) -> [f64; 3] {
     let began = clock::mono();
     let mut manager = run(dir, &["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]);
     manager.listening(1);
     complete(&manager);
-    let (start, memory) = (clock::mono().since(began), manager.status("VmHWM"));
+    let start = clock::mono().since(began);
+    let memory = manager.status("VmHWM");
     drop(manager);
+
     let began = clock::mono();
     run(dir, &["report", "--json", "--since", "30d"]).wait();
     [start.as_secs_f64(), memory, clock::mono().since(began).as_secs_f64()]
