@@ -61,7 +61,8 @@ impl Devices {
             4 | 5 if first != second => {
                 let names = [self.all[first].name, self.all[second].name];
                 self.all[first] = Device { name: names[1], was: Some(names[0]), ..self.all[first] };
-                self.all[second] = Device { name: names[0], was: Some(names[1]), ..self.all[second] };
+                self.all[second] =
+                    Device { name: names[0], was: Some(names[1]), ..self.all[second] };
             }
             6 => self.all[first].group = group,
             7 => self.agents[group] = dice.below(AGENTS as u64) as usize,
@@ -91,7 +92,9 @@ impl Devices {
     /// Returns the entries for the `groups` of a fleet file.
     pub fn groups(&self) -> Vec<String> {
         let groups = GROUPS.iter().zip(self.agents).filter(|_| !self.all.is_empty());
-        groups.map(|(name, agent)| format!(r#"{{"name":"{name}","agents":["agent-{agent}"]}}"#)).collect()
+        groups
+            .map(|(name, agent)| format!(r#"{{"name":"{name}","agents":["agent-{agent}"]}}"#))
+            .collect()
     }
 
     /// Returns the maintenance window that mutes the devices.

@@ -9,10 +9,10 @@ use std::time::Duration;
 use super::Run;
 use super::blinded::Handicap;
 use super::check::{Fate, Truth, Violation};
+use super::devices::{self, is_device};
 use super::extremes::{self, HOSTILE};
 use super::fault::Crashes;
 use super::host::Host;
-use super::devices::{self, is_device};
 use super::operator::{Operator, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
@@ -287,7 +287,11 @@ impl Fleet {
             let is_forbidden = host.handicap == Some(Handicap::Forbidden);
             let probe = |target: &Target| {
                 times.probed(epoch, boot, &target.name);
-                let found = if is_device(&target.name) { devices::probe(&target.address, now) } else { finding(&target.name, up, dice) };
+                let found = if is_device(&target.name) {
+                    devices::probe(&target.address, now)
+                } else {
+                    finding(&target.name, up, dice)
+                };
                 match target.address.literal() {
                     _ if is_forbidden => (Duration::ZERO, Some(FailureKind::Unsupported)),
                     None if now < nameless_until => {
@@ -597,7 +601,7 @@ impl Fleet {
             .collect();
         let text = format!(
             r#"{{"agents":[{}],"groups":[{}],"targets":[{}],"maintenance":[{}],"alerts":[{{"name":"log","run":["/log"],"on":["down","up"],"group_wait":"1s"}}]}}"#,
-                        agents.join(","),
+            agents.join(","),
             self.operator.devices.groups().join(","),
             targets.join(","),
             self.operator.maintenance().join(",")

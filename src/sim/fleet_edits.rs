@@ -48,7 +48,7 @@ fn live(seed: u64) -> Found {
     let mut fleet = Fleet::new(seed);
     fleet.room = u64::MAX;
     fleet.operator.down_after = &[1, 1, 3, 6];
-        fleet.operator.devices = Devices::new();
+    fleet.operator.devices = Devices::new();
     fleet.save_fleet();
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
@@ -63,9 +63,8 @@ impl Run {
         while clock::mono() < end {
             self.rest(60_000)?;
             self.remember_reports();
-                        self.act()?;
+            self.act()?;
             self.edit_devices()?;
-
         }
         self.fleet.operator.delete_exceptions();
         self.fleet.save_fleet();
@@ -119,7 +118,7 @@ impl Run {
         }
     }
 
-        /// Applies a few operations to the devices, whether or not their agents are connected.
+    /// Applies a few operations to the devices, whether or not their agents are connected.
     fn edit_devices(&mut self) -> Result<(), Violation> {
         for _ in 0..self.fleet.dice.below(4) {
             // A manager that missed an edit would see several swaps as one, and `was` would mislead it.
@@ -182,7 +181,7 @@ impl Run {
             .try_for_each(|(_, then)| says_the_same(then, &manager.report(then.until)))
             .and_then(|()| told.try_for_each(|event| self.is_reported(m, event, &report.outages)))
             .and_then(|()| is_shown(&report, manager))
-                        .and_then(|()| self.has_all_results(&report, manager))
+            .and_then(|()| self.has_all_results(&report, manager))
             .and_then(|()| devices_of(&report).try_for_each(check_results))
             .map_err(|wrong| format!("manager {m}: {wrong}"))
     }
@@ -219,18 +218,16 @@ impl Run {
             || operator.anchored_from.is_some_and(|from| from < told.until);
         // Late results may have said that the target answered.
         let was_late = self.cuts.iter().any(|(of, cut)| *of == m && touches(cut));
-                may_be_suppressed
-            || was_late
-            || operator.excluded.iter().any(touches)
+        may_be_suppressed || was_late || operator.excluded.iter().any(touches)
     }
 
-        /// Checks that each target that was never withdrawn has all its results.
+    /// Checks that each target that was never withdrawn has all its results.
     fn has_all_results(&self, report: &Report, manager: &SimManager) -> Found {
         if !self.fleet.operator.excluded.is_empty() {
             return Ok(());
         }
         let results = manager.results();
-                for target in &report.targets {
+        for target in &report.targets {
             if number(&target.name).is_none_or(|t| self.fleet.operator.was_withdrawn(t)) {
                 continue;
             }
@@ -276,7 +273,9 @@ fn figures(report: &Report) -> Vec<String> {
 /// Pages, the API and badges say what the report does.
 fn is_shown(report: &Report, manager: &SimManager) -> Found {
     let mut due: Vec<(String, String)> = Vec::new();
-    for target in report.targets.iter().filter(|target| number(&target.name).is_some() && !target.removed) {
+    for target in
+        report.targets.iter().filter(|target| number(&target.name).is_some() && !target.removed)
+    {
         let (name, Uptime { known_ms, down_ms, .. }) = (&target.name, &target.all.uptime);
         let figures = format!(r#""known_ms":{known_ms},"down_ms":{down_ms}}}"#);
         due.push((format!("/api/v1/targets/{name}"), figures));

@@ -30,10 +30,9 @@ struct Entry {
     up_after: u64,
     /// Whether it depends on the first target, and ever did.
     depends: bool,
-        has_depended: bool,
+    has_depended: bool,
     /// Whether the target was ever removed, or taken from an agent.
     was_withdrawn: bool,
-
 }
 
 /// What keeps a manager from saying simply how each target is. Only the first target is an anchor.
@@ -56,9 +55,8 @@ pub struct Operator {
     exceptions: Exceptions,
     /// When there may have been an anchor, and maintenance that reports exclude.
     pub anchored_from: Option<Wall>,
-        pub excluded: Vec<Span>,
+    pub excluded: Vec<Span>,
     pub devices: Devices,
-
 }
 
 impl Operator {
@@ -73,7 +71,7 @@ impl Operator {
             up_after: 2,
             depends: false,
             has_depended: false,
- was_withdrawn: false,
+            was_withdrawn: false,
         };
         let mut operator = Operator {
             targets: vec![entry; TARGETS],
@@ -81,7 +79,7 @@ impl Operator {
             exceptions: Exceptions::default(),
             anchored_from: None,
             excluded: Vec::new(),
- devices: Devices::default(),
+            devices: Devices::default(),
         };
         operator.edit(dice);
         operator
@@ -98,7 +96,7 @@ impl Operator {
                 0 => entry.names += 1,
                 1 if t > 0 && (!entry.is_listed || listed > HOSTS_MIN) => {
                     entry.is_listed = !entry.is_listed;
- entry.was_withdrawn = true;
+                    entry.was_withdrawn = true;
                 }
                 2 => entry.down_after = *dice.one_of(self.down_after),
                 3 => entry.up_after = 1 + dice.below(3),
@@ -130,9 +128,9 @@ impl Operator {
             }
             1 => self.exceptions.down_when[t] = Some(*dice.one_of(&["\"any\"", "\"all\"", "2"])),
             2 if t > 0 => {
- self.exceptions.agents_less[t] = a;
- self.targets[t].was_withdrawn |= a > 0;
- }
+                self.exceptions.agents_less[t] = a;
+                self.targets[t].was_withdrawn |= a > 0;
+            }
             3 => _ = self.exceptions.maintenance.pop(),
             _ => self.plan_maintenance(dice, now, t),
         }
@@ -179,10 +177,10 @@ impl Operator {
         !self.targets[t].is_listed
     }
 
-        /// Returns whether an agent may have probed a target after it was taken away.
+    /// Returns whether an agent may have probed a target after it was taken away.
     pub fn was_withdrawn(&self, t: usize) -> bool {
- self.targets[t].was_withdrawn
- }
+        self.targets[t].was_withdrawn
+    }
 
     pub fn has_depended(&self, t: usize) -> bool {
         self.targets[t].has_depended
@@ -201,7 +199,10 @@ impl Operator {
             format!(r#"{{"targets":["{targets}"],{when}}}"#)
         };
         let all = self.exceptions.maintenance.iter();
-        all.filter(|(_, of)| !of.is_some_and(|t| self.has_left(t))).map(entry).chain(self.devices.maintenance()).collect()
+        all.filter(|(_, of)| !of.is_some_and(|t| self.has_left(t)))
+            .map(entry)
+            .chain(self.devices.maintenance())
+            .collect()
     }
 
     /// The entries of all targets, for a fleet file.
@@ -224,7 +225,13 @@ impl Operator {
                 self.name(t)
             )
         };
-        self.targets.iter().enumerate().filter(|(_, entry)| entry.is_listed).map(entry).chain(self.devices.targets()).collect()
+        self.targets
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry.is_listed)
+            .map(entry)
+            .chain(self.devices.targets())
+            .collect()
     }
 }
 

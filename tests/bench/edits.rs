@@ -45,7 +45,8 @@ pub fn edits(_: &Dir, table: &mut Table) {
             }
         }
         for (no, goal) in [1.2, memory_goal, 1.2].into_iter().enumerate() {
-            let what = format!("{} targets, ten edits a day: {}", format_count(count as u64), FIGURES[no]);
+            let what =
+                format!("{} targets, ten edits a day: {}", format_count(count as u64), FIGURES[no]);
             table.at_most(&what, "x", goal, least[1][no] / least[0][no]);
         }
     }
@@ -64,7 +65,8 @@ fn backdate(catalogue: &str, at_ms: u64) -> String {
 /// the fleet ends up as it began.
 fn year_of_edits(catalogue: &str, start_ms: u64) -> String {
     let entries: Vec<&str> = catalogue.lines().map(without_time).collect();
-    let targets: Vec<&str> = entries.iter().copied().filter(|entry| entry.contains(r#""target","#)).collect();
+    let targets: Vec<&str> =
+        entries.iter().copied().filter(|entry| entry.contains(r#""target","#)).collect();
     let defaults = entries.iter().find(|entry| entry.contains(r#""defaults""#)).expect("defaults");
 
     let mut text = String::new();
@@ -77,9 +79,13 @@ fn year_of_edits(catalogue: &str, start_ms: u64) -> String {
             0 | 1 => [with(target, r#""down_after":2"#), target.to_string()],
             2 => [target.replace("target-", "renamed-"), target.to_string()],
             3 => [target.replace(":5432", ":5433"), target.to_string()],
-            4 => [with(target, &format!(r#""group":"customer-{}""#, pair % 40)), target.to_string()],
+            4 => {
+                [with(target, &format!(r#""group":"customer-{}""#, pair % 40)), target.to_string()]
+            }
             5 => [
-                format!(r#""entry":"target","id":"{pair:x}","name":"guest-{pair}","address":"10.0.0.8:80"}}"#),
+                format!(
+                    r#""entry":"target","id":"{pair:x}","name":"guest-{pair}","address":"10.0.0.8:80"}}"#
+                ),
                 format!(r#""entry":"removed","id":"{pair:x}"}}"#),
             ],
             _ => [

@@ -101,7 +101,9 @@ impl Provider {
     fn start_manager(&mut self) {
         self.stop_manager();
         self.manager = Some(self.site.serve(&["--flush", "0"]));
-        until("the manager", || self.site.reading(&["status", "--json"]).contains("pi").then_some(()));
+        until("the manager", || {
+            self.site.reading(&["status", "--json"]).contains("pi").then_some(())
+        });
     }
 
     fn stop_manager(&mut self) {
@@ -127,7 +129,9 @@ impl Provider {
             groups.push(format!(r#"{{"name":"{group}","agents":["pi{agent}"]}}"#));
         }
         let mut targets = Vec::new();
-        for (index, device) in self.devices.iter().enumerate().filter(|(_, device)| device.is_listed) {
+        for (index, device) in
+            self.devices.iter().enumerate().filter(|(_, device)| device.is_listed)
+        {
             let Device { name, address, .. } = device;
             let group = GROUPS[device.group];
             let was = device.was.as_ref().map_or(String::new(), |was| format!(r#","was":"{was}""#));
@@ -167,7 +171,8 @@ impl Provider {
     /// Returns the figures of the recorded period, without anything that depends on names.
     fn figures(&self, pattern: &str) -> Vec<String> {
         let [since, until] = &self.period;
-        let report = self.command(&["report", pattern, "--json", "--since", since, "--until", until]);
+        let report =
+            self.command(&["report", pattern, "--json", "--since", since, "--until", until]);
         let report = json::parse(report.code(0).stdout.as_bytes()).unwrap();
         let mut lines = Vec::new();
         for (list, ignored) in [("targets", "name"), ("groups", ""), ("outages", "target")] {
@@ -196,7 +201,8 @@ impl Provider {
 
     /// Applies a random operation and returns its name, or `None` if it is not possible.
     fn operate(&mut self) -> Option<&'static str> {
-        let listed: Vec<usize> = (0..self.devices.len()).filter(|index| self.devices[*index].is_listed).collect();
+        let listed: Vec<usize> =
+            (0..self.devices.len()).filter(|index| self.devices[*index].is_listed).collect();
         let [first, second] = [(); 2].map(|()| listed[self.below(listed.len())]);
         let any = self.below(self.devices.len());
         let group = self.below(GROUPS.len());
@@ -204,7 +210,9 @@ impl Provider {
         let operation = match self.below(9) {
             0 if !self.is_in_use(&name) => {
                 let mut spare = self.site.ports[RECORDED..].iter().copied();
-                let address = spare.find(|port| listed.iter().all(|index| self.devices[*index].address != *port))?;
+                let address = spare.find(|port| {
+                    listed.iter().all(|index| self.devices[*index].address != *port)
+                })?;
                 self.devices.push(Device { name, was: None, address, group, is_listed: true });
                 self.add(self.devices.last()?);
                 return Some("add");
@@ -240,7 +248,8 @@ impl Provider {
                 "move"
             }
             6 => {
-                self.group_agents[group] = (0..4).find(|agent| !self.group_agents.contains(agent))?;
+                self.group_agents[group] =
+                    (0..4).find(|agent| !self.group_agents.contains(agent))?;
                 "replace an agent"
             }
             7 => {
@@ -305,11 +314,17 @@ fn forgetting_a_group_keeps_the_time_in_other_groups() {
 
     provider.stop_manager();
     let before = fs::read(provider.site.path("fleet.json")).unwrap();
-    provider.command(&["remove", "group:bolt", "--with-data"]).code(1).stderr_has("nothing was removed");
+    provider
+        .command(&["remove", "group:bolt", "--with-data"])
+        .code(1)
+        .stderr_has("nothing was removed");
     assert_eq!(fs::read(provider.site.path("fleet.json")).unwrap(), before);
 
     provider.start_manager();
-    provider.command(&["remove", "group:bolt", "--with-data"]).code(0).stdout_has("dev0, dev3 removed");
+    provider
+        .command(&["remove", "group:bolt", "--with-data"])
+        .code(0)
+        .stdout_has("dev0, dev3 removed");
     assert_eq!(provider.figures("group:acme"), acme);
     assert_eq!(provider.figures("group:core"), core);
     let period = ["export", "--since", &provider.period[0], "--until", &provider.period[1]];
@@ -321,8 +336,14 @@ fn forgetting_a_group_keeps_the_time_in_other_groups() {
 
     // A target that was removed earlier can still be forgotten, even for a reader without a fleet file.
     provider.command(&["remove", "dev1"]).code(0);
-    provider.command(&["remove", "dev1", "--with-data"]).code(0).stdout_has("the data of dev1 is forgotten");
-    provider.command(&["remove", "dev1", "--with-data"]).code(1).stderr_has("no target is named dev1");
+    provider
+        .command(&["remove", "dev1", "--with-data"])
+        .code(0)
+        .stdout_has("the data of dev1 is forgotten");
+    provider
+        .command(&["remove", "dev1", "--with-data"])
+        .code(1)
+        .stderr_has("no target is named dev1");
     provider.stop_manager();
     for file in ["fleet.json", "manager/fleet", "manager/fleet.copy"] {
         fs::remove_file(provider.site.path(file)).unwrap();

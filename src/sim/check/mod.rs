@@ -29,10 +29,10 @@ use latency::ACKED_WITHIN;
 use stored::stored_last;
 use times::Times;
 
+use super::devices::is_device;
 use super::extremes::{HOSTILE, HOSTILE_ID};
 use super::fleet::Fleet;
 use super::host::Host;
-use super::devices::is_device;
 use super::operator::{first_name, number};
 use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent};
 use crate::base::json;
@@ -658,7 +658,8 @@ impl Fleet {
                     ));
                 }
             }
-            let of_ours = |(target, agent, _): &RowState| agent.as_str() != HOSTILE && !is_device(target);
+            let of_ours =
+                |(target, agent, _): &RowState| agent.as_str() != HOSTILE && !is_device(target);
             for (target, agent, state) in manager.rows().into_iter().filter(of_ours) {
                 let due = is_up(&target);
                 let is_right = match state {

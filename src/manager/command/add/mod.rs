@@ -74,7 +74,9 @@ pub const REMOVE: Program = Program {
     more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
            group:NAME.\n\
            A target can't be removed while another one depends on it. Without --with-data, the \
-           history is kept.",
+           history is kept.\n\
+           --with-data needs the running manager, and also accepts what was removed earlier. For a \
+           group, it deletes only the time that targets spent in that group.",
     free_max: TARGETS_MAX,
 };
 

@@ -14,11 +14,11 @@ use super::Catalogue;
 use super::entry::TargetId;
 use super::target::CatalogueTarget;
 
-use crate::base::units::HostPort;
 use crate::base::crc32::crc32;
+use crate::base::units::HostPort;
 use crate::model::config::schema::to_json_line;
-use crate::model::{CheckKind, Name};
 use crate::model::config::{Exchange, Fleet, FleetTarget};
+use crate::model::{CheckKind, Name};
 
 /// An address and the first agent that probes it. Different sites use the same private addresses.
 type Location<'a> = (&'a HostPort, Option<&'a Name>);
@@ -146,7 +146,8 @@ impl Catalogue {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
             // A `was` with the target's own name says that it is not a renamed target.
- let is_undecided = identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
+            let is_undecided =
+                identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
                 arrivals.entry(location(target)).or_default().push(index);
             }

@@ -10,7 +10,6 @@ use super::entry::{
 use super::identify::{GroupChange, Identities, check_of, renamed_groups};
 use super::{Catalogue, NEVER};
 
-
 use crate::model::config::{Fleet, FleetTarget, Settings};
 use crate::model::maintenance::{Maintenance, Pattern, Span};
 use crate::model::{Name, Versioned, Wall};
