@@ -64,6 +64,12 @@ const CAPABILITIES: &[Capability] = &[
         downgrade: to_script_target,
         caveat: None,
     },
+    Capability {
+        word: "link-local",
+        is_needed_by: |target| target.address.host.zoned().is_some(),
+        downgrade: |_| None,
+        caveat: None,
+    },
 ];
 
 fn needs_trusted_cert(target: &Target) -> bool {

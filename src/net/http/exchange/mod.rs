@@ -35,7 +35,12 @@ impl ClientRequest<'_> {
         let body = self.body.unwrap_or_default();
         let mut head = String::with_capacity(256 + body.len());
         head.extend([self.method, " ", self.target, " HTTP/1.1\r\n"]);
-        let defaults = [("Host", self.host), ("User-Agent", USER_AGENT), ("Connection", "close")];
+        // The zone of a link-local address has no meaning for the server (RFC 6874, section 4).
+        let host = match self.host.split_once('%').zip(self.host.split_once(']')) {
+            Some(((address, _), (_, port))) => &format!("{address}]{port}"),
+            None => self.host,
+        };
+        let defaults = [("Host", host), ("User-Agent", USER_AGENT), ("Connection", "close")];
         for (name, default) in defaults {
             let custom = self.headers.iter().find(|header| header.0.eq_ignore_ascii_case(name));
             head.extend([name, ": ", custom.map_or(default, |header| header.1), "\r\n"]);

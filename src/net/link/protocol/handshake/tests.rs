@@ -453,5 +453,9 @@ fn the_handshake_in_the_manual_is_right() {
     let manual = include_str!("../../../../../docs/inside/protocol.md");
     let block = manual.split("```handshake\n").nth(1).unwrap_or_default();
     let shown = block.split("```").next().unwrap_or_default();
+    if std::env::var_os("TCPMON_BLESS").is_some() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/inside/protocol.md");
+        return std::fs::write(path, manual.replace(shown, &example())).unwrap();
+    }
     assert_eq!(shown, example());
 }
