@@ -18,7 +18,7 @@ use table::Table;
 
 type Measure = fn(&Dir, &mut Table);
 
-const PARTS: [(&str, Measure); 18] = [
+const PARTS: [(&str, Measure); 19] = [
     ("paced", agent::paced),
     ("dark", agent::dark),
     ("flat", agent::flat),
