@@ -31,7 +31,7 @@ impl EmbeddedAgent {
     /// Starts the agent, resuming from the state in `dir`.
     ///
     /// Successful results may wait up to `sync_plain_every` before they are fsynced.
-    /// `receives_heartbeats` is whether the manager serves HTTP.
+    /// `receives_heartbeats` must be set if the manager serves HTTP.
     pub fn start(
         dir: &Path,
         name: &Name,
@@ -50,8 +50,8 @@ impl EmbeddedAgent {
         HeartbeatRoute(Arc::clone(&self.agent.prober))
     }
 
-    /// Records that the manager has heard from a remote agent at `ip`, which shows that the network
-    /// of this host works.
+    /// Records that the manager has received a message from a remote agent at `ip`, which shows
+    /// that this host's network works.
     pub(crate) fn record_delivery(&self, ip: IpAddr) {
         self.agent.prober.record_contact(ip, Contact::AgentMessage);
     }

@@ -1,8 +1,8 @@
-//! The `/beat/SECRET` route, through which jobs call their heartbeats. An agent serves it on its
-//! own `--http`, and a manager serves it for its built-in agent.
+//! The `/beat/SECRET` route, which jobs request to signal a heartbeat. An agent serves the route on
+//! its own `--http` address, and a manager serves it for its built-in agent.
 //!
-//! The secret is the only credential, so the route is exempt from the page's access control. The
-//! suffixes are those of Healthchecks.
+//! The secret is the only credential, so the route is exempt from the status page's access control.
+//! The path suffixes are compatible with the Healthchecks service.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request};
 use crate::probe::heartbeat::Call;
 
-/// A handle through which an HTTP server delivers calls to an agent.
+/// A handle through which an HTTP server delivers heartbeat calls to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
 
 impl HeartbeatRoute {
@@ -21,7 +21,8 @@ impl HeartbeatRoute {
         request.path.starts_with(PATH_PREFIX)
     }
 
-    /// Delivers the call in `request`, and returns the response once the call has been saved.
+    /// Passes the heartbeat call in `request` to the agent, and returns the response once the call
+    /// has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
         if request.method == Method::Delete {
             return Reply::text(405, "only GET, HEAD and POST are allowed here")
@@ -30,7 +31,7 @@ impl HeartbeatRoute {
         let rest = request.path.strip_prefix(PATH_PREFIX).unwrap_or_default();
         let (secret, suffix) = rest.split_once('/').unwrap_or((rest, ""));
         let call = parse_suffix(suffix);
-        // A start changes nothing, so it serves to check the secret of an invalid call.
+        // `Call::Start` has no effect, so it can be used to check the secret of an invalid call.
         if !self.0.receive_heartbeat(secret, call.unwrap_or(Call::Start)) {
             return HeartbeatRoute::not_found();
         }

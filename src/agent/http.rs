@@ -33,16 +33,16 @@ use crate::sys::{clock, environment};
 /// Maximum number of concurrent probes, enough for 2,000 services that all time out together. Each
 /// probe uses one thread and two file descriptors.
 const PROBES_MAX: usize = 2_000;
-/// The timeout if neither the module nor the scraper gives one.
+/// The timeout if neither the module nor the scraper specifies one.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
-/// The probe ends this much before the scraper's timeout, as with blackbox_exporter.
+/// How long before the scraper's timeout a probe ends, as in `blackbox_exporter`.
 const TIMEOUT_MARGIN: Duration = Duration::from_millis(500);
 const TIMEOUT_HEADER: &str = "x-prometheus-scrape-timeout-seconds";
 
 pub struct WebOptions {
     pub access: Arc<Access>,
     pub modules: Vec<ProbeModule>,
-    /// The addresses that may be probed. If `None`, only configured targets may be.
+    /// The addresses that may be probed. If `None`, only configured targets are allowed.
     pub allowed: Option<AddressFilter>,
 }
 
@@ -84,7 +84,8 @@ fn answer(web: &AgentWeb, request: &Request) -> Answer {
         return reply.into();
     }
     match request.path.as_str() {
-        // A cross-site page can't read the response, but it could still make the agent connect.
+        // A cross-site page can't read the response, but it could still make the agent connect to
+        // an address.
         "/probe" if request.may_come_from_a_page() => {
             Reply::text(403, "web pages may not start probes: use curl or Prometheus")
         }
@@ -203,7 +204,7 @@ fn target(module: &ProbeModule, address: TargetAddress, timeout: Duration) -> Ta
         want: module.want,
         ..ProbeSettings::default()
     };
-    // The modules file is this host's own, so it may refer to this process's environment.
+    // The modules file is local configuration, so it may refer to this process's environment.
     module.exchange.apply_to(&mut settings, &address.endpoint, &environment::variable);
     Target::new(module.name.clone(), address.endpoint, settings)
 }

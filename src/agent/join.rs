@@ -102,7 +102,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::replace(&dir.join(ADDRESS_FILE), format!("{}\n", invitation.manager).as_bytes())
 }
 
-/// Adds the next step to the error of a failed connection to the manager.
+/// Adds advice on what to do next to the error from a failed connection to the manager.
 fn explain_connect_failure(error: &Error, invitation: &Invitation) -> Error {
     let Invitation { manager, agent, .. } = invitation;
     let invite = format!("tcpmon-manager invite {agent} --public-address HOST:PORT");
@@ -148,7 +148,7 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     ))
 }
 
-/// The manager that an agent has joined, and the file with its key.
+/// The manager that an agent has joined, and the file that holds the agent's key.
 pub struct Joined {
     pub manager: HostPort,
     pub key_file: PathBuf,

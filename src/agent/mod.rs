@@ -121,7 +121,8 @@ fn own_dir(args: &Args) -> Result<PathBuf> {
 
 /// State shared by all threads of a running agent.
 struct Agent {
-    /// Whether the agent runs inside a manager, which then does the informational logging.
+    /// Whether the agent runs inside a manager, in which case only the manager logs informational
+    /// messages.
     is_built_in: bool,
     identity: Identity,
     /// The managers' keys, or `None` if links are unauthenticated.

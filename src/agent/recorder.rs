@@ -19,7 +19,8 @@ use crate::sys::files;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::threads::lock;
 
-/// If the wall clock shifts by more than this relative to the monotonic clock, it has been stepped.
+/// The smallest shift of the wall clock, relative to the monotonic clock, that is treated as a
+/// step.
 pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 /// Number of results after a change that also count as notable, because they may decide whether the
 /// target is up or down.
@@ -31,7 +32,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 /// How long name resolution must keep failing before it is reported.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
 
-/// Maximum number of lines per minute about targets that this agent can't check.
+/// Maximum number of log lines per minute about targets that this agent can't check.
 const UNCHECKED_LINES_MAX: usize = 3;
 
 struct LatestResult {
@@ -54,7 +55,8 @@ struct LatestResult {
 #[derive(Default)]
 struct LatestResults {
     rows: HashMap<Name, LatestResult>,
-    /// The targets that can't be probed because no name server responds, and since when.
+    /// The targets that can't be probed because no name server responds, each with the time at
+    /// which the failures began.
     unresolved: HashMap<Name, Mono>,
     /// The targets that are probed at cached addresses because lookups keep failing.
     stale: BTreeSet<Name>,
@@ -153,8 +155,8 @@ impl Recorder {
             table.rows.insert(target.name.clone(), latest);
             return;
         };
-        // A heartbeat can wait for a year before it goes down, and must not seem to have been down
-        // all that time.
+        // A heartbeat can be waiting for a year before it goes down, and must not appear to have
+        // been down for all that time.
         let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
@@ -205,7 +207,7 @@ impl Recorder {
         }
     }
 
-    /// Records the state of the LAN and the line.
+    /// Records the state of the LAN and the internet connection.
     pub(crate) fn record_path(&self, path: PathState) {
         let mut table = lock(&self.table);
         let wall = clock::wall();
@@ -234,8 +236,8 @@ impl Recorder {
     /// Takes a consistent snapshot of the table.
     ///
     /// Returns the last sequence number, the states of the targets in `names`, and all other
-    /// targets with a notable result after sequence number `mark`. Each of those is paired with
-    /// `true` if further results may still decide its state.
+    /// targets with a notable result after sequence number `mark`. Each of these other targets is
+    /// paired with `true` if its state still depends on further results.
     pub fn states(&self, names: &[Name], mark: u64) -> (u64, Vec<TargetNow>, Vec<(Name, bool)>) {
         let table = lock(&self.table);
         let seq = self.spool.last();
@@ -264,7 +266,8 @@ impl Recorder {
         !lock(&self.table).stale.is_empty()
     }
 
-    /// Returns the targets that are probed at stale addresses, as many as fit in a status.
+    /// Returns the targets that are probed at stale addresses, limited to the number that fits in a
+    /// status message.
     pub(crate) fn stale_targets(&self) -> Vec<Name> {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }

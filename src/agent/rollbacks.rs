@@ -6,7 +6,7 @@
 //! records after it are sent to that manager under a new epoch, called a [`Fork`].
 //!
 //! A fork only relabels records for one manager: their numbers, lines and files stay the same. A
-//! manager that invents differences therefore harms nobody else.
+//! manager that reports false differences therefore can't affect other managers.
 
 use super::spool::{RunPart, Spool};
 use crate::model::Epoch;
@@ -78,7 +78,8 @@ impl ForkSearch {
 
     /// Narrows the search with both sides' checksums of record `seq`.
     ///
-    /// A missing checksum proves no fork, because the record may have been summarised or damaged.
+    /// A missing checksum does not prove a fork, because the record may have been summarised or
+    /// damaged.
     pub fn compare(&mut self, seq: u64, ours: Option<String>, theirs: Option<String>) {
         if seq <= self.last_common || seq >= self.differs {
             return;
@@ -95,7 +96,7 @@ impl ForkSearch {
         if self.last_common >= last {
             return None;
         }
-        // Forks are rare, and one comparison of the last record rules them out.
+        // Forks are rare, and comparing only the last record is enough to rule one out.
         Some(if self.is_forked { self.last_common.midpoint(self.differs) } else { last })
     }
 }

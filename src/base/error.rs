@@ -12,22 +12,22 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 type Source = dyn std::error::Error + Send + Sync;
 
-/// The failures that some caller handles specially.
+/// The kinds of failure that callers can handle specially.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ErrorKind {
     /// The disk is full, or the user's quota is exhausted.
     DiskFull,
     /// The operating system denied access.
     PermissionDenied,
-    /// The peer of a link did not accept this side's key.
+    /// The peer rejected our key during the link handshake.
     AuthenticationFailed,
-    /// No connection to the peer of a link could be opened.
+    /// The connection for a link could not be opened.
     ConnectFailed,
     Other,
 }
 
 impl ErrorKind {
-    /// Returns the kind of the first error in the chain that has a specific one.
+    /// Returns the first specific kind in the error's chain of sources.
     fn classify(error: &(dyn std::error::Error + 'static)) -> ErrorKind {
         if let Some(error) = error.downcast_ref::<Error>() {
             return error.kind();
@@ -47,10 +47,10 @@ impl ErrorKind {
     }
 }
 
-/// A failure with a printable message, a kind and, if another error caused it, a source.
+/// An error with a printable message, a kind and an optional source.
 ///
-/// The message is complete: it already includes the text of the source. Two errors are equal if
-/// their kinds and messages are.
+/// The message already includes the text of the source. Two errors are equal if they have the same
+/// kind and message.
 #[derive(Debug, Clone)]
 pub struct Error(Arc<Inner>);
 

@@ -1,5 +1,5 @@
-//! Building blocks that know nothing about monitoring: errors, text, units, JSON, checksums and
-//! cryptography. This layer depends on no other.
+//! General-purpose building blocks: errors, text, units, JSON, checksums and cryptography. This
+//! layer depends on no other layer.
 
 pub mod crc32;
 pub mod crypto;

@@ -124,7 +124,7 @@ impl Connection {
 }
 
 /// Returns random bytes for one connection. They are derived from a secret that is read from the
-/// operating system only once, because that is slow on some systems.
+/// operating system only once, because the read is slow on some systems.
 fn seed() -> io::Result<[u8; 32]> {
     static SECRET: OnceLock<[u8; 32]> = OnceLock::new();
     static COUNT: Mutex<u64> = Mutex::new(0);

@@ -25,7 +25,8 @@ const RESERVED_MAX: usize = 16;
 pub const THREADS_MAX: usize = UNAUTHENTICATED_MAX + RESERVED_MAX + 16;
 /// Maximum time that a connection waits for a slot.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// How often a waiting connection checks whether another has been idle long enough to be evicted.
+/// How often a waiting connection checks whether another connection has been idle long enough to be
+/// evicted.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// Maximum number of log lines per minute.
 const LINES_MAX: usize = 32;
@@ -119,7 +120,7 @@ impl ConnectionLimiter {
 impl Permit {
     /// Records when we started waiting for the peer.
     ///
-    /// `None` means that the peer is waiting for us, which protects it from eviction.
+    /// `None` means that the peer is waiting for us, in which case the connection can't be evicted.
     pub fn set_idle(&self, since: Option<Mono>) {
         lock(&self.limiter.state).slots.set_idle(self.slot_id, since);
     }
@@ -131,7 +132,8 @@ impl Permit {
         }
     }
 
-    /// Logs why authentication failed, unless the connection was evicted, which is already logged.
+    /// Logs why authentication failed, unless the connection was evicted. Evictions are logged
+    /// elsewhere.
     pub fn log_failure(self, reason: &dyn fmt::Display) {
         if lock(&self.limiter.state).slots.is_held(self.slot_id) {
             self.limiter.log(self.peer, &format_args!(": {reason}"));

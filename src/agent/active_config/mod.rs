@@ -70,7 +70,7 @@ pub struct ActiveConfig {
 impl ActiveConfig {
     /// Loads the saved configuration from `dir`, and returns it with its targets.
     ///
-    /// An unusable file is logged and left in place, and yields no targets. `reach` restricts the
+    /// An unusable file is logged and left in place, and yields no targets. `reach` applies only to
     /// configurations that are offered later.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
         let path = dir.join("config.jsonl");

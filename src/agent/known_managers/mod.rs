@@ -5,8 +5,9 @@
 //! no record that it might need is deleted.
 //!
 //! Each manager has at most one session, identified by a serial number. A new connection from the
-//! same process replaces the old one, while another process with the same ID is refused. A
-//! read-only key can neither use the ID of a manager with full rights nor fill all the slots.
+//! same process replaces the old one, while another process with the same ID is refused. A peer
+//! with a read-only key can neither use the ID of a manager with full rights nor fill the whole
+//! list.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -36,7 +37,7 @@ struct KnownManager {
     /// The rights of the manager's key, or full rights if no keys are used.
     rights: Rights,
     /// The run in which the manager first connected. Records deleted from earlier runs are not
-    /// reported to it as missing.
+    /// reported to this manager as missing.
     since_run: u64,
     /// Whether this agent was removed from the manager's fleet.
     has_left: bool,
@@ -48,7 +49,7 @@ struct KnownManager {
     last_serial: u64,
     /// The instance ID of the connected manager process, or `None` if it is disconnected.
     session: Option<Id>,
-    /// When the last message arrived, or zero if none has since the agent started.
+    /// When the last message arrived, or zero if none has arrived since the agent started.
     last_contact: Mono,
 }
 
@@ -57,7 +58,7 @@ object_fields!(KnownManager: id, name, rights, since_run, has_left or false, for
 
 /// A manager's progress through one epoch.
 struct Progress {
-    /// The session in which this was last updated.
+    /// The serial number of the session that last updated this progress.
     serial: u64,
     under_way: InFlight,
 }
@@ -65,8 +66,8 @@ struct Progress {
 /// The list of known managers, as saved in `managers.json`.
 pub struct KnownManagers {
     path: PathBuf,
-    /// The `since_run` of a new manager. This is the current run, or 0 if the list was lost,
-    /// because the manager may have been on it.
+    /// The `since_run` to assign to a new manager. This is the current run, or 0 if the list was
+    /// lost, because the lost list may have included that manager.
     since: u64,
     known: Vec<KnownManager>,
     /// The serial number of the most recently started session.
@@ -246,7 +247,7 @@ impl KnownManagers {
         self.update_cursor(serial, epoch, |under_way| under_way.sent = seq);
     }
 
-    /// Updates a cursor, starting from zero if it dates from an earlier session.
+    /// Updates a cursor. A cursor from an earlier session is first reset to zero.
     fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
@@ -259,8 +260,8 @@ impl KnownManagers {
         known.cursors.insert(epoch, Progress { serial, under_way });
     }
 
-    /// Returns the highest sequence number of a run that all managers have, or 0 if there are no
-    /// managers.
+    /// Returns the highest sequence number of a run that all managers have acknowledged, or 0 if
+    /// there are no managers.
     pub fn acknowledged_by_all(&self, run: Epoch) -> u64 {
         self.known.iter().map(|known| known.acknowledged_through(run)).min().unwrap_or(0)
     }
@@ -305,7 +306,7 @@ impl KnownManagers {
     }
 
     /// Returns the run that `epoch` belongs to, and the sequence number after which the epoch
-    /// starts. An epoch that is not a fork of any manager is a run of its own.
+    /// starts. An epoch that no manager has as a fork identifies a whole run.
     pub fn origin_of(&self, epoch: Epoch) -> (Epoch, u64) {
         for known in &self.known {
             if let Some(fork) = known.forks.iter().find(|fork| fork.epoch == epoch) {
@@ -346,7 +347,7 @@ impl KnownManagers {
     }
 
     /// Returns whether the session's manager may be missing records of `run`. A run from before the
-    /// manager first connected only counts if some of its records are still in the spool.
+    /// manager first connected is ignored unless some of its records are still in the spool.
     pub fn may_lack(&self, serial: u64, run: &RunPart) -> bool {
         let Some(known) = self.in_session(serial) else {
             return false;
@@ -361,8 +362,9 @@ impl KnownManagers {
         self.known.iter().map(|known| (&known.name, known.session.is_some()))
     }
 
-    /// Returns the manager that sent the most recent message, and when. The time is zero if none
-    /// has connected since the agent started. Managers that have removed this agent are ignored.
+    /// Returns the manager that sent the most recent message, and the time of that message. The
+    /// time is zero if no manager has connected since the agent started. Managers that have removed
+    /// this agent are ignored.
     pub fn last_contact(&self) -> Option<(Name, Mono)> {
         let all = self.known.iter().filter(|known| !known.has_left);
         let last = all.max_by_key(|known| known.last_contact)?;

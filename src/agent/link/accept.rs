@@ -54,7 +54,8 @@ pub fn serve(
 /// Runs a session until it ends, and logs its start and end. `origin` describes the manager's
 /// address.
 ///
-/// Returns whether the manager resumed the transfer of records, as opposed to refusing the agent.
+/// Returns `true` if the manager resumed the transfer of records, which shows that it accepted the
+/// agent.
 pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
     let name = &channel.peer.name;
     let agent = Arc::clone(&session.agent);
@@ -74,14 +75,15 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     has_resumed
 }
 
-/// Returns whether a session had long enough to deliver records, and delivered none.
+/// Returns whether a session lasted long enough to deliver records but delivered none.
 fn has_delivered_nothing(session: &Session) -> bool {
     let flow = &lock(&session.shared).flow;
     let waited = flow.unacknowledged_for(clock::mono());
     !flow.has_delivered() && waited.is_some_and(|waited| waited >= UNDELIVERED_AFTER)
 }
 
-/// Spawns the sending thread, and reads on this one. Returns the reason that the session ended.
+/// Spawns the sending thread, and reads messages on the current thread. Returns the reason why the
+/// session ended.
 fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter) -> Result<String> {
     let closer = writer.stream.try_clone().context(|| "set up the connection".to_string())?;
     let sending = Arc::clone(session);

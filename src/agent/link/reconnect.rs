@@ -34,7 +34,8 @@ pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Resul
 fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     let mut failures = 0u32;
     let mut last_logged = String::new();
-    // The index of the key to try. The last key that worked is reused; otherwise they are rotated.
+    // The index of the key to try. A key that works is reused, and after a rejection the next key
+    // is tried.
     let mut key_index = 0usize;
     loop {
         let outcome = connect(agent, resolver, address, &mut key_index);
@@ -72,8 +73,8 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
     }
 }
 
-/// Sleeps for `delay`, or until the agent needs to know whether its network works or finds that it
-/// works again. Even a refused connection is evidence.
+/// Sleeps for `delay`. Returns early if the agent needs to test its network, or finds that the
+/// network works again. Even a refused connection shows that the network works.
 fn sleep_until_queried(agent: &Agent, delay: Duration) {
     let until = clock::mono().after(delay);
     let queries = agent.prober.path_summary().queries;

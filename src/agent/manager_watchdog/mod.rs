@@ -1,4 +1,5 @@
-//! Sends an alert (`--alert`) when no manager has been connected for a while, and when one returns.
+//! Sends an alert (`--alert`) when no manager has been connected for a while, and another when a
+//! manager reconnects.
 //!
 //! All other alerts come from managers, so a dead manager would otherwise go unnoticed. To avoid
 //! false alarms, nothing is sent while this host's own network is down, or before a manager has had
@@ -32,7 +33,7 @@ const RETRY_DELAY_MIN: Duration = Duration::from_secs(60);
 /// Timeout for the connectivity check.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The time limit of a delivery.
+/// Timeout for delivering an alert.
 pub(super) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The receiver of an agent's alerts.
@@ -58,9 +59,9 @@ impl AlertReceiver {
 /// The state of the alert.
 #[derive(Debug, Default)]
 struct Watchdog {
-    /// When the last manager disconnected, if an alert has been sent for that.
+    /// When the last manager disconnected, if the disconnection has been reported in an alert.
     notified: Option<Wall>,
-    /// Since when this host has been continuously online without a manager.
+    /// The start of the current period in which this host has been online without a manager.
     online: Option<Mono>,
     /// The ID of a message whose delivery failed, and the time of the next attempt.
     failed: Option<(u64, Mono)>,
@@ -138,7 +139,8 @@ fn poll(
     let absence = now.since(last_contact);
     let due = watchdog.due(last_contact, now, || {
         let targets = agent.recorder.states(&agent.recorder.targets(), u64::MAX).1;
-        // Ignore the first half of the absence: those results may predate a network failure.
+        // Ignore results from the first half of the manager's absence, because they may predate a
+        // network failure.
         is_online(resolver, receiver, &targets, wall.before(absence / 2))
     });
     let Some(condition) = due else {
@@ -172,8 +174,8 @@ fn poll(
 
 /// Returns whether this host can reach other hosts.
 ///
-/// If the receiver is a webhook on another host, this connects to it. Otherwise it checks whether
-/// any remote target has responded at or after `since`.
+/// If the receiver is a webhook on another host, the test is a connection to that host. Otherwise
+/// it is whether any remote target has responded at or after `since`.
 fn is_online(
     resolver: &Resolver,
     receiver: &AlertReceiver,
@@ -209,7 +211,8 @@ fn is_remote(resolver: &Resolver, address: &HostPort, deadline: Mono) -> bool {
     !addrs.iter().any(|addr| listen::is_local_address(addr.ip()))
 }
 
-/// Builds the notification that `manager` is now in `condition`. `since` is when it disconnected.
+/// Builds the notification that `manager` is now in `condition`. `since` is when the manager
+/// disconnected.
 fn message(
     id: u64,
     manager: &Name,

@@ -89,7 +89,7 @@ pub struct AgentOptions {
     /// The addresses that may be probed.
     pub reach: AddressFilter,
     pub web: Option<http::WebOptions>,
-    /// Whether this process serves HTTP, so that jobs can call their heartbeats.
+    /// Whether this process serves HTTP, and can therefore receive heartbeats.
     pub(crate) receives_heartbeats: bool,
     /// The receiver to notify when no manager has been connected for a while.
     pub alert: Option<AlertReceiver>,
@@ -147,15 +147,15 @@ impl AgentOptions {
     }
 }
 
-/// Reads `--alert`. Unlike other options, its value is not repeated in an error, because it may be
+/// Reads `--alert`. Errors do not quote the value, as they do for other options, because it may be
 /// a secret URL.
 fn read_alert(args: &Args) -> Result<Option<AlertReceiver>, String> {
     let Some(text) = args.get("--alert") else { return Ok(None) };
     parse_alert(text).map(Some).map_err(|error| format!("--alert: {error}"))
 }
 
-/// Parses an executable, a webhook URL, or a file that contains such a URL. The payload format of a
-/// webhook is inferred from its URL.
+/// Parses the path of an executable, a webhook URL, or the path of a file that contains such a URL.
+/// The payload format of a webhook is inferred from its URL.
 fn parse_alert(text: &str) -> Result<AlertReceiver, String> {
     let path = absolute(text).ok().filter(|path| files::is_executable(path));
     if let Some(path) = path.and_then(|path| path.into_os_string().into_string().ok()) {

@@ -226,7 +226,8 @@ fn receive(
             let is_first = response.is_empty();
             response.extend_from_slice(part);
             let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // At `--maxbytes` the content is not examined, and only a first chunk passes.
+                // Once `--maxbytes` is reached, the content is ignored, and the check passes only
+                // if this is the first chunk.
                 Some(is_first)
             } else {
                 match check.wanted.evaluate(&response) {

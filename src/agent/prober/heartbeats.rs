@@ -1,4 +1,4 @@
-//! Polls heartbeats ahead of their schedule, so that a call or a deadline is recorded at once.
+//! Polls heartbeats ahead of schedule, so that a call or a missed deadline is recorded immediately.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::probe::schedule::Job;
 use crate::sys::clock;
 
 impl Prober {
-    /// Passes a job's call to its heartbeat and saves it. Returns whether the secret is known.
+    /// Passes a call from a monitored job to the matching heartbeat, and saves the heartbeat's
+    /// state. Returns whether any heartbeat has this secret.
     pub(crate) fn receive_heartbeat(&self, secret: &str, call: Call) -> bool {
         let hash = SecretHash::of(secret);
         let Some(receipt) = self.heartbeats.receive(hash, call) else {
@@ -26,10 +27,10 @@ impl Prober {
         true
     }
 
-    /// Plans the next poll of a heartbeat and saves its state. Does nothing for other targets.
+    /// Schedules the next poll of a heartbeat and saves its state. Does nothing for other targets.
     ///
-    /// This must run after the job has finished. A running job can't be brought forward, so a call
-    /// that arrived during the job is only noticed here.
+    /// This must be called after `job` has finished. A running poll can't be rescheduled, so a call
+    /// that arrived during the poll is only detected here.
     pub(super) fn follow_up_heartbeat(&self, job: &Job) {
         let Some(hash) = job.target.kind.heartbeat().and_then(|heartbeat| heartbeat.secret_hash)
         else {

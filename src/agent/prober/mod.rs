@@ -34,9 +34,9 @@ use unresponsive::{PendingFile, record_connect_outcome};
 
 /// Maximum number of concurrent probes. Each uses a thread, and about 10 KiB while it waits.
 const WORKERS_MAX: usize = 8192;
-/// Workers that were not needed for this long exit.
+/// How long a worker may remain unneeded before it exits.
 const SHRINK_AFTER: Duration = Duration::from_secs(10);
-/// A worker that is already awake may start a probe this much early, to save the cost of a wakeup.
+/// How early a worker that is already awake may start a probe, to save the cost of a wakeup.
 const EARLY_MAX: Duration = Duration::from_millis(1);
 /// How long the only free worker waits for another to finish before it spawns a thread.
 const SPAWN_DELAY: Duration = Duration::from_millis(2);
@@ -66,13 +66,13 @@ pub struct Prober {
 #[derive(Default)]
 struct PoolState {
     schedule: Schedule,
-    /// Holds results that got no response until their cause is known.
+    /// Holds the results of unanswered probes until the cause is known.
     path: PathMonitor<(Job, Sample)>,
     /// The value of `path.held_changes` when the pending results were last saved.
     saved_changes: u64,
-    /// The state of the path that the senders were last woken for.
+    /// The state of the network path when the senders were last notified.
     notified_path: PathSummary,
-    /// When the `path` thread wakes by itself.
+    /// When the `path` thread will wake if it is not notified.
     path_wakes_at: Mono,
     /// The targets whose cached addresses the latest lookup has not confirmed.
     unconfirmed: BTreeMap<Name, HostPort>,
@@ -80,7 +80,7 @@ struct PoolState {
     workers: usize,
     /// The wakeup time of each idle worker.
     idle: Vec<Mono>,
-    /// Whether a worker has become free since one last waited for [`SPAWN_DELAY`].
+    /// Whether any worker has finished a probe since the last wait for [`SPAWN_DELAY`].
     has_finished: bool,
     /// The lowest number of idle workers since `counted_at`.
     idle_min: usize,
@@ -249,8 +249,8 @@ impl Prober {
             return None;
         }
 
-        // A probe that is already overdue was missed because all workers were busy. One that is
-        // overdue after sleeping was missed because this thread stalled.
+        // A probe that is already overdue was missed because all workers were busy. A probe that
+        // becomes overdue during the sleep was missed because this thread stalled.
         let mut skip_reason = SkipReason::Workers;
         loop {
             let now = clock::mono();
@@ -288,7 +288,8 @@ impl Prober {
         pool
     }
 
-    /// Ensures that another worker covers the next probe, before this one becomes busy or exits.
+    /// Ensures that another worker covers the next probe before the calling worker becomes busy or
+    /// exits.
     fn hand_over(self: &Arc<Prober>, mut pool: MutexGuard<'_, PoolState>, now: Mono) {
         pool.idle_min = pool.idle_min.min(pool.idle.len());
         if pool.idle.is_empty() {
@@ -311,8 +312,8 @@ impl Prober {
         }
     }
 
-    /// Records a probe that this host lacked the resources to run. It doesn't count against the
-    /// target.
+    /// Records a probe that this host could not run for lack of resources. This is not a failure of
+    /// the target.
     fn skip(&self, job: &Job, text: &str) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
@@ -341,10 +342,10 @@ impl Prober {
         self.save_pending(pool);
     }
 
-    /// Repeats the lookups that have failed, and records which targets have stale addresses.
+    /// Retries the name lookups that have failed, and records which targets have stale addresses.
     ///
-    /// Probes do the same, but with a long interval they would take minutes to notice that lookups
-    /// keep failing, or that they work again.
+    /// Probes also retry lookups, but with a long interval it would take minutes to detect that
+    /// lookups keep failing, or that they work again.
     pub(crate) fn recheck_names(&self) {
         let mut pool = lock(&self.pool);
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {
@@ -359,8 +360,8 @@ impl Prober {
             return;
         }
         if pool.path.summary().findings.down_since().is_some() {
-            // A lost network is reported in its own right, and must not cause a second alert about
-            // names when it comes back.
+            // A network outage is reported separately, and must not cause a second alert about name
+            // resolution when it ends.
             self.resolver.excuse_failures(address);
         }
         let is_stale = self.resolver.is_stale(address);

@@ -10,7 +10,7 @@ use crate::probe::path::{HopPing, HopReply, Route};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, files};
 
-/// The file that keeps the position of the reference points across restarts.
+/// The file that preserves the route to the reference points across restarts.
 pub(super) struct RouteFile {
     path: PathBuf,
     pub saved: Option<Route>,
@@ -81,13 +81,14 @@ impl Prober {
     }
 }
 
-/// Runs the system's `ping`, and waits for its outcome.
+/// Runs the system's `ping` program and waits for the outcome.
 fn send(ping: &HopPing) -> HopReply {
     let request =
         EchoRequest { addr: ping.destination, timeout: ping.timeout, ttl: Some(ping.ttl) };
     match ping::echo(request) {
         Ok(EchoOutcome::TimeExceeded(router)) => HopReply::TimeExceeded(router),
-        // This host reports an error itself if the gateway doesn't answer ARP requests.
+        // Ignore errors from this host itself, which reports one if the gateway doesn't answer ARP
+        // requests.
         Ok(EchoOutcome::Unreachable { router: Some(router), .. })
             if !listen::is_local_address(router) =>
         {

@@ -1,5 +1,5 @@
-//! Connects the prober to [`crate::probe::path`], which defers results that got no response until it
-//! knows whether the agent's own network caused them.
+//! Connects the prober to [`crate::probe::path`], which defers the results of unanswered probes
+//! until it has determined whether the agent's own network is at fault.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -161,12 +161,13 @@ impl Prober {
         }
     }
 
-    /// Records an exchange with a manager or a remote agent, which is evidence about the path.
+    /// Records an exchange with a manager or a remote agent as evidence about the network path.
     pub(crate) fn record_contact(&self, ip: IpAddr, contact: Contact) {
         self.update_path(|path, now| path.record_contact(ip, contact, now));
     }
 
-    /// Withdraws the guess that the line is down, because a manager has evidence against it.
+    /// Withdraws the assumption that the internet connection is down, because a manager has
+    /// evidence to the contrary.
     pub(crate) fn overrule_guess(&self) {
         self.update_path(PathMonitor::overrule_guess);
     }
@@ -182,7 +183,8 @@ impl Prober {
         }
     }
 
-    /// Returns the state of the LAN and the line, in the form that is sent to managers.
+    /// Returns the state of the LAN and the internet connection, in the form that is sent to
+    /// managers.
     pub(crate) fn path_state(&self) -> PathState {
         path_state(self.path_summary().findings)
     }
@@ -197,14 +199,14 @@ fn is_evidence(target: &Target) -> bool {
     !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
-/// Notes in an unanswered result whether the agent's own network caused it.
+/// Marks the result of an unanswered probe with whether the agent's own network was at fault.
 fn mark_cause(sample: &mut Sample, is_excused: bool) {
     if !sample.is_unresponsive() {
         return;
     }
     sample.network = Some(!is_excused);
     if let Some(failure) = sample.failure.as_mut().filter(|_| is_excused) {
-        // Older managers ignore `network`, but don't blame the target for a local failure.
+        // Older managers ignore `network`, but they don't blame the target for a `Local` failure.
         failure.why = FailureKind::Local;
         let text = format!("no network: {}", failure.text);
         failure.text = truncate(&text, TEXT_LEN_MAX).to_string();
@@ -224,13 +226,13 @@ fn path_fault(fault: Fault) -> PathFault {
     PathFault { since: wall_at(fault.since), evidence: fault.evidence }
 }
 
-/// Converts a past time to the wall clock as it is set now.
+/// Converts a past monotonic time to wall-clock time, using the clock's current setting.
 fn wall_at(at: Mono) -> Wall {
     clock::wall().before(clock::mono().since(at))
 }
 
-/// Reports the outcome of the connect to the schedule. If that reveals a connection rate limit, a
-/// hint is added to the failure.
+/// Reports the outcome of the connection attempt to the schedule. If the outcome reveals a
+/// connection rate limit, a hint is added to the failure.
 pub(super) fn record_connect_outcome(
     pool: &mut PoolState,
     job: &Job,

@@ -1,18 +1,18 @@
-//! The spool: the agent's on-disk buffer of records that not every manager has yet.
+//! The spool: the agent's on-disk buffer of records that some manager has not yet acknowledged.
 //!
-//! Each start of the agent begins a run with a random epoch, in which records are numbered without
-//! holes. A record passes through four stages. [`Spool::push`] numbers it and adds it to the
-//! in-memory queue, so probing never waits for the disk. The writer thread appends it to a
+//! Each start of the agent begins a run with a random epoch, in which records are numbered
+//! consecutively. A record passes through four stages. [`Spool::push`] numbers it and adds it to
+//! the in-memory queue, so probing never waits for the disk. The writer thread appends it to a
 //! segment file, after which it may be sent. The sync thread makes it durable, and only then does
 //! it leave the queue, because a failed sync requires writing it again to a new segment. Finally,
 //! its segment is deleted once every manager has acknowledged it.
 //!
-//! Writing and syncing are separate threads because an fsync can take seconds. Successful results
-//! are synced less often than other records, to spare flash storage.
+//! Writing and syncing use separate threads because an fsync can take seconds. Successful results
+//! are synced less often than other records, to reduce wear on flash storage.
 //!
-//! While the disk fails, records stay in the queue and are sent from there. If the queue overflows,
-//! a gap record accounts for the dropped numbers. The `size_limit` module enforces the size limit and
-//! deals with a full disk.
+//! While the disk is failing, records stay in the queue and are sent from there. If the queue
+//! overflows, a gap record accounts for the dropped numbers. The `size_limit` module enforces the
+//! size limit and deals with a full disk.
 
 mod queue;
 mod size_limit;
@@ -45,7 +45,7 @@ pub const SYNC_EVERY: Duration = Duration::from_secs(1);
 /// Default for the longer sync delay of successful results. Each sync writes about 8 KiB, which
 /// wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
-/// With this many unsynced bytes, [`SYNC_EVERY`] also applies to successful results.
+/// The number of unsynced bytes at which [`SYNC_EVERY`] also applies to successful results.
 const PLAIN_BYTES_MAX: usize = 64 * 1024;
 /// Delay between attempts to write to a failing disk.
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
@@ -73,25 +73,25 @@ pub struct Spool {
     appender: Mutex<Appender>,
     runs: Mutex<RunLog>,
     room: Mutex<SpaceLimits>,
-    /// Notifies the senders of new records. The agent also uses it for anything else that is to be
-    /// sent.
+    /// Notifies the senders of new records, and of anything else that the agent has to send.
     pub bell: Arc<Notifier>,
     /// The data directory.
     pub data: PathBuf,
     /// The epoch of the current run.
     pub epoch: Epoch,
-    /// The rank of the current run among the agent's runs.
+    /// The ordinal number of the current run.
     pub order: u64,
     options: SpoolOptions,
     #[cfg(test)]
     threads: Mutex<tests::Threads>,
 }
 
-/// A run, or the part of it between two forks: its rank, and the records that can be sent.
+/// A run, or the part of a run between two forks, with its ordinal number and the records that can
+/// be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunPart {
     pub order: u64,
-    /// Empty if the records are gone.
+    /// The records that can be sent. The range is empty if they have been deleted.
     pub range: EpochRange,
 }
 
@@ -162,8 +162,8 @@ impl Spool {
         lock(&self.queue).last
     }
 
-    /// Returns all known runs, oldest first, including those whose records are gone. The current
-    /// run is last.
+    /// Returns all known runs, oldest first, including those whose records have been deleted. The
+    /// current run is last.
     pub fn runs(&self) -> Vec<RunPart> {
         let ready = lock(&self.queue).ready();
         let mut all: Vec<RunPart> = lock(&self.index)
@@ -192,8 +192,9 @@ impl Spool {
         all
     }
 
-    /// Appends about `bytes` of record lines up to number `until` to `out`, from the files or the
-    /// queue. Records that are gone become a gap.
+    /// Appends roughly `bytes` bytes of records, up to sequence number `until`, to `out`. The
+    /// records come from the files or the queue, and any that no longer exist are replaced with a
+    /// gap.
     pub fn read(
         &self,
         follower: &mut Follower,
@@ -214,7 +215,7 @@ impl Spool {
             return Ok(());
         }
         if follower.next <= durable {
-            // If other segments of the run remain, another program has removed a file.
+            // If the run still has other segments, the missing file was removed by another program.
             let has_segments = lock(&self.index).epoch(follower.epoch).is_some();
             let why = if has_segments { GapReason::Vanished } else { GapReason::Deleted };
             follower.give_up(until.min(durable), why, now, out);
@@ -373,7 +374,8 @@ impl Spool {
         }
         drop(queue);
         self.wake_writer.notify_one();
-        // Save the run's end first, because nothing else records it once its files are deleted.
+        // Save the run's last sequence number first, because it is recorded nowhere else once the
+        // run's files are deleted.
         self.save_run_end(last);
         if job.has_fresh {
             lock(&self.room).create_reserves();
@@ -381,7 +383,8 @@ impl Spool {
         self.keep_within_limit(last);
     }
 
-    /// Records the last durable number of this run, and saves the list of runs if that is due.
+    /// Records the last durable sequence number of this run, and saves the list of runs if a save
+    /// is due.
     fn save_run_end(&self, last: u64) {
         let mut runs = lock(&self.runs);
         runs.record_last_seq(self.epoch, self.order, last);
@@ -421,7 +424,7 @@ impl Spool {
     }
 }
 
-/// Binary-searches runs that are sorted by rank and epoch.
+/// Performs a binary search of `runs`, which must be sorted by ordinal number and epoch.
 fn find_run(runs: &[RunPart], order: u64, epoch: Epoch) -> std::result::Result<usize, usize> {
     runs.binary_search_by_key(&(order, epoch), |run| (run.order, run.range.epoch))
 }

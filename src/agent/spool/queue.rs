@@ -1,7 +1,7 @@
 //! The in-memory queue of records that are not durable yet.
 //!
 //! The queue assigns sequence numbers, and holds each record until it is durable or every manager
-//! has it. While the disk fails, records are sent from here.
+//! has acknowledged it. While the disk is failing, records are sent directly from the queue.
 
 use std::time::Duration;
 
@@ -40,14 +40,14 @@ pub struct Queue {
     is_urgent: bool,
     /// When the next sync is due.
     pub sync_at: Option<Mono>,
-    /// The error from the last write or sync, while the disk fails.
+    /// The error from the last write or sync, if the disk is failing.
     pub disk_error: Option<String>,
     /// When to try the disk again after a failure.
     retry_at: Mono,
     /// The error from the last attempt to save the list of runs, if it failed.
     pub unsaved: Option<String>,
-    /// The latest records, if they were dropped because the queue is full, and the time of the
-    /// first.
+    /// The most recent records, if they were dropped because the queue is full, and the time of the
+    /// first dropped record.
     overflow: Option<(SeqSpan, Wall)>,
     /// The number of records dropped since the start.
     pub dropped: u64,
@@ -94,8 +94,8 @@ impl Queue {
         }
     }
 
-    /// Returns the last record that may be sent. Records must be written first, unless the disk
-    /// fails.
+    /// Returns the last record that may be sent. Records must be written before they are sent,
+    /// unless the disk is failing.
     pub fn ready(&mut self) -> u64 {
         let must_be_written = self.disk_error.is_none();
         self.ready = self.ready.max(if must_be_written { self.written } else { self.last });
@@ -128,7 +128,7 @@ impl Queue {
         self.is_urgent = true;
     }
 
-    /// Replaces the lines up to record `last` with `summary`. None of them may have been written.
+    /// Replaces the lines up to record `last` with `summary`. All of these lines must be unwritten.
     pub fn summarise(&mut self, last: u64, summary: &str) {
         let (_, bytes) = self.lines_through(last);
         self.lines.replace_range(..bytes, summary);

@@ -3,11 +3,11 @@
 //! Above the limit, the oldest successful results are compacted into summaries. If that is not
 //! enough, the oldest segments are dropped.
 //!
-//! If other programs fill the disk, the stored records stay, and new ones wait in memory. So that
-//! these survive a restart, a summary of them is periodically written over a **reserve**: a file
-//! that was allocated while there was space. The next start turns the reserve into a segment. Only
-//! if even the summary doesn't fit are older records sacrificed. A run that finds no reserve left
-//! waits an hour before it does so.
+//! If other programs fill the disk, the stored records are kept, and new records wait in memory. To
+//! preserve the new records across a restart, a summary of them is periodically written over a
+//! **reserve**: a file that was allocated while there was space. The next start turns the reserve
+//! into a segment. Older records are deleted only if even the summary doesn't fit. A run that has
+//! no reserve available waits an hour before deleting any.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,13 +30,13 @@ pub(super) const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// The number of reserves. Each run that ends on a full disk uses up one.
 const RESERVES: usize = 4;
-/// Maximum size of a reserve. Below it, a reserve is a quarter of a segment.
+/// Maximum size of a reserve. Up to this limit, a reserve is a quarter of the size of a segment.
 const RESERVE_BYTES_MAX: usize = 128 * 1024;
-/// Minimum delay between writes to a reserve. To spare flash storage, the delay is also at least
-/// one second per 2 KB written.
+/// Minimum delay between writes to a reserve. To reduce wear on flash storage, the delay is also at
+/// least one second per 2 KB written.
 const RESERVE_EVERY: Duration = Duration::from_secs(5);
-/// A summary is appended to the preceding summary file up to this size, because every file occupies
-/// whole blocks.
+/// The size up to which a summary file is extended with further summaries. Merging saves space
+/// because every file occupies whole blocks.
 const MERGED_BYTES_MAX: usize = 32 * 1024;
 /// Minimum time between deletions of old records on a full disk, because other programs may take
 /// the freed space.
@@ -51,12 +51,13 @@ pub(super) struct SpaceLimits {
     limit: u64,
     /// The size at which a segment is closed.
     pub segment_bytes: u64,
-    /// The reserve that this run writes to, once it has needed one.
+    /// The reserve that this run writes to, or `None` if it has not needed one yet.
     own_reserve: Option<PathBuf>,
     next_reserve_write: Mono,
     next_sacrifice: Mono,
-    /// Until this time, the lack of a reserve is no reason to sacrifice records. A restart resets
-    /// `next_sacrifice`, so a crash loop would otherwise cost one segment per start.
+    /// The end of the grace period, during which old records are kept even if there is no reserve.
+    /// A restart resets `next_sacrifice`, so a crash loop would otherwise delete one segment per
+    /// start.
     grace_until: Mono,
 }
 
@@ -64,8 +65,9 @@ fn reserves(data: &Path) -> impl Iterator<Item = PathBuf> {
     (1..=RESERVES).map(|number| data.join(format!("reserve.{number}")))
 }
 
-/// Turns the records that earlier runs left only in a reserve into segments, and erases the other
-/// used reserves. Returns whether it added a segment, in which case `index` is out of date.
+/// Converts reserves into segments if they hold the only copy of an earlier run's records, and
+/// erases the other used reserves. Returns whether a segment was added, in which case `index` is
+/// out of date.
 pub(super) fn recover(data: &Path, index: &Index) -> bool {
     let mut recovered = false;
     for path in reserves(data) {
@@ -79,7 +81,7 @@ pub(super) fn recover(data: &Path, index: &Index) -> bool {
     recovered
 }
 
-/// Returns the base line of a reserve if the reserve reaches beyond the segments of its run.
+/// Returns a reserve's header if the reserve has records beyond the last segment of its run.
 fn base_of_unique_records(path: &Path, index: &Index) -> Option<SegmentHeader> {
     let base = read_header(path).ok()?;
     let end = Segment { path: path.to_path_buf(), base, last: 0, bytes: 0 }.end().ok()?;
@@ -93,11 +95,11 @@ fn is_blank(path: &Path) -> bool {
         .is_ok_and(|bytes| !String::from_utf8_lossy(&bytes).contains("{\"seq\":"))
 }
 
-/// Overwrites a whole reserve with filler. If that fails, the reserve boundaries out of use until the
-/// next start.
+/// Overwrites a whole reserve with filler. If the write fails, the reserve stays out of use until
+/// the next start.
 ///
-/// Record lines don't name their run. Any line left behind the end of a later, shorter summary
-/// would therefore pass for a record of the later run.
+/// Record lines don't identify their run. Any line that remained after the end of a later, shorter
+/// summary would therefore be mistaken for a record of the later run.
 fn erase(path: &Path) {
     let Some(stamp) = files::stamp(path) else {
         return;
@@ -124,7 +126,7 @@ impl SpaceLimits {
         }
     }
 
-    /// Creates the missing reserves, as far as there is space.
+    /// Creates as many of the missing reserves as there is space for.
     pub fn create_reserves(&self) {
         // Earlier versions used a single reserve with this name.
         let _ = files::remove(&self.data.join("reserve"));
@@ -175,8 +177,10 @@ impl Spool {
     }
 
     /// Writes a summary of the queue to the reserve. If the queue is more than half full, the
-    /// summary also replaces the queued records. Returns whether both have space left. A missing
-    /// reserve counts as having space during the run's grace period.
+    /// summary also replaces the queued records.
+    ///
+    /// Returns whether both the reserve and the queue have space left. During the run's grace
+    /// period, a missing reserve is treated as having space.
     fn save_queue_to_reserve(&self, room: &mut SpaceLimits, durable: &SegmentHeader) -> bool {
         let (lines, last) = {
             let queue = lock(&self.queue);
@@ -284,8 +288,9 @@ impl Spool {
             }
             shrink(&segment.path, text)?;
         }
-        // A segment that can't be read or doesn't shrink still counts as compacted, so that it is
-        // dropped sooner. After a write error it doesn't, and the next successful sync tries again.
+        // A segment that can't be read or doesn't shrink is still marked as compacted, so that it
+        // is dropped sooner. After a write error, the segment is not marked, and compaction is
+        // retried after the next successful sync.
         lock(&self.index).mark_compacted(segment, text.as_deref())
     }
 }

@@ -44,7 +44,8 @@ impl SyntaxError {
         SyntaxError { at, text: format!("nested deeper than {DEPTH_MAX}").into() }
     }
 
-    /// Returns whether the text exceeds this parser's nesting limit, and so may well be valid JSON.
+    /// Returns whether the error was caused by this parser's nesting limit, in which case the text
+    /// may still be valid JSON.
     pub(crate) fn is_too_deep(&self) -> bool {
         *self == SyntaxError::too_deep(self.at)
     }

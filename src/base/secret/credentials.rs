@@ -13,7 +13,8 @@ pub(crate) struct SplitUrl<'a> {
     pub(crate) after: &'a str,
 }
 
-/// Finds the `user:password` of a URL. As in browsers, the last `@` before the path ends it.
+/// Finds the `user:password` part of a URL. As in browsers, this part ends at the last `@` before
+/// the path.
 pub(crate) fn split_user_info(url: &str) -> Option<SplitUrl<'_>> {
     let (before, rest) = url.split_at(url.find("://")? + "://".len());
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
@@ -26,12 +27,13 @@ pub(crate) fn split_user_info(url: &str) -> Option<SplitUrl<'_>> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Credentials {
     pub(crate) user: Secret,
-    /// Empty if the URL has only a user name.
+    /// The password, which is empty if the URL has only a user name.
     pub(crate) password: Secret,
 }
 
 impl Credentials {
-    /// Returns a URL of any scheme without its `user:password@`, and the credentials if it has any.
+    /// Splits a URL of any scheme into the URL without `user:password@`, and its credentials, if
+    /// any.
     pub(crate) fn take_from(url: &str) -> (String, Option<Credentials>) {
         match split_user_info(url) {
             Some(url) => {

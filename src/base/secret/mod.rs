@@ -17,7 +17,7 @@ pub(crate) use template::{Environment, Template};
 /// The text that is displayed in place of a secret.
 pub(crate) const HIDDEN: &str = "***";
 
-/// Text that may be sent to the peer that it is meant for, but never displayed.
+/// Sensitive text, which may be sent to its intended peer but must never be displayed.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(crate) struct Secret(String);
 

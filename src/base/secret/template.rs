@@ -69,8 +69,8 @@ impl Template {
     ///
     /// # Errors
     ///
-    /// Fails if a variable is unset or empty. Container tools pass an unset variable on as an empty
-    /// one, and an empty token is never what the user meant.
+    /// Fails if a variable is unset or empty. Container tools turn unset variables into empty ones,
+    /// and an empty token is never what the user meant.
     pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<Secret, MissingVariable> {
         expand_text(&self.0, environment, str::to_string).map(Secret)
     }
@@ -134,7 +134,7 @@ fn is_variable_name(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// Expands a valid template, or a piece of one that was cut outside its variable references.
+/// Expands a valid template, or a substring of one that does not split a variable reference.
 fn expand_text(
     text: &str,
     environment: Environment<'_>,

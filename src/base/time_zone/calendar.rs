@@ -5,7 +5,7 @@ use std::fmt;
 use super::{DAY_S, Zone, number};
 use crate::base::units::{MONTHS, Wall, civil_from_days, days_from_civil};
 
-/// The names of the weekdays, starting with that of 1970-01-01.
+/// The names of the weekdays, starting with Thursday, the weekday of 1970-01-01.
 const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
 const MONTH_NAMES: [&str; 12] = [
@@ -92,7 +92,7 @@ impl Month {
     }
 
     pub fn next(self) -> Month {
-        // No month is longer than 31 days, and no two months are that short together.
+        // Adding 31 days to the first of a month always gives a day in the next month.
         Date { days: self.first_day.days + 31 }.month()
     }
 

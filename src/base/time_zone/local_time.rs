@@ -1,4 +1,4 @@
-//! A time as it is shown to a person, with the name of its zone.
+//! Local times for display, labelled with their time zone.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use super::calendar::Date;
 use super::{DAY_S, Offset, UTC};
 use crate::base::units::{Wall, format_utc};
 
-/// An instant as the clocks of one zone show it, created by [`Zone::local`](super::Zone::local).
+/// An instant in the local time of a zone, created by [`Zone::local`](super::Zone::local).
 ///
-/// It is displayed as `2026-12-01 22:03:10 CET`, which commands also accept as input. The text
-/// needs no escaping.
+/// It is displayed as `2026-12-01 22:03:10 CET`, a format that commands also accept as input. The
+/// text needs no escaping.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LocalTime<'z> {
     at: Wall,
@@ -37,13 +37,13 @@ impl<'z> LocalTime<'z> {
         self.offset.seconds
     }
 
-    /// Formats the time of day as `22:03`. The caller must name the zone.
+    /// Formats the time of day as `22:03`. The caller must display the zone separately.
     pub fn bare_minute(self) -> String {
         let minutes = self.local_s / 60 % (24 * 60);
         format!("{:02}:{:02}", minutes / 60, minutes % 60)
     }
 
-    /// Formats the time of day as `22:03:10`. The caller must name the zone.
+    /// Formats the time of day as `22:03:10`. The caller must display the zone separately.
     pub fn bare_second(self) -> String {
         format!("{}:{:02}", self.bare_minute(), self.local_s % 60)
     }

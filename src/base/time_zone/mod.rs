@@ -1,7 +1,7 @@
-//! Time zones, and the conversion between instants and the times that people read and type.
+//! Time zones, and conversion between instants and local times.
 //!
-//! A [`Zone`] comes from a TZif zone file or from a POSIX `TZ` rule. This module does no I/O, so the
-//! caller must read the file. Every time that is shown to a person is a [`LocalTime`].
+//! A [`Zone`] comes from a TZif zone file or from a POSIX `TZ` rule. This module does no I/O, so
+//! the caller must read the file. Every time that is shown to users is a [`LocalTime`].
 
 mod calendar;
 mod local_time;
@@ -37,7 +37,8 @@ const OFFSET_MAX_S: i64 = 26 * 3600;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Zone {
     name: Arc<str>,
-    /// `None` while the zone's file has not been read, in which case the zone behaves like UTC.
+    /// The zone's rules, or `None` if its file has not been read yet, in which case the zone
+    /// behaves like UTC.
     rules: Option<Arc<Rules>>,
 }
 
@@ -52,7 +53,7 @@ struct Rules {
     footer: Option<Rule>,
 }
 
-/// A difference from UTC, and its name.
+/// An offset from UTC, and its label.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Offset {
     /// Seconds east of UTC.
@@ -140,8 +141,8 @@ impl Zone {
 
     /// Parses a POSIX `TZ` rule.
     ///
-    /// A rule that is easy to misread, such as `JST-9`, is named in a form that the fleet file
-    /// accepts, such as `<+09>-9`.
+    /// If the rule is easy to misread, such as `JST-9`, the zone's name is an equivalent rule that
+    /// the fleet file accepts, such as `<+09>-9`.
     pub fn from_posix_rule(text: &str) -> Option<Zone> {
         let rule = Rule::parse(text)?;
         if rule.is_unambiguous(text) {
@@ -172,20 +173,20 @@ impl Zone {
         &self.name
     }
 
-    /// Returns whether this is only the name of a zone file that has yet to be read.
+    /// Returns whether the zone's file has yet to be loaded.
     pub(crate) fn needs_file(&self) -> bool {
         self.rules.is_none()
     }
 
-    /// Returns the time that clocks in this zone show at the instant `at`.
+    /// Converts the instant `at` to local time in this zone.
     pub(crate) fn local(&self, at: Wall) -> LocalTime<'_> {
         LocalTime::new(at, self.era_at((at.0 / 1000) as i64).offset)
     }
 
     /// Returns the first instant at which the local time is `local` or later.
     ///
-    /// A time that a transition skips therefore moves to the transition, and a time that is
-    /// repeated means its first occurrence.
+    /// A local time that a transition skips therefore maps to the transition, and one that is
+    /// repeated maps to its first occurrence.
     pub(crate) fn to_utc(&self, local: Wall) -> Wall {
         let local_s = (local.0 / 1000) as i64;
         let mut earliest_s = local_s;
@@ -200,7 +201,7 @@ impl Zone {
         Wall((earliest_s.max(0) as u64).saturating_mul(1000))
     }
 
-    /// Returns the eras in which clocks might show the local time `local_s`, newest first.
+    /// Returns the eras that might contain the local time `local_s`, newest first.
     fn eras_around(&self, local_s: i64) -> impl Iterator<Item = Era<'_>> {
         let newest = self.era_at(local_s + OFFSET_MAX_S);
         std::iter::successors(Some(newest), move |era| {

@@ -1,4 +1,4 @@
-//! Parses the times that people type.
+//! Parses times entered by users.
 
 use super::{UTC, Zone};
 use crate::base::units::{Wall, parse_human_duration, parse_utc};
@@ -58,7 +58,7 @@ impl Zone {
             (time, day @ ("today" | "yesterday")) => (day, time),
             parts => parts,
         };
-        // A time in UTC also refers to the day in UTC.
+        // If the time is in UTC, the relative day is also determined in UTC.
         let is_utc = time.ends_with(['Z', 'z']) || time.ends_with(UTC);
         let today = if is_utc { Zone::default().local(now).date() } else { self.local(now).date() };
         let date = if day.eq_ignore_ascii_case("today") {

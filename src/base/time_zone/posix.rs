@@ -58,10 +58,10 @@ impl Rule {
         Some(Rule { standard, dst: Some(dst) })
     }
 
-    /// Returns whether `text`, from which this rule was parsed, means what it appears to mean.
+    /// Returns whether `text`, from which this rule was parsed, is unlikely to be misread.
     ///
-    /// POSIX offsets count westwards, so `UTC+2` is the opposite of what most people intend. A
-    /// fixed offset must therefore confirm its direction in its name, as in `<+02>-2`.
+    /// POSIX offsets are positive west of Greenwich, so `UTC+2` is the opposite of what most people
+    /// intend. A fixed offset must therefore state its direction in its name, as in `<+02>-2`.
     pub fn is_unambiguous(&self, text: &str) -> bool {
         match text.as_bytes() {
             [b'<', b'+', ..] => self.standard.seconds >= 0,
@@ -80,7 +80,8 @@ impl Rule {
             let start_s = dst.start.local(year) - self.standard.seconds;
             let end_s = dst.end.local(year) - dst.offset.seconds;
             for (from_s, offset) in [(start_s, &dst.offset), (end_s, &self.standard)] {
-                // With year-round DST, an end coincides with the next start, and the start wins.
+                // With year-round DST, each end coincides with the next start, which takes
+                // precedence.
                 if (latest.from_s..=at_s).contains(&from_s) {
                     latest = Era { from_s, offset };
                 }

@@ -60,7 +60,7 @@ fn read_block<'f>(rest: &mut &'f [u8], time_len: usize) -> Option<Block<'f>> {
         *count = usize::try_from(read_signed(bytes)).ok()?;
     }
     let [ut_flags, standard_flags, leap_seconds, transitions, types, abbreviation_bytes] = counts;
-    // Such a file is meant for a system clock that does not keep Unix time.
+    // A file with leap seconds is meant for a system clock that does not keep Unix time.
     if leap_seconds > 0 {
         return None;
     }

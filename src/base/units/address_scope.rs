@@ -19,7 +19,7 @@ impl AddressScope {
     pub const ALL: [AddressScope; 3] =
         [AddressScope::Own, AddressScope::Private, AddressScope::Public];
 
-    /// Classifies `ip`. `is_local_address` tests whether an address belongs to this host.
+    /// Classifies `ip`. `is_own` tests whether an address belongs to this host.
     pub fn classify(ip: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> AddressScope {
         let ip = ip.to_canonical();
         match ip {

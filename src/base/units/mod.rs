@@ -1,8 +1,8 @@
 //! Parsing and formatting of durations, sizes, timestamps, counts and network addresses.
 //!
 //! A parsed value formats back to text that parses to an equal value. The abbreviated formats for
-//! tables document how they round. Timestamps are in UTC, for machines; the times that people
-//! read and type belong to [`time_zone`](crate::base::time_zone).
+//! tables document how they round. Timestamps are machine-readable and in UTC; for local times, see
+//! [`time_zone`](crate::base::time_zone).
 
 mod address;
 mod address_scope;

@@ -72,7 +72,7 @@ fn push_number(out: &mut String, mut number: u32, bias: u32) {
     }
 }
 
-/// Maps 0 to 25 to `a` to `z`, and 26 to 35 to `0` to `9`.
+/// Converts a digit to its character: `a` to `z` for 0 to 25, and `0` to `9` for 26 to 35.
 fn digit(value: u32) -> char {
     char::from_digit((value + 10) % BASE, BASE).unwrap_or('0')
 }

@@ -47,7 +47,7 @@ impl HttpUrl {
         Ok(HttpUrl { target: root.merge(&encode_non_ascii(&rest[end..])).into(), ..root })
     }
 
-    /// Resolves a path and query against this URL's.
+    /// Resolves a relative path and query against those of this URL.
     fn merge(&self, reference: &str) -> String {
         if reference.is_empty() {
             return self.target.to_string();

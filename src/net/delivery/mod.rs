@@ -1,7 +1,8 @@
 //! Delivers a notification by running a program, posting to a webhook or sending an e-mail.
 //!
-//! The caller decides what to send and when to retry. Managers call [`deliver`]. Agents use only
-//! programs and plain webhooks, and call those directly, so that the rest stays out of their binary.
+//! The caller decides what to send and when to retry. Managers call [`deliver`]. Agents support
+//! only programs and plain webhooks, and call those modules directly to keep the other code out of
+//! their binary.
 
 mod command;
 mod email;
@@ -33,7 +34,7 @@ pub(crate) use webhook::Webhook;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
     pub(crate) message: Notification,
-    /// The IDs of the earlier messages whose threads this one continues.
+    /// The IDs of the earlier messages that this message replies to.
     pub(crate) replies_to: Vec<String>,
     /// The addresses that still need the message, or `None` for all recipients.
     pub(crate) only_to: Option<Vec<String>>,
@@ -60,7 +61,7 @@ impl From<Notification> for Attempt {
 pub struct Receipt {
     /// The recipients that the mail server refused. At least one other recipient was accepted.
     pub(crate) refused: Vec<RefusedRecipient>,
-    /// Describes a connection to a mail server that was not secure.
+    /// A warning if the connection to the mail server was not secure.
     pub(crate) warning: Option<&'static str>,
 }
 
@@ -101,7 +102,7 @@ pub fn deliver(
     Delivery { resolver, rule, dir, environment: &environment::variable }.run(attempt)
 }
 
-/// The settings and surroundings of one delivery.
+/// The settings and context of one delivery.
 struct Delivery<'a> {
     resolver: &'a Resolver,
     rule: &'a AlertRule,
@@ -143,7 +144,7 @@ impl Delivery<'_> {
     }
 
     fn read_webhook_file(&self, file: &str, format: &PayloadFormat) -> Result<Endpoint<HttpUrl>> {
-        // The error about a missing file would reveal the URL.
+        // If this is a URL, a "file not found" error would reveal it.
         if file.contains("://") {
             return Err(Error::new("\"webhook_file\" is a URL instead of a path: use \"webhook\""));
         }
@@ -167,7 +168,7 @@ impl Delivery<'_> {
         let webhook = Webhook { endpoint, format: format.clone(), headers, timeout };
         let send = |message: &Notification| webhook.post(message, &|post| route.post(post));
         match format {
-            // Each event is already a request of its own.
+            // PagerDuty already receives each event in a separate request.
             PayloadFormat::PagerDuty => send(message),
             PayloadFormat::Alertmanager => oversize::send_split(message, &send),
             _ => oversize::send_shortened(message, &send),

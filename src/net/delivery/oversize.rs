@@ -1,4 +1,4 @@
-//! Gets a notification through to a receiver that rejects it as too large.
+//! Shortens or splits a notification that the receiver rejects as too large.
 
 use crate::model::alert::Notification;
 use crate::net::http::{DeliveryError, Retry};
@@ -6,8 +6,8 @@ use crate::net::http::{DeliveryError, Retry};
 /// Makes one attempt to deliver a notification.
 type Sender<'a, T> = &'a dyn Fn(&Notification) -> Result<T, DeliveryError>;
 
-/// Sends `message`, and halves the number of listed events for as long as it is too large. The last
-/// attempt has only the subject, with its counts and first names.
+/// Sends `message`, halving the number of listed events each time it is rejected as too large. The
+/// last attempt contains only the subject line, which has the counts and the first few names.
 pub(super) fn send_shortened<T>(
     message: &Notification,
     send: Sender<'_, T>,
@@ -21,8 +21,8 @@ pub(super) fn send_shortened<T>(
     outcome
 }
 
-/// Sends `message`, and splits it in halves for as long as it is too large. This suits services that
-/// need every event, and that ignore the parts which a retry repeats.
+/// Sends `message`, splitting it in half each time it is rejected as too large. This suits services
+/// that need every event and that ignore duplicates from a retry.
 pub(super) fn send_split(
     message: &Notification,
     send: Sender<'_, ()>,

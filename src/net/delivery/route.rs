@@ -1,7 +1,7 @@
-//! The way from the manager to a receiver or a database: directly, or through a proxy.
+//! Connections from the manager to a receiver or a database, either direct or through a proxy.
 //!
-//! A proxy is used only if the fleet file names it. The proxy variables of the environment merely
-//! add a hint to errors, so that they can't divert deliveries that work.
+//! A proxy is used only if the fleet file specifies one. Proxy environment variables only add a
+//! hint to errors, so they can't redirect deliveries that already work.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::sys::clock;
 
 const PROXY_VARIABLES: [&str; 4] = ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"];
 
-/// Connects to servers as the `proxy` key of a receiver or an export specifies.
+/// Connects to servers according to the `proxy` key of a receiver or an export.
 pub(crate) struct Route<'a> {
     resolver: &'a Resolver,
     environment: Environment<'a>,
@@ -24,11 +24,11 @@ pub(crate) struct Route<'a> {
 }
 
 impl<'a> Route<'a> {
-    /// Creates a route through `proxy`, or a direct one.
+    /// Creates a route through `proxy`, or a direct route if there is none.
     ///
     /// # Errors
     ///
-    /// Fails if the proxy's URL needs a variable that is missing or unsuitable.
+    /// Fails if the proxy's URL refers to an environment variable that is missing or invalid.
     pub(crate) fn new(
         resolver: &'a Resolver,
         proxy: Option<&'a UrlTemplate<ProxyUrl>>,
@@ -74,7 +74,8 @@ impl<'a> Route<'a> {
         outcome.map_err(|error| self.explain(&error))
     }
 
-    /// Conceals a proxy that comes from a variable, or suggests one if the environment names one.
+    /// Adapts an error message: redacts the proxy if its URL comes from a variable, or suggests
+    /// using a proxy if the environment specifies one.
     fn explain(&self, message: &str) -> String {
         if let Some((_, url)) = &self.proxy {
             return url.conceal(message, self.environment);

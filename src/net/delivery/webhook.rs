@@ -8,14 +8,14 @@ use crate::base::units::HttpUrl;
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
 
-/// A webhook whose settings are all known.
+/// A webhook whose settings are fully resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhook {
     pub(crate) endpoint: Endpoint<HttpUrl>,
     pub(crate) format: PayloadFormat,
     /// Custom headers. They replace the default `Content-Type` and `Authorization`.
     pub(crate) headers: Vec<SecretHeader>,
-    /// The time limit of each request.
+    /// The timeout for each request.
     pub(crate) timeout: Duration,
 }
 

@@ -27,8 +27,8 @@ use states::StateQueue;
 const BATCH_BYTES: usize = 64 * 1024;
 /// Maximum number of changed states to send at a time while the send window is full.
 const CONGESTED_STATES_MAX: usize = 8;
-/// How long to wait for the manager's `resume` before sending states anyway. It only takes longer
-/// than this if the manager's disk is slow.
+/// How long to wait for the manager's `resume` before sending states anyway. A `resume` takes
+/// longer than this only if the manager's disk is slow.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sending half of a session.
@@ -43,7 +43,7 @@ pub struct Sender {
     last_polled: Mono,
     /// Whether the last keepalive reported a disk problem.
     reported_trouble: bool,
-    /// The state of the path at the time of the last keepalive.
+    /// The state of the network path at the time of the last keepalive.
     reported_path: PathSummary,
     /// Whether the last status listed stale targets.
     reported_stale: bool,
@@ -134,8 +134,8 @@ impl Sender {
         Some((epoch, sent).into())
     }
 
-    /// Returns a `compare` request if the send window has been full for too long. Managers answer
-    /// it even while their disk fails.
+    /// Returns a `compare` request if the send window has been full for too long. A manager
+    /// responds to this request even while its disk is failing.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
         if !lock(&self.session.shared).flow.start_probe(now) {
             return None;
@@ -161,7 +161,8 @@ impl Sender {
         }
     }
 
-    /// Returns whether records are delayed, so that the manager needs states to stay current.
+    /// Returns whether records are delayed, in which case states must be sent to keep the manager
+    /// up to date.
     fn is_behind(&self) -> bool {
         self.catching_up || self.reported_trouble
     }
@@ -224,7 +225,7 @@ impl Sender {
         self.catching_up = false;
         // Managers store runs in the order of arrival. The current run, which is listed last, must
         // therefore wait until all earlier runs have been announced and the manager has reported
-        // its position in each.
+        // its position in each of them.
         let (lacking, mut current_waits) = self.session.agent.missing_runs(self.session.serial);
         let current = lacking.last().map(|range| range.epoch);
         for range in lacking {
@@ -234,7 +235,8 @@ impl Sender {
                 return None;
             }
             let Some(sent) = lock(&self.session.shared).sent.get(&range.epoch).copied() else {
-                // The manager's position is unknown. If it hasn't been asked yet, ask immediately.
+                // The manager's position is unknown. Request it immediately, unless that has
+                // already been done.
                 if !self.announced.contains(&range.epoch) {
                     self.next_keepalive = clock::mono();
                 }

@@ -25,8 +25,8 @@ pub(super) struct StateQueue {
     urgent: VecDeque<Name>,
     /// The targets that remain in the current round.
     round: VecDeque<Name>,
-    /// The sequence number up to which all changes are sent or queued. `None` before the first
-    /// round.
+    /// The sequence number up to which all changes have been sent or queued. `None` before the
+    /// first round.
     queued_through: Option<u64>,
     refreshed_at: Mono,
     /// When the current round started.
@@ -68,9 +68,10 @@ impl StateQueue {
         true
     }
 
-    /// Dequeues up to `urgent_max` urgent states, and tops them up to `total_max` from the round.
+    /// Dequeues up to `urgent_max` urgent states, then adds states from the current round up to a
+    /// total of `total_max`.
     ///
-    /// Returns the sequence number as of which the states are valid, and the states.
+    /// Returns the sequence number at which the states are valid, and the states.
     pub fn take(
         &mut self,
         recorder: &Recorder,
@@ -83,7 +84,7 @@ impl StateQueue {
         names.extend(self.round.drain(..from_round));
 
         // The message supersedes all records up to its sequence number, so it must account for
-        // every change until then.
+        // every change up to that number.
         let (seq, targets, changed) =
             recorder.states(&names, self.queued_through.unwrap_or(u64::MAX));
         self.enqueue_changed(seq, changed);
@@ -96,8 +97,8 @@ impl StateQueue {
         (seq, targets)
     }
 
-    /// Queues the targets that have changed up to `seq`, each with whether its change is urgent.
-    /// Changes that aren't urgent join the current round.
+    /// Queues the targets that have changed up to `seq`. Each is paired with a flag that marks its
+    /// change as urgent. The other targets are added to the current round.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
         if changed.is_empty() {

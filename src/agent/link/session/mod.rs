@@ -43,7 +43,7 @@ pub(crate) struct SessionState {
     pub sent: HashMap<Epoch, u64>,
     /// Ongoing searches for the point at which the manager's records diverge from ours.
     searches: HashMap<Epoch, ForkSearch>,
-    /// Records whose checksums to request from the manager, one per keepalive.
+    /// The records whose checksums are to be requested from the manager, one per keepalive.
     pub compare_requests: VecDeque<Cursor>,
     pub flow: SendWindow,
     /// The fragments of an offered configuration that have arrived so far.
@@ -135,7 +135,7 @@ impl Session {
             Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
             Message::Config(offer) => self.handle_offer(offer),
             Message::Overrule => {
-                // A manager that may only read must not influence the results.
+                // A read-only manager must not influence the results.
                 if self.rights >= Rights::Own {
                     self.agent.prober.overrule_guess();
                 }
@@ -151,8 +151,8 @@ impl Session {
 
     /// Handles the manager's report of which records it has.
     ///
-    /// Once the position in an epoch is settled, later cursors for it are ignored, as are cursors
-    /// for unknown epochs.
+    /// Once the position in an epoch has been determined, later cursors for that epoch are ignored,
+    /// as are cursors for unknown epochs.
     fn handle_resume(&self, cursors: Vec<Cursor>) -> Result<(), String> {
         for cursor in cursors {
             if !lock(&self.shared).sent.contains_key(&cursor.epoch) {
@@ -169,9 +169,9 @@ impl Session {
 
     /// Determines where to resume sending an epoch.
     ///
-    /// If the manager's records differ from ours, this host was restored from a snapshot. The point
-    /// of divergence is then searched for over several round trips, each of which calls this
-    /// function again, and the records after it are sent under a new epoch.
+    /// If the manager's records differ from ours, this host was restored from a snapshot. Finding
+    /// the point of divergence takes several round trips, each of which calls this function again.
+    /// The records after that point are sent under a new epoch.
     fn resume_epoch(&self, cursor: Cursor) -> Result<(), String> {
         let epoch = cursor.epoch;
         let parts = self.agent.parts(self.serial);
@@ -180,7 +180,7 @@ impl Session {
         };
         let is_current = Some(part) == parts.last();
         if is_current && cursor.record.is_some_and(|record| record > part.range.last) {
-            // The manager knows of records that this process never wrote. Fork here, and then
+            // The manager reports records that this process never wrote. Fork here, and then
             // compare the records that the manager has stored.
             self.fork(epoch, part.range.last, true)?;
             lock(&self.shared).compare_requests.push_back((epoch, cursor.seq).into());
@@ -192,8 +192,8 @@ impl Session {
         let (run, _) = managers.origin_of(epoch);
         drop(managers);
 
-        // A cursor of 0 during a search means that the manager's disk has failed. It then stores
-        // nothing, and compares again in its next session.
+        // A cursor of 0 during a search means that the manager's disk has failed. The manager then
+        // stores nothing, and repeats the comparison in its next session.
         let ongoing = lock(&self.shared).searches.remove(&epoch);
         let mut search = match ongoing {
             Some(search) if cursor.seq > 0 => search,
@@ -251,7 +251,8 @@ impl Session {
             return Ok(());
         }
         let sent = lock(&self.shared).sent.get(&epoch).copied();
-        // After a power failure, the manager may have more of an earlier run than survived here.
+        // After a power failure, the manager may have more records of an earlier run than survived
+        // on this host.
         let is_earlier = epoch != self.epoch();
         let Some(sent) = sent.filter(|sent| seq <= *sent || is_earlier) else {
             let sent = sent.unwrap_or(0);
@@ -340,9 +341,9 @@ impl Agent {
         lock(&self.managers).parts(serial, runs)
     }
 
-    /// Returns the runs that the session's manager may be missing records of, oldest first and
-    /// always ending with the current run. The flag is set if some were omitted to fit in a
-    /// keepalive.
+    /// Returns the runs from which the session's manager may be missing records, oldest first and
+    /// always ending with the current run. The flag is set if some runs were omitted so that the
+    /// list fits in a keepalive.
     pub(crate) fn missing_runs(&self, serial: u64) -> (Vec<EpochRange>, bool) {
         let mut runs = self.parts(serial);
         let current = runs.pop().map(|run| run.range);

@@ -29,7 +29,7 @@ pub enum Scheme {
 }
 
 impl PublicKey<'_> {
-    /// Returns whether the key's size is supported. Only very large RSA keys are not.
+    /// Returns whether the key's size is supported. Only very large RSA keys are unsupported.
     pub fn is_supported(&self) -> bool {
         !matches!(self, PublicKey::Rsa(modulus, _) if 8 * modulus.len() > *rsa::MODULUS_BITS.end() + 8)
     }

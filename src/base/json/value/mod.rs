@@ -80,7 +80,8 @@ impl<'a> Value<'a> {
     /// and `-1` all give `None`.
     pub fn u64(self) -> Option<u64> {
         match self.kind() {
-            // `parse` would also accept a leading `+`, but JSON's grammar has ruled that out.
+            // `parse` would also accept a leading `+`, but the JSON parser has already rejected
+            // that.
             Kind::Number(text) => text.parse().ok(),
             _ => None,
         }

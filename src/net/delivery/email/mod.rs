@@ -18,7 +18,7 @@ const ENCODED_WORD_BYTES_MAX: usize = 39;
 
 /// Returns the headers and body of the e-mail, with CRLF line endings and without dot-stuffing.
 ///
-/// `replies_to` holds the IDs of the notifications whose threads this one continues.
+/// `replies_to` holds the IDs of the earlier notifications that this e-mail replies to.
 pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[String]) -> String {
     let mut out = format!("Date: {}\r\n", http_date(message.at).replace("GMT", "+0000"));
     out += &header("From", &mailbox_words(&mail.from, ""));
@@ -35,7 +35,7 @@ pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[
         out += &header("In-Reply-To", &parents);
         out += &header("References", &parents);
     }
-    // These prevent out-of-office replies. Exchange needs the second one.
+    // These headers prevent out-of-office replies. Microsoft Exchange needs the second one.
     out += "Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\n";
     out += "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n";
 

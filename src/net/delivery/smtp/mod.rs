@@ -46,7 +46,7 @@ pub(super) struct Envelope<'a> {
     pub(super) content: &'a str,
 }
 
-/// Whether to use STARTTLS when nothing requires it.
+/// Whether to use STARTTLS when it is not required.
 #[derive(Clone, Copy, PartialEq)]
 enum OptionalTls {
     Try,
@@ -67,7 +67,8 @@ impl From<DeliveryError> for SessionError {
 }
 
 impl Server<'_> {
-    /// Submits one e-mail. It counts as delivered if the server accepts it for any recipient.
+    /// Submits one e-mail. The delivery succeeds if the server accepts at least one recipient and
+    /// the message.
     pub(super) fn submit(&self, envelope: &Envelope<'_>) -> Result<Receipt, DeliveryError> {
         let mut outcome = self.run_session(envelope, OptionalTls::Try);
         if matches!(outcome, Err(SessionError::OptionalTlsFailed(_))) {
@@ -185,7 +186,7 @@ impl Server<'_> {
 
     /// Performs the TLS handshake. Returns whether the certificate is trusted.
     fn start_tls(&self, session: &mut Session) -> Result<bool, SessionError> {
-        // Where plain text would be accepted, so is any certificate (RFC 7435).
+        // If plain text would be acceptable, then any certificate is acceptable too (RFC 7435).
         let is_opportunistic = !self.url.is_implicit_tls && self.login.is_none();
         let default = if is_opportunistic { CertRule::Warn } else { CertRule::Trusted };
         match session.start_tls(&self.url.address.host.to_string(), self.cert.unwrap_or(default)) {
@@ -230,7 +231,8 @@ impl Server<'_> {
         Err(self.rejection(session, "message", &reply, "see the mail server's log"))
     }
 
-    /// Names each recipient to the server, and returns those that it refused. Fails if it refused all.
+    /// Sends `RCPT TO` for each recipient, and returns the recipients that the server refused.
+    /// Fails if it refused all of them.
     fn add_recipients(
         &self,
         session: &mut Session,
@@ -270,7 +272,8 @@ impl Server<'_> {
         }
     }
 
-    /// Converts a negative reply within a mail transaction. `hint` is added to a permanent failure.
+    /// Converts a negative reply during a mail transaction to an error. `hint` is appended if the
+    /// failure is permanent.
     fn rejection(&self, session: &Session, step: &str, reply: &Reply, hint: &str) -> DeliveryError {
         let (retry, hint) = match reply.code {
             LOGIN_REQUIRED if self.login.is_none() => {
@@ -287,7 +290,7 @@ impl Server<'_> {
     }
 }
 
-/// Introduces this client, and returns the reply that lists the server's extensions.
+/// Sends the client greeting, and returns the reply that lists the server's extensions.
 fn hello(session: &mut Session) -> Result<Reply, DeliveryError> {
     let name = session.client_name();
     let mut reply = session.command("EHLO", &format!("EHLO {name}"))?;
@@ -336,7 +339,7 @@ fn log_in(
         }
     }
     if reply.code == AUTH_CHALLENGE {
-        // This cancels the exchange, so that QUIT is not taken for a response.
+        // Cancel the authentication, so that QUIT is not mistaken for a response to the challenge.
         reply = session.command("login", "*")?;
     }
     if reply.is_success() {

@@ -23,7 +23,8 @@ impl Reply {
         let mut len = 0;
         for line in input.split_inclusive(|byte| *byte == b'\n') {
             len += line.len();
-            // Another protocol may never send a line feed, so its first byte must be enough to fail.
+            // A server that speaks another protocol may never send a line feed, so reject it by its
+            // first byte.
             if len > REPLY_BYTES_MAX || !matches!(line[0], b'2'..=b'5') {
                 return Err(Malformed);
             }

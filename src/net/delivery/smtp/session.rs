@@ -1,4 +1,4 @@
-//! One connection to an SMTP server: it exchanges commands and replies, and describes failures.
+//! A connection to an SMTP server, which sends commands, reads replies and formats errors.
 
 use std::io;
 use std::net::IpAddr;
@@ -24,7 +24,7 @@ pub(super) struct Session {
     connection: Connection,
     /// Received bytes that are not yet part of a complete reply.
     input: Vec<u8>,
-    /// The forms of the login that a server might repeat in a reply.
+    /// The credentials in each encoding that a server might echo in a reply.
     secrets: Vec<String>,
     /// Whether the connection is between two commands, so that QUIT can be sent.
     is_usable: bool,
@@ -94,7 +94,8 @@ impl Session {
     /// Performs the TLS handshake and applies `rule` to the certificate. Returns whether the
     /// certificate is valid and trusted.
     pub(super) fn start_tls(&mut self, host: &str, rule: CertRule) -> Result<bool, TlsError> {
-        // Replies that arrived in plain text must not count as protected (RFC 3207, section 4.2).
+        // Discard plain-text input, so that it is not mistaken for data sent over TLS (RFC 3207,
+        // section 4.2).
         self.input.clear();
         let (details, handshake) = self.connection.start_tls(host, rule != CertRule::Warn);
         self.is_usable = handshake.is_ok();

@@ -26,7 +26,7 @@ const FIRING_FOR: Duration = Duration::from_secs(3_600);
 /// The lifetime of an agent's alert about a disconnected manager, for which it sends no reminders.
 const MANAGER_OFFLINE_FIRING_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// How far a resolution is backdated to allow for clock skew. Alertmanager does not resolve an
-/// alert whose `endsAt` is in its future.
+/// alert whose `endsAt` is in the future by its own clock.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
 /// The lifetime of `alive` and test alerts. An `alive` alert expires after two missed reminders.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
@@ -221,7 +221,8 @@ fn prepend_fields(fields: &str, body: &str) -> String {
     format!("{{{fields}{}", &body[1..])
 }
 
-/// Returns the events that open or close an incident. Outages that are already over page nobody.
+/// Returns the events that open or close an incident. Outages that are already over are omitted, so
+/// that nobody is paged for them.
 fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
     message.events.iter().filter(|event| !event.is_past())
 }

@@ -9,10 +9,10 @@ use std::io;
 
 use crate::model::FailureKind;
 
-/// What a failed connection attempt shows.
+/// The class of a failed connection attempt.
 ///
-/// The variants are ordered by precedence: if the attempts at several addresses fail, the greatest
-/// one is reported.
+/// The variants are ordered by precedence: if attempts at several addresses fail, the greatest
+/// class is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ErrorClass {
     /// The target is unreachable from here, but the attempt may never have left this host, so it
@@ -30,7 +30,7 @@ pub(super) enum ErrorClass {
 
 use ErrorClass::{Exhausted, Inconclusive, Refused, Reset, Timeout, Unreachable};
 
-/// A family of systems that share their error numbers, and a column of [`ERRORS`].
+/// A family of systems with the same error numbers. Each has a column in [`ERRORS`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Platform {
     Linux,
@@ -87,7 +87,8 @@ impl ErrorClass {
         if let Some(code) = error.raw_os_error() {
             return ErrorClass::of_code(Platform::CURRENT, code);
         }
-        // The error was made by the standard library or by this crate.
+        // The error was created by the standard library or by this crate, not by the operating
+        // system.
         match error.kind() {
             io::ErrorKind::TimedOut => Timeout,
             io::ErrorKind::ConnectionRefused => Refused,
