@@ -1,8 +1,8 @@
 //! The steps that ping and DNS checks share: choosing addresses, pacing retries and filling in the
 //! result.
 //!
-//! Unlike TCP, these protocols don't retransmit, so each retry is a new request. A reply to an earlier
-//! request still counts until the target's timeout.
+//! Unlike TCP, these protocols don't retransmit, so each retry is a new request. A reply to an
+//! earlier request is still accepted until the target's timeout.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -68,7 +68,7 @@ pub(super) fn run(
         return Ok(sample);
     }
 
-    // Only a failed probe waits for the name server.
+    // Wait for a fresh lookup only if the probe failed.
     let has_failed = !sample.ok();
     let wait = if has_failed { request.target.timeout / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);

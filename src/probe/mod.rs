@@ -35,11 +35,11 @@ pub(crate) struct ProbeRequest<'a> {
     pub retries: u32,
     /// The scheduled start, from which lateness is measured.
     pub due: Mono,
-    /// The target has not been probed before.
+    /// Whether this is the target's first probe.
     pub is_first: bool,
 }
 
-/// What a probe found.
+/// The outcome of a probe.
 pub(crate) struct ProbeOutcome {
     pub sample: Sample,
     /// A caveat about a successful result, such as a redirect that was not followed.
@@ -87,8 +87,8 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
     Ok(ProbeOutcome { sample, note })
 }
 
-/// Returns a successful result without attempts, for a probe that starts now and was due at `due`.
-/// The check fills in what it finds.
+/// Returns an initial sample, successful and with no attempts, for a probe that starts now and was
+/// due at `due`. The check then fills in its results.
 fn start_sample(target: &Target, due: Mono) -> Sample {
     Sample {
         target: target.name.clone(),

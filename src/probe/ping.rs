@@ -115,7 +115,7 @@ fn to_finding(
     Ok(Finding { addr, tries, round_trip, failure })
 }
 
-/// Combines two failures into the one that reveals more about the target.
+/// Returns whichever of two failures reveals more about the target.
 fn more_informative(earlier: Option<Finding>, later: Finding) -> Finding {
     let Some(earlier) = earlier else { return later };
     let tries = earlier.tries.max(later.tries);

@@ -1,7 +1,7 @@
 //! Determines the uptime on macOS and the BSDs, which have no `/proc/uptime`.
 //!
-//! Their kernels report the time of boot, which moves when the clock is set but not when the host
-//! sleeps. The uptime that is derived from it therefore tells a sleep from a step of the clock.
+//! Their kernels report the boot time, which changes when the clock is set but not when the host
+//! sleeps. The uptime derived from it therefore distinguishes a sleep from a clock step.
 
 use std::sync::Mutex;
 
@@ -9,21 +9,21 @@ use super::child_process;
 use super::threads::lock;
 use crate::model::{Mono, Wall};
 
-/// How far the wall clock must move relative to the monotonic clock before the kernel is asked
+/// How far the wall clock must move relative to the monotonic clock before the boot time is read
 /// again, in milliseconds.
 const SHIFT_MS_MIN: u64 = 400;
 
-/// The kernel's latest answer.
+/// The boot time that was last read from the kernel.
 struct BootTime {
-    /// The wall time minus the monotonic time when the kernel was asked, in milliseconds.
+    /// The wall time minus the monotonic time when the boot time was read, in milliseconds.
     offset_ms: u64,
     booted_at: Option<Wall>,
 }
 
 static LATEST: Mutex<Option<BootTime>> = Mutex::new(None);
 
-/// Returns the milliseconds since boot, including time spent asleep, for a reading of both clocks.
-/// Returns `None` on other systems.
+/// Returns the milliseconds since boot, including time spent asleep, given a reading of both
+/// clocks. Returns `None` on systems other than macOS and the BSDs.
 pub(crate) fn uptime_ms(wall: Wall, mono: Mono) -> Option<u64> {
     if cfg!(any(not(unix), target_os = "linux")) {
         return None;

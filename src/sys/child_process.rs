@@ -19,11 +19,12 @@ pub(crate) fn output(program: impl AsRef<OsStr>, args: &[impl AsRef<OsStr>]) -> 
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// If this is process 1, as in a container, continues the program as the child of a shell.
+/// If this process has PID 1, as in a container, re-executes the program as the child of a shell.
 ///
-/// Process 1 inherits every orphaned process and must reap it, but the standard library can wait
-/// only for the children that it started. A shell reaps all of its children while it waits for one.
-/// Without a shell this returns, and there are no scripts that could leave orphans either.
+/// PID 1 inherits every orphaned process and must reap it, but the standard library can wait only
+/// for the children that it started. A shell reaps all of its children while it waits for one. If
+/// there is no shell, this function returns; in that case there are also no scripts that could
+/// leave orphans.
 pub(crate) fn hand_process_one_to_shell() {
     #[cfg(unix)]
     if std::process::id() == 1 {

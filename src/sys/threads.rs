@@ -178,7 +178,7 @@ impl Pool {
 pub struct SerialQueue {
     pool: Arc<Pool>,
     state: Mutex<LaneState>,
-    /// Signalled when a job is dequeued or the lane becomes idle.
+    /// Signalled when a job is dequeued or the queue becomes idle.
     progress: Condvar,
 }
 
@@ -241,7 +241,7 @@ impl SerialQueue {
         );
     }
 
-    /// Dequeues the next job, or marks the lane as idle if there is none.
+    /// Dequeues the next job, or marks the queue as idle if there is none.
     fn next_job(&self) -> Option<Task> {
         let mut state = lock(&self.state);
         let next = state.jobs.pop_front();

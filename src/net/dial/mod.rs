@@ -43,7 +43,8 @@ pub struct DialResult {
     pub dns: Option<Duration>,
     /// The duration of the successful attempt.
     pub connect: Option<Duration>,
-    /// The time spent between retries or waiting for `slow`, which is not the target's latency.
+    /// The time spent between retries or waiting for `slow`. It is not part of the target's
+    /// latency.
     pub paused: Duration,
     /// Whether the last attempt failed because this host is out of descriptors, ports or memory.
     pub exhausted: bool,
@@ -82,7 +83,8 @@ impl DialResult {
         }
     }
 
-    /// Records the attempt that decided a round. `timeout` is only used in the error message.
+    /// Records the attempt that determined the outcome of a round. `timeout` is only used in the
+    /// error message.
     fn record_attempt(
         &mut self,
         attempt: Attempt,
@@ -120,7 +122,7 @@ impl DialResult {
 /// The addresses of a host, split by an [`AddressFilter`].
 pub(crate) struct FilteredAddresses {
     pub(crate) allowed: Vec<SocketAddr>,
-    /// The reason for each address that may not be contacted.
+    /// The reason why each excluded address may not be contacted.
     pub(crate) refusals: Vec<String>,
 }
 
@@ -146,8 +148,8 @@ pub(crate) fn resolve_allowed(
 /// Connects to `address` before `deadline`.
 ///
 /// If all addresses fail before the deadline, they are tried again, up to `retries` times.
-/// Addresses that are not of the given family or are outside `reach` are skipped; the text of a
-/// failure lists the latter. Surplus connections to other addresses are passed to `close_surplus`.
+/// Addresses of another family are skipped. So are addresses outside `reach`, which are listed in
+/// the text of any failure. Surplus connections to other addresses are passed to `close_surplus`.
 pub fn dial(
     resolver: &Resolver,
     reach: &AddressFilter,
@@ -212,8 +214,8 @@ pub fn dial_once(resolver: &Resolver, address: &HostPort, deadline: Mono) -> Dia
     dial(resolver, &AddressFilter::default(), (address, Family::Any), deadline, 0, |_, _, _| {})
 }
 
-/// Tries each address once and updates the counters in `dialled`. Returns the deciding attempt, or
-/// `None` if the deadline has already passed.
+/// Tries each address once and updates the counters in `dialled`. Returns the attempt that
+/// determines the outcome, or `None` if the deadline has already passed.
 fn try_addresses(
     dialled: &mut DialResult,
     addrs: &[SocketAddr],
@@ -260,11 +262,11 @@ fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
 fn disambiguate(error: io::Error, addr: &SocketAddr) -> io::Error {
     let SocketAddr::V6(addr) = addr else { return error };
     match error.kind() {
-        // Otherwise this error means that the local ports are used up.
+        // If the host does have an IPv6 address, this error means that the local ports are used up.
         io::ErrorKind::AddrNotAvailable if lacks_ipv6_source_address((*addr).into()) => {
             io::Error::other("this host has no IPv6 address to connect from")
         }
-        // Otherwise this error means that the route is a blackhole.
+        // For other addresses, this error means that the route is a blackhole.
         io::ErrorKind::InvalidInput if addr.ip().is_unicast_link_local() => io::Error::other(
             "a link-local address can't be reached without an interface, as in [fe80::7%eth0]",
         ),
@@ -309,7 +311,7 @@ fn connect_failure(
             format!("timed out after {}", format_duration(Duration::from_millis(whole_ms)))
         }
         (ErrorClass::Refused, _) => "refused".to_string(),
-        // The system's text for these errors would send the reader in the wrong direction.
+        // The system's messages for these errors are misleading.
         (ErrorClass::Unreachable, io::ErrorKind::PermissionDenied) => {
             format!("prohibited by a firewall or route ({system_text})")
         }

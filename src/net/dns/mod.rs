@@ -113,8 +113,8 @@ impl Query {
         Some(Reply { code, answer_count: read_u16(header, 6), is_truncated })
     }
 
-    /// Returns the data of the records in the reply `message` that answer this query, in the form of a
-    /// zone file. Returns `None` if the answer section is malformed.
+    /// Returns the data of the records in `message` that answer this query, in zone file format.
+    /// Returns `None` if the answer section is malformed.
     pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Vec<String>> {
         let reply = self.parse_reply(message)?;
         let mut question = Reader { message: &self.bytes, offset: HEADER_BYTES };

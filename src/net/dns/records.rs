@@ -17,8 +17,8 @@ const TTL_BYTES: usize = 4;
 pub(super) struct Record {
     owner: String,
     record_type: RecordType,
-    /// The data as in a zone file, with names in lower case and without final dots. The strings of
-    /// a TXT record are concatenated.
+    /// The record's data in zone file format, with names in lower case and without final dots. The
+    /// strings of a TXT record are concatenated.
     data: String,
 }
 
@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
             RecordType::Txt => self.text()?,
             RecordType::Soa => {
                 let mut data = format!("{} {}", self.name()?, self.name()?);
-                // These are the serial number and four time limits.
+                // Read the serial number and the four timers.
                 for _ in 0..5 {
                     data.push_str(&format!(" {}", u32::from_be_bytes(self.array()?)));
                 }
@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
             let [len] = cursor.array()?;
             let is_pointer = len & POINTER_MARK == POINTER_MARK;
             let content = cursor.bytes(if is_pointer { 1 } else { len.into() })?;
-            // The name's own bytes end with its first pointer.
+            // The name ends in the message at its first pointer.
             if pointers == 0 {
                 self.offset = cursor.offset;
             }

@@ -75,7 +75,7 @@ pub(crate) fn ask_over_tcp(
     }
 }
 
-/// Like [`Read::read_exact`], but with an error that makes sense to users.
+/// Like [`Read::read_exact`], but with a clearer error message.
 fn read_exact(stream: &mut TimedStream, buffer: &mut [u8]) -> io::Result<()> {
     stream.read_exact(buffer).map_err(|error| match error.kind() {
         io::ErrorKind::UnexpectedEof => io::Error::other("the server closed the connection"),

@@ -1,8 +1,8 @@
 //! Ends a session the way the server's own clients do.
 //!
-//! Many servers log a client that connects and then just closes, and some eventually block its
-//! host. [`GracefulClose`] watches the traffic of a connection, recognizes the protocol, and works
-//! out what to send before closing.
+//! Many servers log a client that connects and then just closes, and some eventually block the
+//! client's host. [`GracefulClose`] watches the traffic of a connection, recognizes the protocol,
+//! and determines what to send before closing.
 //!
 //! This module does no I/O. The caller reports everything that it sends and receives, and then
 //! follows the steps from [`GracefulClose::next_step`].
@@ -32,7 +32,7 @@ const POSTGRES_TERMINATE: &[u8] = b"X\0\0\0\x04";
 pub enum CloseStep {
     /// Send these bytes.
     Send(Vec<u8>),
-    /// Read, and report what arrived.
+    /// Read from the server, and pass the data to [`GracefulClose::record_received`].
     Receive,
     /// Close the connection.
     Close,
@@ -45,7 +45,7 @@ struct LineProtocol {
     greetings: &'static [&'static str],
     /// The line that ends a session. It is sent after a complete greeting or reply.
     goodbye: &'static str,
-    /// A script that sends this word has ended the session itself.
+    /// The command that ends a session. If a script sends it, no further goodbye is needed.
     verb: &'static [u8],
 }
 
@@ -71,23 +71,23 @@ pub struct GracefulClose {
     /// The server's first bytes, and later its reply to the last request.
     received: Vec<u8>,
     has_sent: bool,
-    /// The server sent a greeting that calls for an answer before closing.
+    /// Whether the server sent a greeting that must be answered before closing.
     pub is_greeted: bool,
 }
 
 #[derive(Debug, Default)]
 enum Protocol {
-    /// Too little has arrived to tell.
+    /// Too little data has arrived to identify the protocol.
     #[default]
     Undecided,
-    /// The server opened with something unknown, which an SSH version line may still follow.
+    /// The server sent an unrecognized banner, which may still be followed by an SSH version line.
     Banner,
     Lines(&'static LineProtocol),
     MySql(MySql),
     Postgres,
     /// The server closes after its response. Closing earlier could abort its work.
     AwaitingClose,
-    /// The session has ended, or closing is all that it needs.
+    /// The session has ended, or can be ended by simply closing the connection.
     Other,
 }
 
@@ -112,7 +112,7 @@ impl GracefulClose {
     fn identify(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
         self.protocol = match protocol_of(&self.received) {
-            // In these protocols, a client that has sent anything has already introduced itself.
+            // In these protocols, any data that the client has sent serves as its greeting.
             Protocol::MySql(_) | Protocol::Banner if self.has_sent => Protocol::Other,
             Protocol::Lines(lines) if self.has_sent && lines.verb == SSH.verb => Protocol::Other,
             protocol => protocol,
@@ -129,7 +129,7 @@ impl GracefulClose {
         self.received.extend_from_slice(bytes);
         let mut windows = self.received.windows(SSH_VERSION_LINE.len());
         let Some(line_end) = windows.position(|window| window == SSH_VERSION_LINE) else {
-            // Keep enough for a match that spans two reads.
+            // Keep enough bytes for a match that spans two reads.
             self.received.drain(..self.received.len().saturating_sub(SSH_VERSION_LINE.len()));
             return;
         };
@@ -180,8 +180,8 @@ impl GracefulClose {
         matches!(self.protocol, Protocol::MySql(_))
     }
 
-    /// Returns why `request` must not be sent, if the server would count it as an error of this
-    /// host.
+    /// Returns the reason not to send `request`, if the server would count it as an error against
+    /// this host.
     pub fn reason_not_to_send(&self, request: &[u8]) -> Option<&'static str> {
         match &self.protocol {
             Protocol::MySql(server) if request == mysql_starttls() && !server.offers_tls() => {
@@ -334,7 +334,8 @@ impl MySql {
         let number = number.wrapping_add(1);
         match kind {
             _ if self.packets_sent >= ANSWERS_MAX => MySqlAnswer::Close,
-            // The greeting. The login has no user name, since fail2ban counts refused ones that do.
+            // Answer the greeting with an empty user name, because fail2ban counts refused logins
+            // that have one.
             10 => MySqlAnswer::Continue(mysql_packet(number, &mysql_login("", false))),
             // A switch to another authentication method, or a request for more data.
             0xfe | 1 => MySqlAnswer::Continue(mysql_packet(number, &[])),

@@ -65,7 +65,7 @@ impl Access {
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {
-            // Browsers attach saved credentials to cross-site requests, so those are ignored.
+            // Browsers attach saved credentials to cross-site requests, so ignore the credentials.
             if self.is_public {
                 return Ok(Grant::Public);
             }

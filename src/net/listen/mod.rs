@@ -42,7 +42,7 @@ pub fn is_local_address(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
-/// Listens on `addr`; port 0 picks a free one.
+/// Listens on `addr`. If its port is 0, the system picks a free port.
 pub fn bind(addr: SocketAddr) -> Result<TcpListener> {
     TcpListener::bind(addr).context(|| format!("listen on {addr}"))
 }

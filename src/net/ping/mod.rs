@@ -35,16 +35,18 @@ pub(crate) struct EchoRequest {
     pub(crate) addr: IpAddr,
     /// How long to wait for a reply. Some variants round it up to whole seconds, or ignore it.
     pub(crate) timeout: Duration,
-    /// The number of hops after which routers discard the request. `None` is the system's default.
+    /// The number of hops after which routers discard the request, or `None` for the system's
+    /// default.
     pub(crate) ttl: Option<u8>,
 }
 
-/// What became of an echo request.
+/// The outcome of an echo request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum EchoOutcome {
-    /// The destination replied after the round-trip time that `ping` printed.
+    /// The destination replied. Contains the round-trip time that `ping` printed.
     Reply(Duration),
-    /// This router discarded the request because its TTL ran out. BusyBox reports these as lost.
+    /// This router discarded the request because its TTL expired. BusyBox reports such requests as
+    /// lost instead.
     TimeExceeded(IpAddr),
     /// This host or a router could not deliver the request, for the given reason.
     Unreachable {
@@ -68,7 +70,8 @@ pub(crate) enum PingError {
 /// request's timeout.
 pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let mut ping = Ping::start(request)?;
-    // The BSDs print an ICMP error at once, but its line can only be read after they have exited.
+    // On the BSDs, `ping` prints an ICMP error immediately, but the line can only be read after it
+    // has exited.
     let deadline = clock::mono().after(request.timeout + EXIT_GRACE);
     let _ = child_process::wait(&mut ping.child, deadline);
     ping.poll().unwrap_or(Ok(EchoOutcome::Lost))
@@ -167,7 +170,7 @@ fn explain_spawn_error(error: &io::Error) -> PingError {
 fn read_text(stream: Option<impl Read>) -> String {
     let mut bytes = Vec::new();
     if let Some(stream) = stream {
-        // The parser reports output that is incomplete.
+        // A read error leaves the output incomplete, which the parser reports.
         let _ = stream.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes);
     }
     String::from_utf8_lossy(&bytes).into_owned()

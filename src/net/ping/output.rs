@@ -10,15 +10,16 @@ use std::time::Duration;
 use super::EchoOutcome;
 use crate::base::text::{escape, truncate};
 
-/// The maximum length of the program's own message in an error, which leaves room for the remedy.
+/// The maximum length of the message from `ping` that is quoted in an error. It leaves room for a
+/// hint.
 const MESSAGE_BYTES_MAX: usize = 100;
 
-/// What a finished `ping` has printed.
+/// The output of a `ping` process that has exited.
 #[derive(Clone, Copy)]
 pub(super) struct Output<'a> {
     pub(super) stdout: &'a str,
     pub(super) stderr: &'a str,
-    /// `None` if a signal ended the program.
+    /// The exit code, or `None` if the process was killed by a signal.
     pub(super) exit_code: Option<i32>,
 }
 
@@ -90,7 +91,7 @@ fn send_error(line: &str) -> Option<&str> {
     if is_send { Some(cause) } else { None }
 }
 
-/// Parses the output of Windows, in any language.
+/// Parses the output of `ping` on Windows, in any language.
 ///
 /// The second line describes the reply, as in `Reply from 10.0.0.7: bytes=32 time<1ms TTL=64`. Only
 /// its addresses, its numbers and the abbreviation `TTL` are the same in all translations.
@@ -137,7 +138,8 @@ fn is_permission_error(message: &str) -> bool {
     message.contains("permission denied") || message.contains("not permitted")
 }
 
-/// Describes a run that has not sent a request, or whose output is not understood, with a remedy.
+/// Returns an error message and a hint for a `ping` that sent no request, or whose output can't be
+/// parsed.
 fn explain_failure(output: Output<'_>) -> String {
     if is_permission_error(output.stderr) {
         return "ping is not permitted to open an ICMP socket; grant CAP_NET_RAW, or add this \

@@ -15,7 +15,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2000);
 enum WaitOption {
     Seconds(&'static str),
     Millis(&'static str),
-    /// The program has no such option in all supported releases, so the caller has to end it.
+    /// Some supported releases have no such option, so the caller must kill the process.
     Missing,
 }
 
@@ -25,7 +25,8 @@ pub(super) struct Variant {
     systems: &'static [&'static str],
     family: Family,
     pub(super) program: &'static str,
-    /// The standard location, with a final separator. It is used if the program is not in `PATH`.
+    /// The standard directory, with a trailing separator. It is used if the program is not in
+    /// `PATH`.
     pub(super) directory: &'static str,
     /// The options that send a single request and turn off name lookups.
     options: &'static [&'static str],
@@ -34,7 +35,8 @@ pub(super) struct Variant {
     pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
 }
 
-/// iputils and BusyBox, which accept the same options. Systems that are not listed use it too.
+/// The variant for iputils and BusyBox, which accept the same options. It is also the default for
+/// unlisted systems.
 const LINUX: Variant = Variant {
     systems: &["linux"],
     family: Family::Any,
@@ -47,7 +49,7 @@ const LINUX: Variant = Variant {
 };
 
 const BSD: Variant = Variant { directory: "/sbin/", ..LINUX };
-/// Some BSD variants print ICMP errors only if they are verbose.
+/// Some BSD variants print ICMP errors only in verbose mode.
 const VERBOSE: &[&str] = &["-n", "-v", "-c", "1"];
 
 /// The variants in order of precedence.

@@ -58,7 +58,7 @@ impl ResolverState {
 }
 
 impl Default for Resolver {
-    /// Returns a resolver that uses the system's.
+    /// Returns a resolver that uses the system's resolver for lookups.
     fn default() -> Self {
         Resolver::with(confirm::lookup)
     }
@@ -79,13 +79,12 @@ impl Resolver {
     /// Resolves `address` before `deadline`. The address that last accepted a connection is first.
     ///
     /// If the cached addresses are old, this waits for a lookup for at most half of the remaining
-    /// time, and then falls back on them.
+    /// time, and then falls back on the cached addresses.
     ///
     /// # Errors
     ///
-    /// Fails with [`FailureKind::Dns`] if a name server says that the name has no
-    /// address, and with [`FailureKind::Local`] if no name server answers and no
-    /// addresses are cached.
+    /// Fails with [`FailureKind::Dns`] if a name server reports that the name has no address, and
+    /// with [`FailureKind::Local`] if no name server answers and no addresses are cached.
     pub fn resolve(&self, address: &HostPort, deadline: Mono) -> Result<Vec<SocketAddr>, Failure> {
         let host = match &address.host {
             Host::Ip(ip) => return Ok(vec![SocketAddr::new(*ip, address.port)]),
@@ -128,8 +127,7 @@ impl Resolver {
         }
     }
 
-    /// Returns whether `address` resolves to cached addresses that lookups have long failed to
-    /// confirm.
+    /// Returns whether `address` has cached addresses that are stale, because lookups keep failing.
     pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
         let Some(host) = dns_name(address) else { return false };
         let state = lock(&self.0.state);
@@ -162,7 +160,8 @@ impl Resolver {
         was_pending
     }
 
-    /// Stops the lookups of `address` that have failed so far from making it stale.
+    /// Discounts the failed lookups of `address` so far, so that they don't make its cache entry
+    /// stale.
     pub(crate) fn excuse_failures(&self, address: &HostPort) {
         if let Some(host) = dns_name(address) {
             lock(&self.0.state).entry(host).excuse_failures(clock::mono());

@@ -29,14 +29,15 @@ const COOKIE: usize = 44;
 const KEY_SHARE: usize = 51;
 const RENEGOTIATION_INFO: usize = 0xff01;
 
-/// What a ClientHello lists.
+/// The set of cipher suites and groups that a ClientHello offers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Offer {
     /// Only the ciphers and groups with which this client can complete a handshake.
     #[default]
     Usable,
-    /// Also those that it can't use. A server that refused the usable ones then picks another, which
-    /// shows that it works, and before TLS 1.3 reveals its certificate.
+    /// Also the ciphers and groups that this client can't use. A server that refused the usable
+    /// ones then picks another, which shows that the server works and, before TLS 1.3, reveals its
+    /// certificate.
     Full,
 }
 
@@ -61,8 +62,8 @@ const CIPHERS: [(u16, &str, Option<Cipher>); 17] = [
     (0x0035, "TLS_RSA_WITH_AES_256_CBC_SHA", None),
 ];
 
-/// The rest of [`Offer::Full`], by number in the IANA registry. Anonymous suites are left out, because
-/// a server that has lost its certificate could choose them.
+/// The additional cipher suites of [`Offer::Full`], by number in the IANA registry. Anonymous
+/// suites are left out, because a server that has lost its certificate could choose them.
 const RARE_CIPHERS: &[&[u16]] = &[
     // TLS 1.3 with AES-CCM.
     &[0x1304, 0x1305],
@@ -96,7 +97,8 @@ const GROUPS: [u16; 3] = [X25519 as u16, SECP256R1 as u16, SECP384R1 as u16];
 const UNUSABLE_GROUPS: [u16; 17] =
     [25, 30, 22, 26, 27, 28, 31, 32, 33, 256, 257, 258, 259, 260, 0x11eb, 0x11ec, 0x11ed];
 
-/// Ed448 and SHA-1. This client can't verify them, which matters only if it wants proof.
+/// Signature schemes that use Ed448 or SHA-1. This client can't verify them, which matters only if
+/// [`Client::wants_proof`] is set.
 const UNVERIFIED_SCHEMES: [u16; 3] = [0x0808, 0x0203, 0x0201];
 /// DSA, ECDSA on the Brainpool curves, and ML-DSA.
 const RARE_SCHEMES: [u16; 8] = [0x0402, 0x0202, 0x081a, 0x081b, 0x081c, 0x0904, 0x0905, 0x0906];
@@ -209,7 +211,7 @@ impl Client<'_> {
             });
         }
         write_extension(SUPPORTED_GROUPS, &|out| write_codes(out, &self.groups()));
-        // Uncompressed points, for older versions.
+        // Offer uncompressed points, for versions before TLS 1.3.
         write_extension(POINT_FORMATS, &|out| out.extend([1, 0]));
         write_extension(SIGNATURE_ALGORITHMS, &|out| write_codes(out, &self.signature_schemes()));
         write_extension(SUPPORTED_VERSIONS, &|out| out.extend([8, 3, 4, 3, 3, 3, 2, 3, 1]));
@@ -329,8 +331,9 @@ impl<'a> ServerHello<'a> {
         })
     }
 
-    /// Returns the name of the chosen suite, and its cipher if this client implements it. Rare suites
-    /// are named by their number. `None` if the suite is in no offer, or belongs to another version.
+    /// Returns the name of the chosen suite, and its cipher if this client implements it. Rare
+    /// suites are named by their number. Returns `None` if this client never offers the suite, or
+    /// if the suite belongs to another TLS version.
     pub fn cipher(&self) -> Option<(String, Option<Cipher>)> {
         let chosen = self.cipher as u16;
         let is_for_1_3 = chosen >> 8 == 0x13;

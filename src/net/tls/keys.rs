@@ -78,7 +78,7 @@ pub struct TrafficKeys {
     /// The traffic secret from which updated keys are derived. Empty in TLS 1.2, which has no key
     /// updates.
     secret: Secret,
-    /// The key, of which AES-128 uses the first half.
+    /// The encryption key. AES-128 uses only the first half.
     key: [u8; 32],
     iv: [u8; 12],
     /// The sequence number of the next record.

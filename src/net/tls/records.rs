@@ -13,7 +13,8 @@ const CONTENT_LEN_MAX: usize = (1 << 14) + 256;
 /// Maximum total size of all records other than application data.
 const MESSAGES_LEN_MAX: usize = 64 * 1024;
 
-/// Minimum size of a read. One read then usually gets all records that the server sent together.
+/// Minimum size of a read. A single read then usually returns all the records that the server sent
+/// together.
 const READ_BYTES_MIN: usize = 4096;
 
 pub const CHANGE_CIPHER: u8 = 20;
@@ -58,7 +59,7 @@ impl RecordLayer {
                 (ALERT, [1, UNRECOGNIZED_NAME]) => {}
                 (ALERT, [_, alert]) => return Err(Alert(*alert).into()),
                 (HANDSHAKE, _) => self.messages.extend_from_slice(&content),
-                // TLS 1.3 sends this only for middlebox compatibility.
+                // In TLS 1.3, ChangeCipherSpec is sent only for middlebox compatibility.
                 (CHANGE_CIPHER, [1]) => {
                     if let Some(keys) = self.pending_keys.take() {
                         self.change_keys(keys)?;

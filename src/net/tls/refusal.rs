@@ -1,12 +1,12 @@
-//! Works out what it means when a server ends a handshake.
+//! Determines why a server aborted a handshake.
 //!
-//! Alert numbers alone don't say whether the server is broken. `handshake_failure` is sent by a
-//! server that has lost its certificate, by one that shares no cipher with us, and by one that wants
-//! a client certificate. Two pieces of context separate these cases:
+//! An alert number alone doesn't show whether the server is broken. A server sends
+//! `handshake_failure` if it has lost its certificate, if it shares no cipher with us, or if it
+//! requires a client certificate. Two pieces of context separate these cases:
 //!
-//! - If the server asked for a client certificate and got none, that explains the refusal, whichever
-//!   alert it uses. OpenSSL sends 40 or 116, Java 42, and GnuTLS 50 or 116.
-//! - If the server refuses even [`Offer::Full`], it has nothing in common with any ordinary client.
+//! - If the server requested a client certificate and received none, that explains the refusal,
+//!   whichever alert it uses. OpenSSL sends 40 or 116, Java 42, and GnuTLS 50 or 116.
+//! - If the server refuses even [`Offer::Full`], it is incompatible with every ordinary client.
 
 use std::error::Error;
 use std::fmt;
@@ -18,7 +18,7 @@ use super::unsupported;
 const HANDSHAKE_FAILURE: u8 = 40;
 const INTERNAL_ERROR: u8 = 80;
 
-/// Alerts (section 6) with which a working server turns down a client that lacks something.
+/// Alerts (section 6) with which a working server rejects an incompatible client.
 const MISMATCH_ALERTS: [(u8, &str); 7] = [
     (HANDSHAKE_FAILURE, "handshake_failure"),
     (47, "illegal_parameter"),
@@ -64,7 +64,7 @@ impl From<Alert> for io::Error {
     }
 }
 
-/// The payload of an error with which the server turned down a handshake.
+/// The payload of the error for a handshake that the server rejected.
 #[derive(Debug)]
 struct Refusal(String);
 
@@ -76,24 +76,25 @@ impl fmt::Display for Refusal {
 
 impl Error for Refusal {}
 
-/// Returns whether the server turned down the handshake, so that a wider [`Offer`] might succeed.
+/// Returns whether the server rejected the handshake, in which case a wider [`Offer`] might
+/// succeed.
 pub(crate) fn is_refusal(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|payload| payload.is::<Refusal>())
 }
 
-/// What the client knew when a handshake failed.
+/// The client's state when a handshake failed.
 pub(super) struct FailedHandshake {
     pub offer: Offer,
-    /// The server has not answered the hello, and was not told which host the client wants.
+    /// Whether the hello had no server name, and the server did not answer it.
     pub may_need_name: bool,
     pub withheld_certificate: bool,
 }
 
 impl FailedHandshake {
-    /// Gives the error the kind and the text that its context calls for.
+    /// Adjusts the error's kind and message according to the state of the handshake.
     pub fn explain(&self, error: io::Error) -> io::Error {
         let alert = Alert::from_error(&error);
-        // Some servers, such as those of Windows, close the connection instead of sending an alert.
+        // Some servers, such as those on Windows, close the connection instead of sending an alert.
         let is_closed =
             matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
         if alert.is_none() && !is_closed {
@@ -119,10 +120,10 @@ impl FailedHandshake {
     }
 }
 
-/// Attributes an alert to the client certificate that the server asked for and did not get.
+/// Attributes an alert to a missing client certificate that the server requested.
 ///
-/// Other errors are returned unchanged, since many servers ask for a certificate that they don't
-/// require, and can fail like any other.
+/// Other errors are returned unchanged, because many servers request a certificate without
+/// requiring it, and may fail for unrelated reasons.
 pub(super) fn blame_client_certificate(error: io::Error) -> io::Error {
     match Alert::from_error(&error) {
         None | Some(Alert(INTERNAL_ERROR)) => error,

@@ -39,7 +39,8 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &DnsCheck) -> Result<Sample,
     )
 }
 
-/// Asks the server's addresses in turn until one replies. They share the time equally.
+/// Queries the server's addresses in turn until one replies. Each address gets an equal share of
+/// the time.
 fn ask_addresses(
     target: &Target,
     check: &DnsCheck,
@@ -57,7 +58,7 @@ fn ask_addresses(
     }
 }
 
-/// Asks one address, and evaluates its reply. Fails if this host has no socket to spare.
+/// Queries one address, and evaluates its reply. Fails if this host has run out of sockets.
 fn ask_address(
     target: &Target,
     check: &DnsCheck,
@@ -110,7 +111,7 @@ fn ask_over_udp(
 ) -> io::Result<Response> {
     let client = UdpClient::connect(addr)?;
     let interval = datagram::resend_interval(rounds, deadline);
-    // Each query has its own ID, so that a reply shows which of them were lost.
+    // Each query has its own ID, so that a reply shows which queries were lost.
     let first_id = clock::random() as u16;
     for round in 1..=rounds {
         let id = first_id.wrapping_add(round as u16);

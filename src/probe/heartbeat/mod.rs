@@ -34,9 +34,10 @@ pub(crate) struct Inbox {
 
 #[derive(Default)]
 struct Table {
-    /// The key is the hash of the secret, which unlike the name survives a rename.
+    /// The heartbeats by the hash of their secret, which, unlike the name, survives a rename.
     entries: BTreeMap<SecretHash, Entry>,
-    /// How far the host's uptime is ahead of the monotonic clock. It grows during a suspension.
+    /// How far the host's uptime is ahead of the monotonic clock. The difference grows while the
+    /// host is suspended.
     uptime_lead: Duration,
     error_log: LogLimit,
 }
@@ -50,7 +51,7 @@ struct Entry {
     is_saving: bool,
 }
 
-/// The effect of a call with a known secret.
+/// The result of receiving a call whose secret matches a heartbeat.
 pub(crate) struct Receipt {
     pub target: Name,
     /// Whether the target's result has changed, and should be recorded right away.
@@ -76,15 +77,16 @@ impl Inbox {
         Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
     }
 
-    /// Sets whether this process accepts HTTP requests. If not, a missing call is no outage.
+    /// Sets whether this process accepts HTTP requests. If it doesn't, a missed call is not an
+    /// outage.
     pub fn set_has_listener(&self, has_listener: bool) {
         self.has_listener.store(has_listener, Ordering::Relaxed);
     }
 
-    /// Replaces the heartbeats with those among `targets`.
+    /// Replaces the heartbeats with those in `targets`.
     ///
-    /// A heartbeat whose secret is unchanged keeps its state, and a new one continues from its
-    /// state file if it has one. The state files of removed heartbeats are deleted.
+    /// A heartbeat whose secret is unchanged keeps its state, and a new heartbeat resumes from its
+    /// state file, if any. The state files of removed heartbeats are deleted.
     pub fn replace_targets(&self, targets: &[Target]) {
         let mut table = lock(&self.table);
         let mut previous = std::mem::take(&mut table.entries);
@@ -203,7 +205,7 @@ impl Inbox {
 /// Returns the current state of a heartbeat as a result. Its duration is always zero.
 pub(super) fn run(request: ProbeRequest<'_>, heartbeat: &Heartbeat) -> Sample {
     let failure = request.heartbeats.poll(heartbeat);
-    // A timeout with attempts would count as a sign that the agent has lost its network.
+    // A timeout with a nonzero `tries` would suggest that the agent has lost its network.
     let tries = u32::from(failure.is_none());
     Sample { failure, tries, ..start_sample(request.target, request.due) }
 }

@@ -48,7 +48,7 @@ pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeO
 /// The result of [`probe_once`].
 pub(crate) struct HttpResult {
     pub(crate) sample: Sample,
-    /// Why the target counts as up although its final page was not seen.
+    /// The reason why the target is considered up although its final page was not fetched.
     note: Option<String>,
     /// The last connection, which the caller must close.
     pub(crate) connection: Option<OpenConnection>,
@@ -90,7 +90,7 @@ pub(crate) fn probe_once(
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
     sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
-    // A local failure without this phase would mean that no name server responds.
+    // Without a DNS time, a local failure would be taken to mean that no name server responds.
     sample.phases.dns = Some(0);
     sample
 }
@@ -104,8 +104,8 @@ struct Chain<'a> {
 }
 
 impl Chain<'_> {
-    /// Sends requests until there is a verdict, starting on the connection in `result`. Their times
-    /// are added to the sample, without the time spent on closing connections.
+    /// Sends requests until there is a verdict, starting on the connection in `result`. Their
+    /// durations are added to the sample, excluding the time spent closing connections.
     fn follow(&mut self, result: &mut HttpResult) -> Result<Verdict, String> {
         while let Some(open) = &mut result.connection {
             let began = clock::mono();
@@ -188,7 +188,7 @@ impl Chain<'_> {
         result.sample.us += sample.us;
         result.connection = connection;
         if let Some(open) = &mut result.connection {
-            // Callers expect the target's own certificate.
+            // Callers expect the target's own certificate, not that of a server it redirected to.
             open.connection.certificate = certificate;
         }
 
@@ -220,7 +220,7 @@ impl Chain<'_> {
         hop
     }
 
-    /// Returns whether the agent may contact none of the addresses of a host that it has looked up.
+    /// Returns whether all resolved addresses of a host are forbidden to this agent.
     fn is_forbidden(&self, address: &HostPort) -> bool {
         let ProbeRequest { resolver, reach, target, .. } = self.request;
         let addrs = resolver.resolve(address, clock::mono()).unwrap_or_default();

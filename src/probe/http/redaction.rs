@@ -5,12 +5,15 @@ use crate::base::secret::HIDDEN;
 use crate::base::units::percent_encode;
 use crate::model::http::HttpCheck;
 
-/// Shorter parts of a header value are not removed, because they would match unrelated text.
+/// The minimum length of a secret. Shorter parts of a header value are not redacted, because they
+/// would match unrelated text.
 const SECRET_BYTES_MIN: usize = 4;
 
-/// Replaces each header value, each word in one, and the password of `check` with `***`.
+/// Replaces the secrets of `check` with `***`: its password, its header values, and each word in
+/// those values.
 ///
-/// Call this before truncating the text, which could otherwise leave the start of a secret.
+/// Call this before truncating the text, because truncation could leave the start of a secret
+/// unredacted.
 pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
     let mut secrets = Vec::new();
     for header in &check.headers {
@@ -19,7 +22,7 @@ pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
         secrets.extend(words.filter(|word| word.len() >= SECRET_BYTES_MIN).map(str::to_string));
         secrets.extend(basic_secret(value));
     }
-    // One secret may contain another.
+    // Replace the longest secrets first, because one secret may contain another.
     secrets.sort_unstable_by_key(|secret| usize::MAX - secret.len());
 
     let mut text = text.to_string();
@@ -29,7 +32,7 @@ pub(super) fn redact(check: &HttpCheck, text: &str) -> String {
     text
 }
 
-/// Returns the password in a value for Basic authentication, or the user name if that is all.
+/// Returns the password in a Basic `Authorization` value, or the user name if there is no password.
 fn basic_secret(value: &str) -> Option<String> {
     let mut decoded = Vec::new();
     base64_decode(value.strip_prefix("Basic ")?.as_bytes(), &mut decoded);

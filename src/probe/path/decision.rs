@@ -1,8 +1,8 @@
-//! Decides whether an unanswered probe is due to the target, the LAN or the line.
+//! Decides whether an unanswered probe is due to the target, the LAN or the internet connection.
 
 use crate::model::PathEvidence;
 
-/// The number of addresses or networks that are not expected to fail together by chance.
+/// The smallest number of addresses or networks that are unlikely to fail together by chance.
 pub(super) const WIDESPREAD_MIN: usize = 3;
 
 /// The state of a reference point since the probe started.
@@ -20,9 +20,9 @@ pub(super) enum Reference {
 /// A number of distinct addresses or networks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tally {
-    /// Those that have stopped responding since the last response from any of them.
+    /// The number that have stopped responding since the last response from any of them.
     pub silent: usize,
-    /// Those from which a response may still arrive.
+    /// The number from which a response may still arrive.
     pub awaited: usize,
 }
 
@@ -38,10 +38,11 @@ pub(super) struct Evidence {
     pub gateway: Reference,
     /// The first router beyond the gateway that has a public or carrier-NAT address.
     pub outer: Reference,
-    /// Private and public addresses together. None counts as silent unless a private one is.
+    /// The tally of private and public addresses together. Its silent count is zero unless a
+    /// private address is silent.
     pub addresses: Tally,
     pub public_addresses: Tally,
-    /// The /16 networks of the public addresses, or the /32 networks for IPv6.
+    /// The tally of the public addresses' networks, which are /16 for IPv4 and /32 for IPv6.
     pub public_networks: Tally,
 }
 
@@ -51,7 +52,7 @@ pub(super) enum Verdict {
     Target,
     Lan(PathEvidence),
     Line(PathEvidence),
-    /// More evidence is about to arrive.
+    /// The cause is undecided until more evidence arrives.
     Wait,
 }
 
@@ -103,7 +104,7 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
                 Reference::Awaited | Reference::Silent => Verdict::Line(PathEvidence::Gateway),
             };
         }
-        // The outer router may stand on the premises, with the cut behind it.
+        // The outer router may be on the premises, with the fault beyond it.
         Reference::Answers => (evidence.public_networks, PathEvidence::Networks),
         Reference::Missing => (evidence.public_addresses, PathEvidence::Guess),
     };
@@ -114,8 +115,8 @@ pub(super) fn decide(evidence: &Evidence) -> Verdict {
     }
 }
 
-/// Returns whether too many are silent for a coincidence, or `None` if that depends on those that
-/// are still awaited.
+/// Returns whether too many addresses or networks are silent for it to be a coincidence, or `None`
+/// if that depends on responses that may still arrive.
 fn is_widespread(tally: Tally) -> Option<bool> {
     if tally.silent + tally.awaited < WIDESPREAD_MIN {
         return Some(false);

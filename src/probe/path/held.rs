@@ -1,8 +1,8 @@
-//! Holds unanswered results back until their cause is known.
+//! Holds back the results of unanswered probes until their cause is known.
 //!
-//! The LAN or the line can also fail too briefly for a verdict, and recover before a result has one.
-//! The target is then probed again. If it responds, the interruption explains the failure and is
-//! reported as a short fault. Otherwise the failure counts against the target.
+//! The LAN or the internet connection can also fail briefly, and recover before a verdict is
+//! reached. The target is then probed again. If it responds, the interruption explains the failure
+//! and is reported as a short fault. Otherwise the failure is attributed to the target.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,11 +14,12 @@ use super::{
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 
-/// The longest time for which a result is held. Three missed pings take about half as long.
+/// The longest time for which a result is held. Missing three pings takes about half as long.
 const HOLD_MAX: Duration = Duration::from_secs(60);
 /// The number of held results at which the monitor stops waiting for more evidence.
 const HELD_MAX: usize = 4096;
-/// After this many failures in a row were found to be a target's own, further ones are not held.
+/// The number of consecutive failures that must be attributed to a target before its further
+/// failures are no longer held.
 const CONFIRMED_AFTER: u32 = 2;
 
 /// A result that has no verdict yet, or that waits behind an earlier result of its target.
@@ -30,7 +31,8 @@ pub(super) struct Held<T> {
     started: Mono,
     /// The interruption during which the probe started, if any.
     interruption: Option<Interruption>,
-    /// The number of later results that the target had when it was last rechecked.
+    /// The number of later results that were queued behind this one when the target was last
+    /// rechecked.
     rechecked_at: Option<usize>,
 }
 
@@ -55,7 +57,8 @@ impl<T> PathMonitor<T> {
         queue.into_iter().map(|held| held.result).collect()
     }
 
-    /// Returns the start of the first held failure at or beyond `scope` that is later than `after`.
+    /// Returns the start of the earliest held probe that went to `scope` or beyond, was unanswered,
+    /// and started after `after`.
     pub(super) fn first_held_after(
         &self,
         scope: AddressScope,
@@ -87,7 +90,8 @@ impl<T> PathMonitor<T> {
         self.newly_held.push(target);
     }
 
-    /// Returns whether a result is excused, or `None` if that takes more evidence.
+    /// Returns whether a result is excused by a network fault, or `None` if more evidence is
+    /// needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
@@ -98,7 +102,7 @@ impl<T> PathMonitor<T> {
         if self.counted(target) >= CONFIRMED_AFTER { Some(false) } else { None }
     }
 
-    /// Returns the number of consecutive failures that were counted against a target.
+    /// Returns the number of consecutive failures that were attributed to a target.
     fn counted(&self, target: usize) -> u32 {
         self.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
     }
@@ -111,7 +115,8 @@ impl<T> PathMonitor<T> {
         self.actions.push_back(Action::Record { result: held.result, is_excused });
     }
 
-    /// Releases the held results that now have a verdict, and asks for evidence about new ones.
+    /// Releases the held results that now have a verdict, and requests evidence for newly held
+    /// results.
     pub(super) fn release_held(&mut self, censuses: &Censuses, now: Mono) {
         let is_full = self.held_count >= HELD_MAX;
         for (target, mut queue) in std::mem::take(&mut self.held) {
@@ -144,8 +149,8 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether a failure is excused, or `None` if it must be held further. `later` has the
-    /// target's subsequent results.
+    /// Returns whether a failure is excused by a network fault, or `None` if it must still be held.
+    /// `later` contains the target's subsequent results.
     fn judge(
         &mut self,
         target: usize,
@@ -183,12 +188,12 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Returns whether the evidence shows that a failure is the target's own.
+    /// Returns whether the evidence shows that the target itself caused a failure.
     fn is_counted(&self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         decide(&self.evidence(held.scope, held.started, censuses, now)) == Verdict::Target
     }
 
-    /// Returns whether a failure is excused, without waiting for any more evidence.
+    /// Returns whether a failure is excused by a network fault, without waiting for more evidence.
     fn force_verdict(&mut self, held: &Held<T>, censuses: &Censuses, now: Mono) -> bool {
         let mut evidence =
             without_awaited_hosts(self.evidence(held.scope, held.started, censuses, now));
@@ -215,7 +220,8 @@ impl<T> PathMonitor<T> {
             .max_by_key(|candidate| candidate.until)
     }
 
-    /// Reports an interruption as a fault that has already ended, unless that was done before.
+    /// Reports an interruption as a fault that has already ended, unless it has been reported
+    /// before.
     fn report_interruption(&mut self, interruption: Interruption) {
         let part = if interruption.is_lan { &mut self.lan } else { &mut self.line };
         if interruption.until <= part.reported_until {

@@ -1,9 +1,11 @@
-//! Determines whether unanswered probes are due to their targets, the agent's LAN or its line.
+//! Determines whether unanswered probes are due to their targets, the agent's LAN or its internet
+//! connection (the *line*).
 //!
-//! Excusing a failure takes evidence about the path itself. [`PathMonitor`] collects responses from
-//! [`peers`] and from two [`reference`] points, and [`decision::decide`] turns that evidence into a
-//! verdict. [`held`] keeps unanswered results back until there is one. The LAN and the line have
-//! separate states, and each recovers only when something beyond it responds.
+//! A failure is *excused*, meaning that it is not attributed to the target, only if there is
+//! evidence about the network path itself. [`PathMonitor`] collects responses from [`peers`] and
+//! from two [`reference`] points, and [`decision::decide`] turns that evidence into a verdict.
+//! [`held`] delays the results of unanswered probes until there is a verdict. The LAN and the line
+//! have separate states, and each recovers only when a host beyond it responds.
 //!
 //! This module does no I/O and takes the time as an argument.
 
@@ -27,19 +29,21 @@ use reference::{Purpose, ReferencePoints};
 
 /// How long to wait for a response from other hosts.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// Minimum time between evaluations, each of which takes time in proportion to the targets.
+/// Minimum time between evaluations, whose cost is proportional to the number of targets.
 const EVALUATION_SPACING: Duration = Duration::from_millis(100);
-/// The time between evaluations while results are held, and the minimum between manager queries.
+/// The time between evaluations while results are held, and the minimum time between manager
+/// queries.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent refrains from guessing after a manager has overruled it.
+/// How long the agent refrains from guessing that its internet connection is down after a manager
+/// has overruled such a guess.
 const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// The interval at which an ongoing fault is recorded again. It must be less than the one hour of
 /// history that a manager reads before a report's window.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-/// The number of missed pings after which other hosts are asked whether the path works.
+/// The number of missed pings after which other hosts are probed to test the path.
 const MISSES_BEFORE_WITNESSES: u32 = 2;
 
-/// A failure of the LAN or the line.
+/// A failure of the LAN or the internet connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fault {
     pub since: Mono,
@@ -57,26 +61,27 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    /// Returns since when the LAN or the line has been down.
+    /// Returns when the LAN or the internet connection went down, if either is down.
     pub fn down_since(&self) -> Option<Mono> {
         self.lan.into_iter().chain(self.line).map(|fault| fault.since).min()
     }
 }
 
-/// The state that managers must be told about as soon as it changes.
+/// The state that must be sent to managers as soon as it changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct PathSummary {
     pub findings: Findings,
     /// Whether the state of the path has been established since the agent started.
     pub is_known: bool,
-    /// Counts the occasions on which a response from a manager would have been useful evidence.
+    /// A counter that is incremented whenever the agent should query its managers to test the path.
     pub queries: u64,
 }
 
 /// Work that the monitor's owner must carry out, in order.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action<T> {
-    /// Store a result. It is excused if the LAN or the line caused its failure.
+    /// Store a result. `is_excused` is set if the LAN or the internet connection caused the
+    /// failure.
     Record { result: T, is_excused: bool },
     /// Probe this target soon, because its response would show that the path works.
     ProbeWitness(usize),
@@ -86,7 +91,7 @@ pub(crate) enum Action<T> {
     Report(Findings),
 }
 
-/// What the monitor needs to know about a finished probe.
+/// The details of a finished probe that the monitor uses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Observation {
     /// The target's index in the schedule.
@@ -97,7 +102,8 @@ pub(crate) struct Observation {
     pub started: Mono,
 }
 
-/// A period in which the LAN or the line appeared to be down, but too briefly for a verdict.
+/// A period in which the LAN or the internet connection appeared to be down, but too briefly for a
+/// verdict.
 #[derive(Debug, Clone, Copy)]
 struct Interruption {
     fault: Fault,
@@ -105,24 +111,24 @@ struct Interruption {
     is_lan: bool,
 }
 
-/// The state of the LAN or of the line.
+/// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
-    /// When the latest request started whose response proves that this part works.
+    /// The start time of the latest request whose response proved that this part works.
     answered: Option<Mono>,
     fault: Option<Fault>,
-    /// The fault that will be declared unless something responds.
+    /// The fault that will be declared unless a response arrives.
     suspected: Option<Fault>,
     /// When the latest fault ended.
     recovered: Mono,
     interruption: Option<Interruption>,
-    /// When the latest interruption ended that has been reported.
+    /// The end of the latest interruption that has been reported.
     reported_until: Mono,
-    /// Whether other hosts should be asked at the next evaluation.
+    /// Whether other hosts should be probed at the next evaluation.
     wants_witnesses: bool,
 }
 
-/// The censuses of all peers and of the public ones.
+/// The response counts for all peers, and for the public peers only.
 struct Censuses {
     all: Census,
     public: Census,
@@ -141,7 +147,7 @@ pub(crate) struct PathMonitor<T> {
     /// The results that have not been recorded yet, by target, oldest first.
     held: BTreeMap<usize, VecDeque<Held<T>>>,
     held_count: usize,
-    /// Counts the changes to the held results.
+    /// A counter that is incremented whenever the held results change.
     pub held_changes: u64,
     /// The targets that have had a result held since the last evaluation.
     newly_held: Vec<usize>,
@@ -209,8 +215,8 @@ impl<T> PathMonitor<T> {
         self.actions.pop_front()
     }
 
-    /// Forgets the target at `index`, and returns its held results. `is_evidence` tells whether the
-    /// index now has a target whose results reveal anything about the network.
+    /// Resets the state of the target at `index`, and returns its held results. `is_evidence` must
+    /// be set if the index now has a target whose results reveal anything about the network.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
         if self.peers.targets.len() <= index {
             self.peers.targets.resize_with(index + 1, || None);
@@ -225,7 +231,7 @@ impl<T> PathMonitor<T> {
         self.references.set_shortest_interval(interval);
     }
 
-    /// Takes the result of a probe, which comes back as an [`Action::Record`].
+    /// Accepts the result of a probe, which is later returned in an [`Action::Record`].
     pub fn record_result(&mut self, observation: Observation, result: T, now: Mono) {
         let Observation { target, response, started, .. } = observation;
         let address = self.update_peer(observation);
@@ -239,7 +245,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Updates a target's state, and returns the probed address if the probe is evidence.
+    /// Updates a target's state. Returns the probed address if the probe reveals anything about the
+    /// network.
     fn update_peer(&mut self, observation: Observation) -> Option<Address> {
         let Observation { target, ip, response, started } = observation;
         let peer = self.peers.target(target)?;
@@ -255,7 +262,7 @@ impl<T> PathMonitor<T> {
             return None;
         };
 
-        // A failure may mean that this host has lost the address, so classify it again.
+        // After a failure, the address may no longer belong to this host, so classify it again.
         let address = match peer.address {
             Some(address) if is_unchanged && response == Response::Answered => address,
             _ => Address { ip, scope: AddressScope::classify(ip, self.is_own_address) },
@@ -298,8 +305,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Withdraws a guess that the line is down, and makes no such guess for a while. A manager asks
-    /// for this when other agents have lost the same targets.
+    /// Withdraws a guess that the internet connection is down, and makes no such guess for a while.
+    /// A manager requests this when other agents can't reach the same targets.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
         if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
@@ -313,7 +320,8 @@ impl<T> PathMonitor<T> {
         self.advance(now);
     }
 
-    /// Takes the reference pings that are due. Each needs a call of [`PathMonitor::record_ping`].
+    /// Returns the reference pings that are due. The outcome of each must be passed to
+    /// [`PathMonitor::record_ping`].
     pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
         if self.references.next_at().is_none_or(|due| due > now) {
             return Vec::new();
@@ -329,7 +337,8 @@ impl<T> PathMonitor<T> {
         }
         match ping.purpose {
             Purpose::Outer if has_replied => {
-                // A fault that was inferred from the peers lies beyond this router.
+                // A fault that was inferred from the peers lies beyond this router, so its reply
+                // doesn't end the fault.
                 let fault = self.line.fault.or(self.line.suspected);
                 if fault.is_some_and(|fault| is_measured(fault.evidence)) {
                     self.end_fault(AddressScope::Public, ping.sent, now);
@@ -357,7 +366,7 @@ impl<T> PathMonitor<T> {
         [evaluation, query, self.repeat_at, self.references.next_at()].into_iter().flatten().min()
     }
 
-    /// Evaluates the evidence if that is due.
+    /// Evaluates the evidence if an evaluation is due.
     pub fn advance(&mut self, now: Mono) {
         if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
             self.evaluate(now);
@@ -397,8 +406,8 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends the actual or suspected fault of the part that leads to `scope`, unless the request
-    /// that was answered had been sent before that fault.
+    /// Ends the actual or suspected fault on the path to `scope`, unless the answered request was
+    /// sent before the fault began.
     fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
@@ -410,7 +419,7 @@ impl<T> PathMonitor<T> {
         }
         part.recovered = now;
         if is_lan {
-            // Pings that were lost on the LAN say nothing about the line.
+            // Pings that were lost on the LAN are no evidence about the internet connection.
             self.references.outer.count_from(now);
             self.line.suspected = None;
         }
@@ -429,7 +438,7 @@ impl<T> PathMonitor<T> {
         address.scope == AddressScope::Public && self.reach.denial_reason(address.ip).is_none()
     }
 
-    /// Ensures that pings only go towards an address that the agent still talks to.
+    /// Ensures that the destination of the pings is still the address of a target or manager.
     fn choose_destination(&mut self) {
         self.peers.expire_contacts(self.line.answered.unwrap_or_default());
         let peers = &self.peers;
@@ -449,7 +458,8 @@ impl<T> PathMonitor<T> {
     fn evaluate(&mut self, now: Mono) {
         self.choose_destination();
         for scope in [AddressScope::Private, AddressScope::Public] {
-            // Nothing can end a fault once all targets behind it have been removed.
+            // If all targets behind a fault have been removed, no response can end it, so end it
+            // here.
             if self.part(scope).fault.is_some()
                 && !self.references.is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
@@ -488,7 +498,7 @@ impl<T> PathMonitor<T> {
         if scope == AddressScope::Public { &mut self.line } else { &mut self.lan }
     }
 
-    /// Returns when the latest fault ended that made addresses in `scope` unreachable.
+    /// Returns the end of the latest fault that made addresses in `scope` unreachable.
     fn recovered(&self, scope: AddressScope) -> Mono {
         self.lan.recovered.max(self.part(scope).recovered)
     }
@@ -512,7 +522,7 @@ impl<T> PathMonitor<T> {
     ) -> Evidence {
         let is_public = scope == AddressScope::Public;
         let has_public_answer = self.line.answered >= Some(started);
-        // Responses from before the path itself appeared to fail don't locate that failure.
+        // Responses from before the path appeared to fail don't help to locate the failure.
         let mut since = started;
         if is_public && self.references.outer_state(started) == Reference::Silent {
             since = since.max(self.references.outer.first_miss);
@@ -536,7 +546,8 @@ impl<T> PathMonitor<T> {
         if now.since(since) >= PATIENCE { without_awaited_hosts(evidence) } else { evidence }
     }
 
-    /// Declares or suspects a fault of the part that leads to `scope`, if the evidence shows one.
+    /// Declares a fault on the path to `scope`, or marks one as suspected, if the evidence supports
+    /// it.
     fn judge_part(&mut self, scope: AddressScope, censuses: &Censuses, now: Mono) {
         let census = if scope == AddressScope::Public { &censuses.public } else { &censuses.all };
         self.part_mut(scope).suspected = None;
@@ -555,7 +566,7 @@ impl<T> PathMonitor<T> {
         self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);
     }
 
-    /// Returns the fault that `verdict` attributes to the part that leads to `scope`, if any.
+    /// Returns the fault on the path to `scope` that `verdict` implies, if any.
     fn fault_of(
         &self,
         scope: AddressScope,
@@ -577,7 +588,7 @@ impl<T> PathMonitor<T> {
         Some(Fault { since: since.max(self.recovered(scope)), evidence })
     }
 
-    /// Seeks responses that would show whether the part that leads to `scope` works.
+    /// Requests probes whose responses would show whether the path to `scope` works.
     fn ask_witnesses(&mut self, scope: AddressScope, now: Mono) {
         if !std::mem::take(&mut self.part_mut(scope).wants_witnesses) || self.is_cut_off(scope) {
             return;
@@ -586,8 +597,8 @@ impl<T> PathMonitor<T> {
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
         self.wants_query = true;
-        // Once pings are being missed, faster ones could exceed the router's rate limit, and so
-        // produce the three misses by themselves.
+        // Don't ping early once pings are being missed. The extra pings could exceed the router's
+        // rate limit, and so cause the three misses themselves.
         let references = &mut self.references;
         let point =
             if scope == AddressScope::Public { &references.outer } else { &references.gateway };
@@ -615,7 +626,7 @@ fn is_measured(evidence: PathEvidence) -> bool {
     matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider)
 }
 
-/// Returns the evidence as it stands if no other host responds.
+/// Returns the evidence under the assumption that no further host responds.
 fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence.addresses.awaited = 0;
     evidence.public_addresses.awaited = 0;
@@ -623,7 +634,8 @@ fn without_awaited_hosts(mut evidence: Evidence) -> Evidence {
     evidence
 }
 
-/// Returns the state of a reference point if it continues as it did for its latest ping.
+/// Returns the state that a reference point would reach if further pings had the same outcome as
+/// the latest one.
 fn assume_worst(state: Reference, misses: u32) -> Reference {
     match state {
         Reference::Missing => state,

@@ -1,7 +1,8 @@
-//! Tracks which of the hosts that an agent talks to are responding.
+//! Tracks which of an agent's peers are responding.
 //!
-//! A *peer* is the address of a target, or a *contact*: a manager or, for a manager's own agent, a
-//! remote agent. Contacts are not probed, but send a message at least every ten seconds.
+//! A *peer* is either the address of a target or a *contact*. A contact is a manager or, for a
+//! manager's built-in agent, a remote agent. Contacts are not probed, but send a message at least
+//! every ten seconds.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,11 +13,12 @@ use crate::model::Mono;
 
 /// A contact that has sent nothing for this long is unresponsive.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
-/// A contact is forgotten when others have kept responding for this long after its last activity.
+/// How long an inactive contact is remembered while other peers keep responding.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
-/// Maximum number of contacts. A few are enough to tell a failure of the line from a coincidence.
+/// Maximum number of contacts. A few are enough to distinguish an internet outage from a
+/// coincidence.
 const CONTACTS_MAX: usize = 32;
-/// The number of targets that are probed early when another does not respond.
+/// The number of other targets that are probed early when a target does not respond.
 const WITNESSES_MAX: usize = 3;
 
 /// What a probe reveals about the network.
@@ -53,7 +55,7 @@ pub(super) struct TargetPeer {
     /// When the first and the latest of the consecutive unanswered probes started.
     pub silent_since: Mono,
     pub failed_at: Mono,
-    /// The number of consecutive unanswered probes that were counted against the target.
+    /// The number of consecutive unanswered probes that were attributed to the target.
     pub counted: u32,
 }
 
@@ -61,7 +63,7 @@ pub(super) struct TargetPeer {
 struct ContactPeer {
     address: Address,
     is_manager: bool,
-    /// The time from which the contact is unresponsive, unless it is heard from again.
+    /// The time from which the contact is considered unresponsive, unless another message arrives.
     silent_since: Mono,
     active_at: Mono,
 }
@@ -69,21 +71,21 @@ struct ContactPeer {
 /// The period that a [`Census`] covers.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
-    /// When the latest answered request to any peer in the census started.
+    /// The start time of the latest answered request to any peer in the census.
     pub answered: Option<Mono>,
-    /// When the LAN or the line last recovered. Earlier failures are outdated.
+    /// When the LAN or the internet connection last recovered. Earlier failures are outdated.
     pub recovered: Mono,
     pub now: Mono,
 }
 
-/// The responsiveness of all peers at or beyond some scope.
+/// A summary of which peers in a given address scope, or farther away, are responding.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Census {
     pub addresses: Tally,
     pub networks: Tally,
     /// When the first failure since the last response began, even if that peer had failed before.
     pub first_failure: Option<Mono>,
-    /// When the first peer stopped responding that counts as silent.
+    /// When the first of the silent peers stopped responding.
     pub first_silent: Option<Mono>,
     /// When the third network stopped responding.
     pub widespread_at: Option<Mono>,
@@ -92,7 +94,8 @@ pub(super) struct Census {
 /// All peers of an agent.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
-    /// The targets by their index in the schedule. `None` is a target that is no evidence.
+    /// The targets by their index in the schedule. An entry is `None` if the target's results
+    /// reveal nothing about the network.
     pub targets: Vec<Option<TargetPeer>>,
     contacts: Vec<ContactPeer>,
 }
@@ -113,7 +116,8 @@ impl Peers {
         let previous = known.map(|index| self.contacts.swap_remove(index));
         let silent_since = match contact {
             Contact::ManagerMessage | Contact::AgentMessage => now.after(CONTACT_TIMEOUT),
-            // The agent can ask this host at any time, by connecting again.
+            // No messages are expected, because the agent can test this host at any time by
+            // reconnecting.
             Contact::ManagerReached => now.after(CONTACT_LIFETIME),
             Contact::ManagerUnanswered => {
                 previous.as_ref().map_or(now, |previous| previous.silent_since.min(now))
@@ -129,7 +133,8 @@ impl Peers {
         self.contacts.push(ContactPeer { address, is_manager, silent_since, active_at: now });
     }
 
-    /// Forgets the contacts that are gone for good, given the latest public response.
+    /// Removes the contacts that had been inactive for [`CONTACT_LIFETIME`] at `answered`, the time
+    /// of the latest response from a public address.
     pub fn expire_contacts(&mut self, answered: Mono) {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
@@ -145,7 +150,8 @@ impl Peers {
         self.targets.iter().flatten().all(|target| target.latest.is_some())
     }
 
-    /// Returns whether the peers are such that the agent would guess if they stopped responding.
+    /// Returns whether there are enough peers to guess at a network fault if they all stop
+    /// responding.
     pub fn allow_guess(&self) -> bool {
         let mut private = Distinct::default();
         for address in self.addresses() {
@@ -211,7 +217,8 @@ impl Peers {
     }
 
     /// Chooses targets at or beyond `scope` whose response would show that the network works,
-    /// starting at the index `start`. Targets in other networks than the failed ones come first.
+    /// starting at the index `start`. Targets outside the networks of the failed targets come
+    /// first.
     pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();

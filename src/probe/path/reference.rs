@@ -1,8 +1,9 @@
-//! Finds the two reference points on the way to a public address, and schedules pings to them.
+//! Finds the two reference points on the route to a public address, and schedules pings to them.
 //!
 //! A ping with a small TTL expires at a router, which replies "time exceeded". The *gateway* is at
-//! TTL 1. The *outer* point is at the first greater TTL where a router with a public or carrier-NAT
-//! address replies. A reference point is a distance, so any router that replies there counts.
+//! TTL 1. The *outer* point is at the next TTL at which a router with a public or carrier-NAT
+//! address replies. A reference point is defined by its TTL, so a reply from any router at that
+//! distance is accepted.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,12 +20,13 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive misses after which a reference point is silent.
 const MISSES_MIN: u32 = 3;
-/// A router that misses this many pings in a row, although traffic passes through it, is no longer
-/// a reference point. Otherwise its silence would excuse the next real outage.
+/// The number of consecutive pings that a router may miss while traffic passes through it, before
+/// it is dropped as a reference point. Otherwise its silence would hide the next real outage of a
+/// target.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL at which the outer reference point is searched for.
 const TTL_MAX: u64 = 8;
-/// The delay after a failed search doubles from the first of these to the second.
+/// The initial and maximum delay after a failed search. The delay doubles after each failure.
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
@@ -72,19 +74,19 @@ pub(crate) enum HopReply {
     Unusable,
 }
 
-/// The recent replies and misses at one distance.
+/// The recent replies and missed pings of one reference point.
 #[derive(Debug, Default)]
 pub(super) struct Point {
     /// The router that replied last.
     router: Option<IpAddr>,
     /// When the latest answered ping was sent.
     pub replied: Option<Mono>,
-    /// The number of consecutive misses, and when the first of them was sent.
+    /// The number of consecutive missed pings, and when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
-    /// Misses of pings that were sent before this time don't count.
+    /// Missed pings that were sent before this time are ignored.
     counts_from: Mono,
-    /// When the latest packet was sent that is known to have passed the router.
+    /// The send time of the latest packet that is known to have passed through the router.
     passed: Option<Mono>,
     contradictions: u32,
     is_in_flight: bool,
@@ -118,7 +120,7 @@ impl Point {
         }
     }
 
-    /// Discards the misses of pings that were sent before `from`.
+    /// Ignores missed pings that were sent before `from`.
     pub fn count_from(&mut self, from: Mono) {
         self.counts_from = self.counts_from.max(from);
         if self.first_miss < from {
@@ -159,10 +161,11 @@ pub(super) struct ReferencePoints {
     period: Duration,
     last_round: Mono,
     next_round: Mono,
-    /// The earliest time at which another round may be brought forward.
+    /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
     search: Option<Search>,
-    /// From when the next public response starts a search, or `None` if the route is current.
+    /// The time after which a response from a public address starts a search, or `None` if the
+    /// route is up to date.
     search_at: Option<Mono>,
     search_delay: Duration,
     /// The destination of the last search, if that search failed.
@@ -220,7 +223,8 @@ impl ReferencePoints {
     /// Records a response from a public address to a request that was sent at `sent`.
     pub fn record_public_answer(&mut self, sent: Mono, now: Mono) {
         if self.outer.misses > 0 {
-            // A prompt reply keeps a line that flaps from discrediting the router.
+            // Ping again now, so that a flapping connection doesn't make the router look
+            // unreliable.
             self.bring_forward(now);
         }
         self.gateway.record_passage(sent);
@@ -233,7 +237,7 @@ impl ReferencePoints {
             return false;
         };
         if self.failed_destination == Some(address) {
-            // Give other addresses the first chance, since this one may be on the local network.
+            // Prefer other addresses, since this one may be on the local network.
             due = due.after(SEARCH_DELAY_MIN);
         }
         self.search.is_none() && now >= due
@@ -245,7 +249,7 @@ impl ReferencePoints {
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Abandons the search if the agent no longer talks to its destination.
+    /// Abandons the search if its destination is no longer a peer.
     pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
         self.search.take_if(|search| !is_peer(search.destination));
     }
@@ -328,7 +332,7 @@ impl ReferencePoints {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
             }
-            // Many routers delete their default route while the line is down.
+            // Many routers delete their default route while the internet connection is down.
             HopReply::Unreachable(router) if route.has_gateway => {
                 self.gateway.record_reply(router, ping.sent);
                 return true;
@@ -346,7 +350,8 @@ impl ReferencePoints {
         self.outer.is_in_flight = false;
         let router = match reply {
             HopReply::TimeExceeded(router) => router,
-            // The provider has no route to this destination, which is not a fault of the line.
+            // The provider has no route to this destination, but the internet connection itself
+            // works.
             HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
             HopReply::Unreachable(_) | HopReply::Lost => {
                 self.outer.record_miss(ping.sent);

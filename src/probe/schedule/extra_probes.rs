@@ -7,7 +7,7 @@ use crate::model::Mono;
 
 /// The time within which the probe of a witness should start.
 pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
-/// Minimum time between two such probes, however many targets are unresponsive.
+/// Minimum time between two witness probes, however many targets are unresponsive.
 const WITNESS_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {

@@ -31,10 +31,11 @@ use rate_limit::{PortLoad, Ports};
 
 /// Maximum time until the first probe of a new target, however long its interval.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(10);
-/// First probes are spread over [`FIRST_APART`] per new target, but at least over this time.
+/// The minimum period over which first probes are spread. The period is otherwise [`FIRST_APART`]
+/// per new target.
 const FIRST_WITHIN_MIN: Duration = Duration::from_millis(500);
 const FIRST_APART: Duration = Duration::from_millis(25);
-/// A tick that is later than this, or than half the interval, is skipped.
+/// The maximum lateness of a tick. A tick is skipped if it is later than this or half the interval.
 pub const LATE_MAX: Duration = Duration::from_secs(1);
 
 /// The assumed duration of a recheck, unless its timeout is shorter or the last probe took longer.
@@ -59,7 +60,7 @@ pub struct Job {
 #[derive(Debug)]
 struct Slot {
     target: Arc<Target>,
-    /// Every tick is `phase` plus a multiple of the interval.
+    /// The offset of the target's ticks. Every tick is `phase` plus a multiple of the interval.
     phase: Mono,
     /// The time of the next probe; `None` while one is running.
     due: Option<Mono>,
@@ -69,26 +70,27 @@ struct Slot {
 
     /// The number of rechecks still to be made.
     rechecks: u32,
-    /// `None` if no connection rate limit can apply to this target.
+    /// The load on the target's port, or `None` if no connection rate limit can apply.
     port: Option<PortLoad>,
     /// The number of consecutive probes that the port refused.
     refusals: u32,
     is_backing_off: bool,
     /// Whether `due` is a turn that was reserved on the port during backoff.
     has_turn: bool,
-    /// The interval that was last recorded, from which managers work out when results are overdue.
+    /// The interval that was last recorded. Managers use it to determine when results are overdue.
     announced_interval: Duration,
 }
 
 /// The scheduling state of all targets, with a queue ordered by due time.
 #[derive(Debug, Default)]
 pub struct Schedule {
-    /// A target keeps its index until it is removed. The list never shrinks, because a running job may
-    /// refer to any index.
+    /// The targets' slots. A target keeps its index until it is removed. The list never shrinks,
+    /// because a running job may refer to any index.
     slots: Vec<Option<Slot>>,
     /// Due times with their slots' indices. An entry that differs from its slot's `due` is obsolete.
     due: BinaryHeap<Reverse<(Mono, usize)>>,
-    /// The earliest time for the next probe that is brought forward for an unresponsive target.
+    /// The earliest time at which another target may be probed early because of an unresponsive
+    /// one.
     others_at: Mono,
 
     ports: Ports,
@@ -125,7 +127,8 @@ impl Schedule {
             added.push(target);
         }
 
-        // Ends come first, so that a renamed target ends before it starts under its new name.
+        // Emit the end events first, so that a renamed target ends before it starts under its new
+        // name.
         self.events.extend(old_slots.iter().flatten().map(|slot| ended_event(&slot.target)));
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
@@ -185,8 +188,8 @@ impl Schedule {
         self.due.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Returns the two earliest due times, in order. It needs `&mut self` because a heap reveals its
-    /// second entry only while the first is taken out.
+    /// Returns the two earliest due times, in order. This takes `&mut self` because the heap's
+    /// first entry must be popped temporarily to reach the second.
     pub fn next_two(&mut self) -> impl Iterator<Item = Mono> + use<> {
         let first = self.next_at();
         let taken = self.due.pop();
@@ -265,7 +268,8 @@ impl Schedule {
         self.ports.record(port, outcome, now)
     }
 
-    /// Makes the targets that wait for their turn on a port due now, since it accepts connections again.
+    /// Makes all targets that are waiting for their turn on a port due now, because the port
+    /// accepts connections again.
     fn end_backoff(&mut self, port: PortLoad, now: Mono) {
         for index in 0..self.slots.len() {
             let Some(slot) = &mut self.slots[index] else { continue };
@@ -337,7 +341,7 @@ impl Slot {
     fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
         let is_loopback = target.address.is_loopback();
 
-        // A host does not limit connections from itself.
+        // Firewalls don't rate-limit a host's connections to itself.
         let port = if target.kind.uses_tcp() && !is_loopback {
             Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
         } else {
@@ -373,10 +377,10 @@ impl Slot {
         }
     }
 
-    /// Counts a result, and returns when to recheck it before the next `tick`, if at all.
+    /// Records a result, and returns when to recheck it before the next `tick`, if at all.
     ///
-    /// Rechecks follow a result that differs from the previous one, or a first result that is a failure.
-    /// A recheck that could still be running at the tick is left out.
+    /// Rechecks follow a result that differs from the previous one, or a first result that is a
+    /// failure. A recheck is omitted if it could still be running at the tick.
     fn plan_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
         let recheck = self.target.recheck;
         let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;

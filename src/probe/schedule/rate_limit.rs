@@ -22,16 +22,16 @@ use crate::model::Mono;
 const CONNECTIONS_MAX: usize = 5;
 /// The period over which a firewall counts connections, plus a second of margin.
 pub(super) const WINDOW: Duration = Duration::from_secs(31);
-/// The time between connections during backoff. Just over half the window, so that each connection
-/// shares it with only one earlier one.
+/// The time between connections during backoff. It is just over half the window, so that at most
+/// two connections fall within any window.
 pub(super) const BACKOFF: Duration = Duration::from_secs(16);
 /// Minimum number of consecutive failures before probes slow down, so that an outage is confirmed
 /// at full speed.
 pub(super) const FAILURES_MIN: u32 = 3;
-/// How long a port that is probed faster than the limit must fail before backoff starts. Its short
-/// interval was chosen to measure short outages precisely.
+/// How long a port that is probed faster than the limit must fail before backoff starts. The delay
+/// exists because the user chose a short interval to measure short outages precisely.
 const FAST_BACKOFF_AFTER: Duration = Duration::from_secs(60);
-/// How long pacing lasts. The time doubles whenever the port shows its limit again.
+/// The initial duration of pacing. It doubles whenever the port's limit is detected again.
 const PACED_MIN: Duration = Duration::from_secs(300);
 const PACED_MAX: Duration = Duration::from_secs(86_400);
 
@@ -65,7 +65,8 @@ impl PortLoad {
         self.probes as usize > CONNECTIONS_MAX
     }
 
-    /// Returns whether the regular probes alone could prolong a ban, during which each counts twice.
+    /// Returns whether the regular probes alone could prolong a ban, during which each probe counts
+    /// twice.
     fn can_renew_ban(self) -> bool {
         2 * self.probes as usize > CONNECTIONS_MAX
     }
@@ -102,7 +103,7 @@ impl RecentConnections {
 struct Port {
     /// Retries and rechecks.
     extra: RecentConnections,
-    /// Probes as a firewall counts them: failed ones twice.
+    /// The probes as a firewall counts them, with each failed probe counted twice.
     counted: RecentConnections,
     last_probe: Mono,
     last_failure: Mono,
@@ -115,7 +116,7 @@ struct Port {
     is_unlimited: bool,
     paced_for: Duration,
     paced_until: Mono,
-    /// The earliest time for a connection in backoff that is not reserved yet.
+    /// The earliest unreserved time for a connection during backoff.
     next_turn: Mono,
 }
 
@@ -187,8 +188,9 @@ impl Ports {
 
     /// Returns the earliest time for the next connection, if the port has just recovered.
     ///
-    /// The refusals before a recovery still count, so returning to full speed at once could start the
-    /// next ban. The wait ends no later than it would in backoff.
+    /// The firewall still counts the refusals from before the recovery, so returning to full speed
+    /// immediately could start another ban. The wait is never longer than it would be during
+    /// backoff.
     pub fn recovering_until(&self, load: PortLoad, now: Mono) -> Option<Mono> {
         let port = self.0.get(&load.id)?;
         if load.is_fast() || port.is_unlimited || port.failures > 0 {
@@ -239,7 +241,8 @@ impl Ports {
     }
 
     /// Records an outcome other than a refusal for a port that is probed too slowly to hit a limit.
-    /// Such a port needs an entry only while a refusal or an extra connection still counts.
+    /// Such a port needs an entry only while a refusal or an extra connection is still within the
+    /// window.
     fn record_slow(&mut self, load: PortLoad, now: Mono) {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;
@@ -254,7 +257,7 @@ impl Ports {
             return;
         }
         self.0.remove(&load.id);
-        // Right after a start, every port may have had an entry.
+        // Release the memory, because every port may have had an entry just after startup.
         if self.0.is_empty() {
             self.0.shrink_to_fit();
         }

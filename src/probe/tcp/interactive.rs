@@ -1,5 +1,5 @@
-//! A connection for a program that runs its own exchange and then exits, such as `tcpmon-agent check`.
-//! It is closed as gracefully as a probe's.
+//! A connection for a program that runs its own exchange and then exits, such as
+//! `tcpmon-agent check`. It is closed gracefully, like a probe's connection.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};

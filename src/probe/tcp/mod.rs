@@ -27,8 +27,8 @@ use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
 
-/// The connect timeout of targets that use the default script timeout. It is shorter, so that an
-/// unreachable host is detected as quickly as it is without a script.
+/// The connect timeout for targets that use the default script timeout. It is shorter than the
+/// script timeout, so that an unreachable host is detected as quickly as it is without a script.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A probe of the target's current addresses, which is passed the time at which it was due.
@@ -88,7 +88,7 @@ fn repeat_if_moved(
         return Ok((sample, open));
     }
 
-    // Only a failed probe waits for the name server.
+    // Wait for a fresh lookup only if the probe failed.
     let has_failed = !sample.ok() || sample.phases.connect.is_none();
     let wait = if has_failed { connect_timeout(target) / 2 } else { Duration::ZERO };
     let until = clock::mono().after(wait);
@@ -131,7 +131,7 @@ pub fn probe_once(
     }
     let (second, open) = probe.attempt(0, Offer::Full)?;
     let tries = sample.tries + second.tries;
-    // Without a second connection, the refusal is all that is known about the server.
+    // If the second connection failed, keep the result of the refused handshake.
     if open.is_some() {
         sample = Sample { at: sample.at, late_us: sample.late_us, ..second };
     }
@@ -262,7 +262,8 @@ fn run_script(
     deadline: Mono,
     sample: &mut Sample,
 ) -> Result<(), Failure> {
-    // The end of connecting, or of the TLS handshake. Later phases are measured from here.
+    // When the connection was established or the TLS handshake ended. Later phases are measured
+    // from this time.
     let mut established = clock::mono();
     let mut runner = ScriptRunner::new(&target.script, established, deadline);
     connection.stream.deadline = deadline;
@@ -352,7 +353,7 @@ fn receive(connection: &mut Connection, runner: &mut ScriptRunner<'_>) -> Result
             runner.record_received(&bytes);
             Ok(true)
         }
-        // The runner reports timeouts, since it knows what was expected.
+        // Leave timeouts to the runner, whose message includes the expected response.
         Err(error) if failure_kind_of(&error) == FailureKind::Timeout => Ok(false),
         Err(error) => {
             runner.record_closed();

@@ -16,7 +16,8 @@ use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::threads::{self, lock};
 
-/// How long a probe's own thread waits for the close, unless a quarter of the interval is shorter.
+/// How long a probe's own thread waits for the close. The wait is also limited to a quarter of the
+/// interval.
 pub const CLOSE_WAIT: Duration = Duration::from_millis(100);
 /// The time limit for closing. Some servers look up the client's name before they greet it.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,7 +34,8 @@ const DRAIN_BYTES_MAX: usize = 1024 * 1024;
 const GREETERS_MAX: usize = 100_000;
 const STACK_BYTES: usize = 64 * 1024;
 
-/// The servers that are known to send a greeting, sorted. Probes without a script wait for it.
+/// The servers that are known to send a greeting, sorted. Probes without a script wait for their
+/// greeting.
 static GREETERS: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
 /// The server of each connection that is closing in the background.
 static BACKGROUND: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
@@ -54,9 +56,9 @@ pub struct OpenConnection {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum CloseStage {
-    /// Ending the session in the server's protocol.
+    /// The session is being ended as the server's protocol requires.
     Goodbye,
-    /// Discarding data until the server closes.
+    /// Input is being discarded until the server closes the connection.
     Drain,
     Closed,
 }
@@ -85,7 +87,8 @@ impl OpenConnection {
         }
     }
 
-    /// Marks this as possibly the first connection to the server, which then gets time to greet.
+    /// Marks this as possibly the first connection to the server, so that closing waits briefly for
+    /// a greeting.
     pub fn allow_greeting(mut self) -> OpenConnection {
         let wait = if GREETING_PORTS.contains(&self.addr.port()) {
             CLOSE_TIMEOUT
@@ -110,8 +113,8 @@ impl OpenConnection {
         clock::mono().since(began)
     }
 
-    /// Closes the connection without a background thread, for a program that is about to exit. Ending
-    /// the session may take `timeout`, and the server then has a short time to close.
+    /// Closes the connection without a background thread, for a program that is about to exit.
+    /// Waits up to `timeout` to end the session, and then briefly for the server to close.
     pub fn close_within(mut self, timeout: Duration) {
         if self.advance(clock::mono().after(timeout), CloseStage::Goodbye) {
             self.advance(clock::mono().after(CLOSE_WAIT), CloseStage::Drain);
@@ -185,7 +188,8 @@ impl OpenConnection {
         }
     }
 
-    /// Reads once. The connection counts as closed at the end of the input, or after too much of it.
+    /// Reads once and discards the data. The connection is treated as closed at the end of the
+    /// input, or once the drain limit is reached.
     fn discard_input(&mut self) -> io::Result<()> {
         let count = if self.drain_limit > 0 { self.connection.receive()?.len() } else { 0 };
         self.drained += count;

@@ -1,6 +1,6 @@
 //! Clocks, sleeping and non-cryptographic random numbers.
 //!
-//! This is the only module that accesses them; other logic takes the time as an argument. Tests can
+//! No other module accesses these directly; other logic takes the time as an argument. Tests can
 //! replace all three with a per-thread simulation.
 
 pub mod steady;

@@ -38,7 +38,8 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 /// The root certificates in the Windows registry, which are read once per process.
 static WINDOWS_ROOTS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(windows_roots::load);
 
-/// Returns the CA certificates that the system keeps outside files. Only Windows has any.
+/// Returns the CA certificates that the system stores outside of files. The list is empty except on
+/// Windows.
 pub(crate) fn system_roots() -> &'static [Vec<u8>] {
     if cfg!(windows) { &WINDOWS_ROOTS } else { &[] }
 }

@@ -95,8 +95,9 @@ fn inherited_permissions(previous: &fs::Metadata, mode: FileMode) -> fs::Permiss
 
 /// Gives `file` the owner and group of the file that it replaces, as far as permitted.
 ///
-/// Unprivileged users can only change the group, and only to one of their own. The call is skipped
-/// if nothing would change, because systemd's system call filter kills a service that tries it.
+/// Unprivileged users can only change the group, and only to a group that they belong to. The
+/// `chown` call is skipped if nothing would change, because systemd's system call filter kills a
+/// service that attempts it.
 #[cfg(unix)]
 fn copy_ownership(file: &File, previous: &fs::Metadata) -> io::Result<()> {
     use std::os::unix::fs::{MetadataExt, fchown};

@@ -184,7 +184,8 @@ pub fn replace_if_unchanged(path: &Path, before: &[u8], after: &[u8]) -> Result<
     compare_and_replace(path, before, after, FileMode::Preserve)
 }
 
-/// Like [`replace_if_unchanged`], for content with a secret: other users lose access to the file.
+/// Like [`replace_if_unchanged`], but for content that includes a secret. Other users lose access
+/// to the file.
 pub(crate) fn replace_secret_if_unchanged(
     path: &Path,
     before: &[u8],
@@ -392,7 +393,8 @@ pub fn host_name(fallback: &str) -> Name {
 /// Loads the identity from the file `id` in a data directory, creating it on first use.
 ///
 /// If the file is corrupt, it is restored from `id.copy`. If it is missing, a new identity is
-/// generated even if the copy exists: deleting `id` is how users give a cloned directory its own.
+/// generated even if the copy exists, because users delete `id` to give a cloned directory its own
+/// identity.
 pub fn load_or_create_identity(dir: &Path) -> Result<Identity> {
     let path = dir.join("id");
     let copy_path = dir.join("id.copy");

@@ -252,7 +252,8 @@ mod unix {
 
     /// Returns this process's user ID, for which the standard library has no function.
     ///
-    /// On Linux it is the owner of a new socket. Not every kernel records that, so the others run `id`.
+    /// On Linux, the ID is read from the owner of a new socket. Not every kernel records a socket's
+    /// owner, so other systems run `id`.
     fn uid() -> io::Result<u32> {
         if cfg!(not(target_os = "linux")) {
             static UID: LazyLock<Option<u32>> = LazyLock::new(|| {
@@ -283,10 +284,10 @@ mod unix {
 
     impl Owner {
         /// Returns the user who controls what `path` resolves to, or `None` if this process is not
-        /// root or no other user does.
+        /// root or no other user controls the path.
         ///
-        /// The path is resolved as the kernel would, up to the first component that another user
-        /// can replace.
+        /// The path is resolved as the kernel would resolve it, up to the first component that
+        /// another user can replace.
         pub fn controlling(path: &Path) -> Option<Owner> {
             if uid().ok()? != 0 {
                 return None;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use crate::sys::child_process;
 
-/// The registry keys of the stores: installed, from Windows Update, by group policy, and from
+/// The registry keys of the certificate stores: locally installed, Windows Update, group policy and
 /// Active Directory.
 const STORES: [&str; 4] = [
     r"HKLM\SOFTWARE\Microsoft\SystemCertificates\ROOT\Certificates",
@@ -31,7 +31,7 @@ pub(super) fn load() -> Vec<Vec<u8>> {
     let reg = PathBuf::from(system_root).join(r"System32\reg.exe");
     let mut certificates = Vec::new();
     for store in STORES {
-        // Most machines lack some of the stores.
+        // On most machines, some of the stores don't exist.
         if let Some(listing) = child_process::output(&reg, &["query", store, "/s"]) {
             certificates.extend(parse_listing(&listing));
         }

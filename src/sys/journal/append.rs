@@ -4,9 +4,9 @@
 //! succeed although data was lost. The caller resumes after the last durable record in a new
 //! segment, so records must remain available elsewhere until they are durable.
 //!
-//! An fsync can take seconds, so it may run on another thread while appending continues. Data
-//! counts as durable only if the file still has its name and length afterwards, since another
-//! program may have removed or replaced it.
+//! An fsync can take seconds, so it may run on another thread while appending continues. Data is
+//! considered durable only if the file has the expected name and length after the fsync, since
+//! another program may have removed or replaced it.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

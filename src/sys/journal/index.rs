@@ -41,7 +41,7 @@ impl Segment {
             scanner.skip_to_last(bytes).context(|| format!("read {}", self.path.display()))?;
             if let Item::Line(_, line) = scanner.item()? {
                 if self.base.thinned {
-                    // A summary created by local compaction has a checksum that no peer knows.
+                    // A summary created by local compaction has a checksum that no peer has seen.
                     return Ok(record::checksum_of(line, seq));
                 }
                 return Ok(Some(record::extract_checksum(line)));
@@ -249,7 +249,8 @@ impl Index {
         self.epochs.iter_mut().flat_map(|e| &mut e.segments).find(|s| s.path == path)
     }
 
-    /// Removes a segment whose file is gone, and its epoch if that was the only one.
+    /// Removes a segment whose file no longer exists, and also its epoch if no other segment
+    /// remains.
     pub fn forget(&mut self, path: &Path) {
         for epoch in &mut self.epochs {
             epoch.segments.retain(|s| s.path != path);
@@ -268,7 +269,8 @@ impl Index {
             .or_else(|| segments.last())
     }
 
-    /// Deletes the segments that end at or before `through`, except the newest of `live`.
+    /// Deletes the segments that end at or before `through`, except the newest segment of the
+    /// `live` epoch.
     pub fn remove_through(
         &mut self,
         epoch: Epoch,

@@ -30,8 +30,8 @@ pub(crate) fn can_draw() -> bool {
     if !io::stdout().is_terminal() || term.as_ref().is_some_and(|term| term == "dumb") {
         return false;
     }
-    // The classic Windows console needs a system call to enable them. Windows Terminal, editors and
-    // ssh don't, and each of those sets one of these variables.
+    // The classic Windows console needs a system call to enable escape sequences. Windows Terminal,
+    // editors and ssh don't, and each of them sets one of these variables.
     let is_set = |name| env::var_os(name).is_some();
     !cfg!(windows) || ["WT_SESSION", "TERM_PROGRAM", "TERM"].into_iter().any(is_set)
 }

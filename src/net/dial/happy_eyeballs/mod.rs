@@ -18,7 +18,8 @@ use crate::sys::threads::{Pool, lock};
 pub const HEAD_START: Duration = Duration::from_millis(250);
 /// The shortest delay for which an address is reported as slow.
 const REPORTED_DELAY_MIN: Duration = Duration::from_millis(50);
-/// The maximum number of concurrent attempts in all races, equal to that of concurrent probes.
+/// The maximum number of concurrent attempts across all races. It equals the maximum number of
+/// concurrent probes.
 const THREADS_MAX: usize = 8192;
 const STACK_BYTES: usize = 64 * 1024;
 
@@ -26,7 +27,7 @@ static POOL: LazyLock<Arc<Pool>> = LazyLock::new(|| Pool::new("connect", STACK_B
 
 /// A function that connects to an address within a timeout.
 pub type Connect = fn(&SocketAddr, Duration) -> io::Result<TcpStream>;
-/// A function that closes a connection that lost the race. It also gets the connect time.
+/// A function that closes a connection that lost the race. It is also passed the connect time.
 pub type CloseSurplus = fn(TcpStream, SocketAddr, Duration);
 
 /// A finished connection attempt.
@@ -38,7 +39,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Returns the attempt that stands for one that could not get a thread.
+    /// Returns a failed attempt for an address for which no thread could be spawned.
     fn without_thread(addr: SocketAddr) -> Attempt {
         Attempt { addr, took: Duration::ZERO, result: Err(io::ErrorKind::OutOfMemory.into()) }
     }
@@ -64,7 +65,7 @@ struct Race {
 #[derive(Default)]
 struct RaceState {
     finished: Vec<Attempt>,
-    /// Whether any attempt has got a thread.
+    /// Whether any attempt has been started on a thread.
     has_started: bool,
     is_over: bool,
 }
@@ -152,7 +153,8 @@ pub fn race(
     }
 }
 
-/// Picks the deciding attempt of a race that lasted for `elapsed`, and closes other connections.
+/// Picks the attempt that determines the outcome of a race that lasted for `elapsed`, and closes
+/// the other connections.
 fn choose_outcome(
     tried: &[SocketAddr],
     mut attempts: Vec<Attempt>,
@@ -166,7 +168,7 @@ fn choose_outcome(
             attempts.push(Attempt { addr: *addr, took: elapsed, result });
         }
     }
-    // Of equally good attempts, the one at the preferred address is chosen.
+    // If several attempts are equally good, choose the one at the preferred address.
     attempts.sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
     let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
     let slowest_addr = slowest.map(|attempt| attempt.addr);

@@ -25,7 +25,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// The delay of [`Retry::Hourly`].
 pub(crate) const HOURLY: Duration = Duration::from_secs(3600);
-/// The remedy for status 407.
+/// The hint that is added to the error for status 407.
 pub(super) const PROXY_LOGIN_HINT: &str = "; check the user:password@ in \"proxy\"";
 
 /// Whether and how to retry a failed delivery.
@@ -49,7 +49,7 @@ pub struct DeliveryError {
 }
 
 impl DeliveryError {
-    /// Returns the same failure with the message that `reword` makes of the current one.
+    /// Returns the same error with `reword` applied to its message.
     pub(crate) fn reworded(self, reword: impl FnOnce(&str) -> String) -> DeliveryError {
         DeliveryError { error: Error::new(reword(&self.error.to_string())), retry: self.retry }
     }
@@ -99,7 +99,7 @@ pub fn post(
     Post { url, headers, body, timeout, refusals }.send(resolver)
 }
 
-/// A POST request, and the rules for judging its response.
+/// A POST request, and the rules for interpreting its response.
 #[derive(Clone, Copy)]
 pub(crate) struct Post<'a> {
     pub(crate) url: &'a HttpUrl,
@@ -116,8 +116,8 @@ impl Post<'_> {
         self.send_on(connection, &self.url.target, &format!("post to {}", self.url.origin()))
     }
 
-    /// Sends the request for `target` on a new connection, unless connecting has failed. Errors
-    /// start with `operation`.
+    /// Sends the request for `target` on `connection`, or returns the error if connecting failed.
+    /// Error messages start with `operation`.
     pub(super) fn send_on(
         self,
         connection: Result<Connection, String>,
@@ -145,7 +145,7 @@ impl Post<'_> {
     }
 }
 
-/// Opens a connection that `deadline` limits as a whole.
+/// Opens a connection on which all I/O must finish before `deadline`.
 pub(crate) fn connect(
     resolver: &Resolver,
     address: &HostPort,
@@ -155,7 +155,7 @@ pub(crate) fn connect(
     Ok(Connection::new(stream))
 }
 
-/// A server's answer to a delivery. The headers and body are only read after an error status.
+/// A server's response to a delivery. The headers and body are only read after an error status.
 struct Receipt {
     status: u16,
     headers: Headers,

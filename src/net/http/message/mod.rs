@@ -160,7 +160,8 @@ fn parse_number(digits: &[u8], radix: u32) -> Option<u64> {
 pub(crate) enum Framing {
     Length(u64),
     Chunked,
-    /// A response lasts until the server closes the connection. A request has no body.
+    /// The body has no framing. A response body then ends when the server closes the connection,
+    /// and a request has no body.
     Unmarked,
 }
 
@@ -172,7 +173,7 @@ pub(crate) struct Body<'s> {
     remaining: u64,
     /// The length of the last piece, which is still in the source's buffer.
     lent: usize,
-    /// Whether a chunk has been read, whose line ending precedes the next chunk size.
+    /// Whether a chunk has been read, in which case its line ending precedes the next chunk size.
     has_read_chunk: bool,
 }
 
@@ -208,8 +209,8 @@ impl<'s> Body<'s> {
         Ok(&available[..self.lent])
     }
 
-    /// Appends the rest of the body to `output`. Fails with [`MessageError::TooLong`] if `output`
-    /// would exceed `len_max`, and keeps what fits.
+    /// Appends the rest of the body to `output`. If `output` would exceed `len_max`, this appends
+    /// as much as fits and fails with [`MessageError::TooLong`].
     pub(crate) fn read_to_end(
         &mut self,
         output: &mut Vec<u8>,

@@ -88,7 +88,8 @@ fn request_tunnel(
     request: ClientRequest<'_>,
 ) -> Result<u16, ExchangeError> {
     connection.send(&request.to_bytes()).map_err(ExchangeError::Send)?;
-    // A mail server's greeting may directly follow the response, so no byte too many may be read.
+    // A mail server's greeting may directly follow the response, so don't read past the end of the
+    // headers.
     let source = BufReader::with_capacity(1, &mut connection.stream);
     let mut response = exchange::Response::read(source, request.method)?;
     if response.status / 100 == 2 {

@@ -188,7 +188,8 @@ impl Request {
     /// Returns whether a web page may have caused a browser to send this request.
     ///
     /// Browsers report this in `Sec-Fetch-Site` (Fetch Metadata, section 2.3), but over plain HTTP
-    /// they only send that header to localhost. Without it, any request from a browser is suspect.
+    /// they only send that header to localhost. If the header is missing, this returns `true` for
+    /// any request from a browser.
     pub fn may_come_from_a_page(&self) -> bool {
         let is_browser = self.header("user-agent").is_some_and(|name| name.starts_with("Mozilla/"));
         let is_likely = is_browser || self.header("origin").is_some();

@@ -147,7 +147,8 @@ fn handle_connection(
     Ok(())
 }
 
-/// Reads a request, and asks for its body if the client waits for that (RFC 9110, section 10.1.1).
+/// Reads a request, sending `100 Continue` first if the client expects it (RFC 9110, section
+/// 10.1.1).
 fn read_request(
     source: &mut BufReader<TimedStream>,
     from: IpAddr,

@@ -35,7 +35,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection whose handshake has completed.
 pub struct Channel {
-    /// The peer's hello. Its ID is always verified, but its name only if the link uses a key.
+    /// The peer's hello. Its ID is always verified, but its name is verified only if the link uses
+    /// a key.
     pub peer: Hello,
     /// The capabilities listed in the peer's hello, if any.
     pub capabilities: Option<Capabilities>,
@@ -190,7 +191,7 @@ impl LocalEndpoint<'_> {
 
 /// Connects to `address` and runs the handshake as the initiator.
 ///
-/// The peer may know only one of several `keys`. `key_index` selects the key to try, and is
+/// The peer may have only one of several `keys`. `key_index` selects the key to try, and is
 /// advanced when the handshake fails so that the next attempt uses the next key. Without a key, a
 /// loopback name such as `localhost` must resolve to a loopback address.
 pub fn dial(
@@ -258,7 +259,7 @@ pub fn initiate_handshake(
 /// Runs the handshake as the responder on an accepted connection.
 ///
 /// `select_key` looks up the key that the peer's opening refers to. `admit` decides whether to
-/// accept the peer once it is authenticated, before it learns anything about this side. It is
+/// accept the authenticated peer, before the peer learns anything about this side. `admit` is
 /// passed the peer's hello, the key and the session secret, and its result is returned with the
 /// channel.
 pub fn accept_handshake<T>(
@@ -358,7 +359,7 @@ impl Handshake {
         Err(Error::new(message))
     }
 
-    /// Converts a refusal to an error, after sending the peer its reply if there is one.
+    /// Converts a refusal to an error, after sending the refusal's reply, if any, to the peer.
     fn or_refuse<T>(&mut self, outcome: Result<T, Refusal>) -> Result<T, Error> {
         outcome.map_err(|refusal| {
             if let Some(text) = refusal.reply {

@@ -97,10 +97,10 @@ object_fields!(Revision: owner, owner_name, counter <= COUNTER_MAX, hash);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProvenHello {
     pub hello: Hello,
-    /// What an agent can do. Managers and older agents do not send it.
+    /// The agent's capabilities. Managers and older agents do not send this field.
     pub capabilities: Option<Capabilities>,
-    /// The IP address at an agent's own end of the connection, which tells the manager whether the
-    /// agent is behind NAT. Managers and older agents do not send it.
+    /// The IP address at an agent's own end of the connection, from which the manager can detect
+    /// NAT. Managers and older agents do not send this field.
     pub(crate) addr: Option<IpAddr>,
     /// The long-term X25519 public key from which the ID is derived.
     pub public: [u8; 32],
@@ -127,14 +127,15 @@ pub struct Fork {
 
 object_fields!(Fork: epoch, of, after <= SEQ_MAX);
 
-/// A position in an epoch: the last record that a manager has, or one that an agent asks about.
+/// A position in an epoch: the last record that a manager has, or a record whose checksum an agent
+/// requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
     pub epoch: Epoch,
     pub seq: u64,
     /// The sequence number of one of the manager's records, for the agent to compare with its own.
     pub record: Option<u64>,
-    /// The checksum of that record, or `None` if the manager holds a gap or summary for it.
+    /// The checksum of `record`, or `None` if the manager holds a gap or summary in its place.
     pub c: Option<String>,
 }
 
@@ -164,21 +165,20 @@ pub struct Status {
     /// The time at which the agent's own network failed: 0 if the network works, `None` if its
     /// state is unknown.
     pub offline: Option<Wall>,
-    /// The state of the agent's LAN and line. Older agents do not send it.
+    /// The state of the agent's LAN and internet connection. Older agents do not send this field.
     pub path: Option<PathState>,
-    /// The number of targets whose host names no name server resolves, including stale ones.
+    /// The number of targets whose host names can't be resolved, including the targets in `stale`.
     pub unresolved: u64,
-    /// Those of the unresolved targets that are still probed at cached addresses, up to
-    /// `STALE_TARGETS_MAX`.
+    /// The unresolved targets that are still probed at cached addresses, up to `STALE_TARGETS_MAX`.
     pub stale: Vec<Name>,
     /// The host's uptime. Older agents do not send it.
     pub up: Option<HostUptime>,
-    /// Whether the agent supports `"cert": "trusted"`. It only matters if one of the peers predates
-    /// [`ProvenHello::capabilities`].
+    /// Whether the agent supports `"cert": "trusted"`. This field is only used if one of the peers
+    /// predates [`ProvenHello::capabilities`].
     pub verifies: bool,
     /// The agent's program version, or `None` for versions before 0.2.0.
     pub version: Option<String>,
-    /// Where jobs reach the agent's `--http`, if it has one.
+    /// The address of the agent's `--http` server, if any, to which jobs send heartbeats.
     pub http: Option<SocketAddr>,
 }
 
@@ -207,7 +207,7 @@ pub struct TargetNow {
     pub at: Wall,
     /// The duration of the latest probe, in microseconds.
     pub us: u64,
-    /// The time at which this state began, as far as the agent's current run knows.
+    /// The time at which this state was first observed in the agent's current run.
     pub since: Wall,
     pub failure: Option<(FailureKind, String)>,
 }
@@ -288,7 +288,7 @@ pub enum Message {
         problems: Vec<String>,
         current: Option<Revision>,
     },
-    /// From a manager: the agent is wrong to guess that its line is down.
+    /// From a manager: the agent must withdraw its guess that its internet connection is down.
     Overrule,
     /// The reason why the sender is closing the session.
     Bye {

@@ -83,7 +83,8 @@ impl Field for SocketAddr {
     }
 }
 
-/// Reads the agent's status from a keepalive. Returns `None` for a manager's, which has none.
+/// Reads the agent's status from a keepalive. Returns `None` for a manager's keepalive, which has
+/// no status.
 fn read_status(value: &Value<'_>) -> Result<Option<Status>, String> {
     if value.get("epochs").is_none() {
         return Ok(None);

@@ -1,8 +1,9 @@
-//! The cached state of one host name, and the meaning of lookup errors.
+//! The cached state of one host name, and the classification of lookup errors.
 //!
-//! Addresses stay valid until a name server says otherwise, so that probing continues while lookups
-//! fail. A negative answer, by contrast, only counts for the caller that was waiting for it, unless
-//! it has been repeated. This module does no I/O: the caller performs lookups and passes the time.
+//! Addresses stay valid until a name server returns a different answer, so that probing continues
+//! while lookups fail. A negative answer, by contrast, applies only to the caller that was waiting
+//! for it, unless it has been repeated. This module does no I/O: the caller performs lookups and
+//! passes in the time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -49,12 +50,12 @@ const NO_ANSWER: &str = "no name server gave an answer";
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum DnsAnswer {
     Addrs(Vec<IpAddr>),
-    /// The name does not exist or has no address, as the text explains.
+    /// The name does not exist or has no address. The text states which.
     Negative(&'static str),
 }
 
 impl DnsAnswer {
-    /// Interprets the result of a lookup. The error says why no name server answered.
+    /// Interprets the result of a lookup. Fails with the reason if no name server answered.
     fn from_lookup(result: io::Result<Vec<IpAddr>>) -> Result<DnsAnswer, String> {
         let found = match result {
             Ok(found) => found,
@@ -73,7 +74,7 @@ impl DnsAnswer {
         Ok(DnsAnswer::Addrs(addrs))
     }
 
-    /// Returns whether this answer contains nothing that `previous` did not.
+    /// Returns whether this answer adds nothing to `previous`.
     fn repeats(&self, previous: &DnsAnswer) -> bool {
         match (self, previous) {
             (DnsAnswer::Addrs(addrs), DnsAnswer::Addrs(known)) => {
@@ -90,7 +91,7 @@ impl DnsAnswer {
 pub struct CachedName {
     /// The latest answer, and when it was first given.
     answer: Option<(DnsAnswer, Mono)>,
-    /// Why the latest lookup got no answer, if it got none.
+    /// The error from the latest lookup, if it received no answer.
     failure: Option<String>,
     /// When the latest lookup finished.
     finished_at: Option<Mono>,
@@ -140,8 +141,9 @@ impl CachedName {
 
     /// Returns whether there are addresses, but lookups have failed or hung for [`STALE_AFTER`].
     ///
-    /// Time alone does not make an entry stale: a single failure counts only for as long as that
-    /// lookup took, however late the next one is.
+    /// Elapsed time alone does not make an entry stale. A lookup must still be failing or hanging
+    /// at the end of that period, so one early failure is not enough, however late the next lookup
+    /// is.
     pub(super) fn is_stale(&self, now: Mono) -> bool {
         let Some(since) = self.unanswered_since else { return false };
         let stale_at = since.after(STALE_AFTER);
@@ -213,7 +215,7 @@ impl CachedName {
     /// Returns whether a negative answer applies to a caller that began to wait at `since`.
     ///
     /// A recent answer that was given twice also applies. Otherwise a name server that is slower
-    /// than the probe's timeout could never report that a name is gone.
+    /// than the probe's timeout could never report that a name no longer exists.
     fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
         let Some(finished_at) = self.finished_at else { return false };
         let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;
@@ -229,7 +231,7 @@ impl CachedName {
 
     /// Returns whether the result of a probe that started at `since` must be discarded.
     ///
-    /// That is the case if the name has since disappeared, or if the probe `has_failed` and the
+    /// This is the case if the name has since ceased to exist, or if `has_failed` is set and the
     /// name has since gained an address.
     pub fn has_moved(&self, since: Mono, has_failed: bool) -> bool {
         let Some((answer, first_given)) = &self.answer else { return false };
@@ -237,12 +239,12 @@ impl CachedName {
     }
 }
 
-/// Returns whether `error` claims that the name does not exist or has no address.
+/// Returns whether `error` indicates that the name does not exist or has no address.
 pub(super) fn is_negative_answer(error: &io::Error) -> bool {
     interpret_error(error).is_ok()
 }
 
-/// Returns the text of the negative answer that `error` stands for, or else the reason why there
+/// Returns the text of the negative answer that `error` represents, or else the reason why there
 /// was no answer.
 fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     for (code, answer) in NEGATIVE_CODES {

@@ -2,8 +2,9 @@
 //!
 //! The system's resolver can report "no such name" although no name server has answered. glibc
 //! returns the result of the last module in `nsswitch.conf`, which on RHEL is `myhostname`, and
-//! macOS does the same whenever it has no network. Believing that would turn a silent name server
-//! into an outage of every target, so the servers in `resolv.conf` are asked directly.
+//! macOS reports the same error whenever it has no network. Trusting this error would turn an
+//! unresponsive name server into an outage of every target, so the servers in `resolv.conf` are
+//! queried directly.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
@@ -35,7 +36,8 @@ const CONFIG_BYTES_MAX: usize = 64 * 1024;
 /// reason why it could not be confirmed.
 pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
     match system_lookup(host) {
-        // Windows has no `resolv.conf`, and reports a silent name server with its own error code.
+        // Windows has no `resolv.conf`, and has a separate error code for an unresponsive name
+        // server.
         Err(error) if is_negative_answer(&error) && !cfg!(windows) => {
             if !uses_dns(&read_config("/etc/nsswitch.conf")?) {
                 return Err(error);
@@ -65,7 +67,7 @@ fn read_config(path: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Returns whether a host with this `nsswitch.conf` asks name servers at all.
+/// Returns whether this `nsswitch.conf` enables DNS lookups.
 fn uses_dns(nsswitch: &str) -> bool {
     for line in nsswitch.lines() {
         let line = line.split('#').next().unwrap_or_default();

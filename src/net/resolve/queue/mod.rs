@@ -28,7 +28,7 @@ struct GroupState {
     running: usize,
 }
 
-/// The lookups that are waiting or running. The caller adds each name at most once at a time.
+/// The lookups that are waiting or running. The caller must not add a name that is already present.
 #[derive(Debug)]
 pub(super) struct LookupQueue {
     groups: HashMap<Group, GroupState>,
@@ -42,7 +42,7 @@ impl LookupQueue {
         LookupQueue { groups: HashMap::new(), turns: VecDeque::new(), free_threads: threads }
     }
 
-    /// Adds a lookup. `is_retry` says whether the previous lookup of this name failed.
+    /// Adds a lookup. `is_retry` must be set if the previous lookup of this name failed.
     pub(super) fn push(&mut self, host: &str, is_retry: bool) {
         let group = if is_retry {
             Group::Retries

@@ -20,8 +20,8 @@ const ISSUER_LEN_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Chain<'a>(Vec<X509<'a>>);
 
-/// The result of path building. `from` and `until` are the period in which all of the path's
-/// certificates from the server are valid.
+/// The result of path building. `from` and `until` delimit the period in which all of the server's
+/// certificates in the path are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertPath {
     pub from: Wall,
@@ -31,7 +31,7 @@ pub struct CertPath {
     pub authority: [Wall; 2],
 }
 
-/// The validity period to use when there is no CA certificate whose dates matter.
+/// An unlimited validity period, for use when no CA certificate restricts it.
 const ALWAYS: [Wall; 2] = [Wall(0), Wall::LAST];
 
 impl<'a> Chain<'a> {
@@ -175,7 +175,8 @@ impl<'s, 'a: 's> PathSearch<'s, 'a> {
         issuer.has_issued(other)
     }
 
-    /// Records a finished path if it is the best so far: the most trusted, then the last to expire.
+    /// Records a finished path if it is the best so far. Paths are ranked by trust, and then by
+    /// latest expiry.
     fn record_path(&mut self, path: &[X509<'_>], trust: Trust, authority: [Wall; 2]) {
         let from = path.iter().map(|certificate| certificate.from).max().unwrap_or_default();
         let until = path.iter().map(|certificate| certificate.until).min().unwrap_or_default();

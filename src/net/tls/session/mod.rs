@@ -30,13 +30,13 @@ const SIGNATURE_CONTEXT: &[u8] = b"TLS 1.3, server CertificateVerify";
 /// retry.
 const MESSAGE_HASH: u8 = 254;
 
-/// An established TLS session. It does not own the stream, so every call must pass the same one.
+/// An established TLS session. It does not own the stream, so every call must pass the same stream.
 #[derive(Debug)]
 pub struct TlsSession {
     reading: RecordLayer,
     writing: TrafficKeys,
-    /// The server asked for a client certificate and has sent no data since. In TLS 1.3 the client
-    /// finishes the handshake first, so a refusal only shows up in a later read.
+    /// Whether the server requested a client certificate and has sent no data since. In TLS 1.3 the
+    /// client finishes the handshake first, so a refusal only shows up in a later read.
     may_be_refused: bool,
 }
 
@@ -86,7 +86,8 @@ struct Handshake<'c, 's, S> {
     seen: Option<Tls>,
     /// The server's leaf certificate, until its handshake signature has been received.
     certificate: Vec<u8>,
-    /// The server's request for a client certificate was answered with an empty one.
+    /// Whether the server's request for a client certificate was answered with an empty Certificate
+    /// message.
     withheld_certificate: bool,
 }
 

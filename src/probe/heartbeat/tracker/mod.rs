@@ -21,13 +21,13 @@ use crate::base::units::format_duration;
 use crate::model::heartbeat::{Heartbeat, RECORD_INTERVAL, WAITING};
 use crate::model::{Failure, FailureKind, Mono, Wall};
 
-/// A longer time between two polls means that the process was stopped or its host was suspended.
-/// The limit allows for one skipped poll on a busy host.
+/// The longest expected time between two polls. A longer gap means that the process was stopped or
+/// its host was suspended. The limit allows for one skipped poll on a busy host.
 const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5 / 2);
 /// The saved start of the period is corrected if the wall clock has been set by more than this.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
 
-/// A reading of both clocks.
+/// A simultaneous reading of the wall clock and the monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Moment {
     pub wall: Wall,
@@ -35,13 +35,13 @@ pub(super) struct Moment {
     pub steady: Mono,
 }
 
-/// What a job reports when it calls.
+/// The event that a job reports in a heartbeat call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// The job has started, which changes nothing.
+    /// The job has started. This has no effect on the heartbeat's state.
     Start,
     Success,
-    /// The job has failed, with this exit code if it gave one.
+    /// The job has failed, with its exit code if it reported one.
     Failure(Option<i64>),
 }
 
@@ -51,7 +51,7 @@ words! {
         Created = "created",
         Success = "success",
         Failure = "failure",
-        /// A deadline passed that the job may have met while this process was not listening.
+        /// A deadline passed, but the job may have called while this process was not listening.
         Unobserved = "unobserved",
     }
 }
@@ -86,10 +86,11 @@ object_fields!(SavedState: origin, phase, since, exit_code);
 pub(super) struct Tracker {
     heartbeat: Heartbeat,
     state: SavedState,
-    /// When the current period started or, if it started in an earlier run, when it was loaded.
+    /// When the current period started or, if it started in an earlier run, when the saved state
+    /// was loaded.
     steady_since: Mono,
-    /// Whether the current period started in an earlier run, so that only the wall clock can tell
-    /// its age.
+    /// Whether the current period started in an earlier run, in which case its age must be measured
+    /// with the wall clock.
     is_restored: bool,
     /// The age of the period at the previous poll, or `None` before the first poll of this run.
     polled_age: Option<Duration>,
@@ -100,7 +101,7 @@ pub(super) struct Tracker {
 }
 
 impl Tracker {
-    /// Creates a tracker that continues from `saved`, or else waits for a first call from now on.
+    /// Creates a tracker that resumes from `saved`, or else starts waiting for the first call.
     pub fn new(heartbeat: Heartbeat, saved: Option<SavedState>, now: Moment) -> Tracker {
         let initial = SavedState {
             origin: Origin::Created,
@@ -123,7 +124,8 @@ impl Tracker {
         self.state
     }
 
-    /// Applies a new period or grace. The next poll judges the last call by the new settings.
+    /// Applies a new period or grace time. The next poll evaluates the last call with the new
+    /// settings.
     pub fn reconfigure(&mut self, heartbeat: Heartbeat, now: Moment) {
         self.heartbeat = heartbeat;
         let age = self.age(now);
@@ -148,14 +150,14 @@ impl Tracker {
         self.has_news |= !was_up || call != Call::Success;
     }
 
-    /// Advances to `now` and returns the result to record, which is `None` if the target is up.
-    /// `has_listener` is whether this process accepts HTTP requests at all.
+    /// Advances to `now` and returns the failure to record, or `None` if the target is up.
+    /// `has_listener` must be set if this process accepts HTTP requests.
     pub fn poll(&mut self, has_listener: bool, now: Moment) -> Option<Failure> {
         self.advance(has_listener, now);
         self.has_news = false;
         if std::mem::take(&mut self.has_unreported_failure) {
-            // A success may have followed at once. It must not hide the failure, so the next poll
-            // reports it.
+            // A success that directly followed the failure must not hide it, so leave the success
+            // for the next poll.
             self.has_news = self.state.origin != Origin::Failure;
             return Some(self.reported_failure());
         }
@@ -176,8 +178,8 @@ impl Tracker {
         self.has_news
     }
 
-    /// Returns the time until the next poll that would change anything, or `None` if only a call
-    /// can.
+    /// Returns the time until a poll would change the state, or `None` if only a call can change
+    /// it.
     pub fn next_change_in(&self, now: Moment) -> Option<Duration> {
         if self.has_news {
             return Some(Duration::ZERO);

@@ -26,7 +26,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 #[derive(Debug)]
 pub(super) enum ContentError {
     Read(MessageError),
-    /// The body fails the check, or it is impossible to tell whether it does.
+    /// The body fails the check, or can't be evaluated.
     Unmet(Failure),
 }
 
@@ -131,8 +131,8 @@ pub(super) fn examine<S: BufRead>(
         _ => Ok(()),
     };
     match charset {
-        // What was found is certain in any character set. What was not found may be encoded
-        // differently.
+        // A match is conclusive in any character set, but text that was not found may just be
+        // encoded differently.
         Some(Charset::Other(name)) if outcome.is_err() || forbidden.is_some() => {
             Err(unknown(&format!("its character set is {}", redact(check, &name))))
         }

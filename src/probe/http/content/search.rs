@@ -5,7 +5,7 @@ pub(super) struct StreamSearch {
     pattern: Vec<u8>,
     /// For each prefix of the pattern, the length of its longest proper suffix that is also a prefix.
     fallbacks: Vec<usize>,
-    /// The length of the prefix that the input so far ends with.
+    /// The length of the longest prefix of the pattern that matches the end of the input so far.
     matched: usize,
 }
 

@@ -3,8 +3,8 @@
 use crate::base::units::{Host, HttpUrl, parse_http_date};
 use crate::model::Wall;
 
-/// Maximum number of cookies, and maximum length of one with its attributes. Section 6.1 requires
-/// these capacities.
+/// Maximum number of cookies, and maximum length of a cookie with its attributes. Section 6.1
+/// requires these capacities.
 const COOKIES_MAX: usize = 50;
 const COOKIE_BYTES_MAX: usize = 4096;
 
@@ -22,7 +22,7 @@ struct Cookie {
 pub(super) struct CookieJar(Vec<Cookie>);
 
 impl CookieJar {
-    /// Applies a `Set-Cookie` header from the response to `url`. An invalid one is ignored.
+    /// Applies a `Set-Cookie` header from the response to `url`. An invalid header is ignored.
     pub(super) fn store(&mut self, header: &str, url: &HttpUrl, now: Wall) {
         let Some(cookie) = parse_cookie(header, url) else { return };
         self.0.retain(|old| {

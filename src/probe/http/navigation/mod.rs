@@ -1,8 +1,9 @@
-//! Decides what a probe requests next, which secrets go with the request, and what a status means.
+//! Decides what a probe requests next, which secrets are sent with the request, and what a status
+//! means.
 //!
 //! This module does no I/O. It distinguishes the *site*, which is the host in URLs, from the
 //! *endpoint* that the probe connects to. The two differ if the target has a `server_name` or a
-//! `Host` header, as it does when it is one server behind a load balancer.
+//! `Host` header, for example to probe one server behind a load balancer.
 
 use super::cookies::CookieJar;
 use super::redaction::redact;
@@ -24,7 +25,7 @@ const SHOWN_URL_BYTES_MAX: usize = 100;
 const DEFAULT_HEADERS: [(&str, &str); 3] =
     [("User-Agent", "tcpmon"), ("Accept", "*/*"), ("Accept-Encoding", "identity")];
 
-/// The result of a check. A success has a note if the final page was not seen.
+/// The result of a check. A success has a note if the final page was not fetched.
 pub(super) type Verdict = Result<Option<String>, Failure>;
 
 /// What the probe does after a response.
@@ -35,7 +36,7 @@ pub(super) enum Next {
     Finish(Verdict),
 }
 
-/// A reason for not following a redirect that says nothing about the site's health.
+/// A reason for not following a redirect that is unrelated to the site's health.
 #[derive(Clone, Copy)]
 pub(super) enum Obstacle {
     OtherHost,
@@ -55,7 +56,7 @@ impl Obstacle {
     }
 }
 
-/// What identifies a request. Sending the same one twice means that the site redirects in a loop.
+/// The identity of a request. If the same request is sent twice, the site has a redirect loop.
 #[derive(PartialEq)]
 struct SentRequest {
     url: HttpUrl,
@@ -102,7 +103,7 @@ impl<'a> Navigation<'a> {
         self.redirected.as_ref().unwrap_or(&self.start)
     }
 
-    /// Returns the names under which the target's own server is known.
+    /// Returns the host names that refer to the target's own server.
     fn own_names(&self) -> [Host; 3] {
         let address = &self.target.address.host;
         let server_name = self.check.server_name.as_deref().map_or(address.clone(), Host::from);
@@ -145,8 +146,8 @@ impl<'a> Navigation<'a> {
         Some(Step::Tls(tls))
     }
 
-    /// Returns whether the custom headers may go to the current URL: it has the original host, and
-    /// either uses TLS or is the original plain-text port.
+    /// Returns whether the custom headers may be sent to the current URL. The URL must have the
+    /// original host, and either use TLS or have the original plain-text port.
     fn may_send_secrets(&self) -> bool {
         let Some(url) = &self.redirected else { return true };
         let is_own_host = self.own_names().iter().any(|name| is_same_host(name, &url.address.host));
@@ -197,15 +198,15 @@ impl<'a> Navigation<'a> {
         if self.is_rewritten { "GET" } else { &self.check.method }
     }
 
-    /// Returns whether `status` is one that the check wants.
+    /// Returns whether the check accepts `status`.
     pub(super) fn accepts(&self, status: u16) -> bool {
         let listed = &self.check.status[..];
         let patterns = if listed.is_empty() { &StatusPattern::DEFAULT } else { listed };
         patterns.iter().any(|pattern| pattern.matches(status))
     }
 
-    /// Returns whether `status` is a redirect that the check would follow. A check that expects this
-    /// redirect, or nothing but redirects, does not.
+    /// Returns whether `status` is a redirect that the check would follow. A redirect is not
+    /// followed if the check expects this status, or expects only redirects.
     pub(super) fn may_follow(&self, status: u16) -> bool {
         let listed = &self.check.status;
         let expects_redirect = !listed.is_empty()
@@ -303,7 +304,8 @@ impl<'a> Navigation<'a> {
         Err(failure)
     }
 
-    /// Like [`Navigation::explain`], and also mentions if the examined body was that of a redirect.
+    /// Like [`Navigation::explain`], but also notes if the examined body came from a redirect
+    /// response.
     pub(super) fn explain_content(&self, status: u16, mut failure: Failure) -> Failure {
         if status / 100 == 3 {
             failure.text += &format!(" (the response is {})", describe_status(status));
@@ -355,7 +357,7 @@ fn without_port(authority: &str) -> &str {
     }
 }
 
-/// Returns a host in the form in which hosts are compared.
+/// Normalizes a host for comparison.
 fn normalize(host: &Host) -> String {
     host.to_string().trim_end_matches('.').to_ascii_lowercase()
 }

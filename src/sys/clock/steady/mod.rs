@@ -43,7 +43,7 @@ impl Reading {
 pub struct SteadyClock {
     /// This clock's time at monotonic time 0, in milliseconds.
     zero_ms: i64,
-    /// While the host's clock is unset, the time that it must reach to count as set.
+    /// While the host's clock is unset, the time that it must reach to be considered set.
     unset_until: Option<Wall>,
     /// A step that has not been adopted yet: the host clock's [`Reading::zero_ms`], and when it was
     /// first seen.
@@ -68,7 +68,8 @@ impl SteadyClock {
     /// Creates a clock from a first reading.
     ///
     /// `last_saved` is the latest timestamp that the caller has persisted. If the host's clock is
-    /// far behind it, the clock is assumed not to be set yet, and time continues from `last_saved`.
+    /// far behind that timestamp, it is assumed not to be set yet, and time continues from
+    /// `last_saved`.
     pub fn new(at: Reading, last_saved: Wall) -> SteadyClock {
         let earliest = last_saved.max(NEVER_SET);
         let is_unset = at.wall.after(BEHIND_MAX) < earliest;

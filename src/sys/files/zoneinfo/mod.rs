@@ -29,7 +29,7 @@ pub(crate) struct ZoneLoader {
 }
 
 impl ZoneLoader {
-    /// Returns the zone that `text` stands for: `UTC`, a POSIX rule, or the name of a zone file.
+    /// Loads the zone that `text` specifies: `UTC`, a POSIX rule, or the name of a zone file.
     pub fn load(&mut self, text: &str) -> Result<Zone> {
         if let Some(zone) = self.loaded.get(text) {
             return Ok(zone.clone());
@@ -102,7 +102,7 @@ fn system_zone() -> Option<Zone> {
         let Some(zone) = zone_from_setting(String::from_utf8_lossy(&setting).trim()) else {
             continue;
         };
-        // The name can be out of date, so it counts only if it agrees with the zone file.
+        // The name can be out of date, so use it only if it matches the zone file.
         let is_current = content
             .as_ref()
             .is_none_or(|content| Zone::from_tzif(zone.name(), content).as_ref() == Some(&zone));

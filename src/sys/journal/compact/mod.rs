@@ -136,7 +136,8 @@ impl<'u> Compactor<'u> {
         let is_in_flight = self.under_way.iter().any(|part| part.contains(span.seq));
         match Record::parse(line).map(|record| record.body) {
             Ok(Body::Result(sample)) => {
-                // Such a reply makes the manager count the unanswered requests before it as lost.
+                // The manager needs such a reply to count the unanswered requests before it as
+                // lost.
                 let reveals_loss =
                     sample.lost_datagrams().is_some() && self.failing.contains(&sample.target);
                 self.track_failure(&sample);

@@ -15,8 +15,8 @@ use crate::model::{Epoch, Mono};
 pub const WINDOW_START: u64 = 64 * 1024;
 /// The smallest window, in bytes.
 pub const WINDOW_MIN: u64 = 16 * 1024;
-/// An acknowledgement that arrives within this time lets the window grow. It allows for the half
-/// second by which a manager delays acknowledgements even on a fast link.
+/// An acknowledgement that arrives within this time lets the window grow. The value allows for a
+/// manager delaying acknowledgements by half a second even on a fast link.
 pub const PROMPT_ACK: Duration = Duration::from_secs(2);
 /// An acknowledgement that takes longer than this shrinks the window.
 pub const LATE_ACK: Duration = Duration::from_secs(4);
@@ -134,11 +134,12 @@ impl SendWindow {
         was_full && self.available() > 0
     }
 
-    /// Starts a window probe if one is due, and returns whether it did. The caller must then send
-    /// a request that the peer answers, and report the answer with [`SendWindow::end_probe`].
+    /// Starts a window probe if one is due, and returns whether it did. The caller must then send a
+    /// request that the peer answers, and report the answer with [`SendWindow::end_probe`].
     ///
-    /// A manager whose disk has failed still shows the records it receives, but acknowledges none.
-    /// Without probes, the window would stay full and its targets would go stale.
+    /// A manager whose disk has failed still displays the records that it receives, but doesn't
+    /// acknowledge them. Without probes, the window would stay full and the manager's view of the
+    /// targets would become stale.
     pub(crate) fn start_probe(&mut self, now: Mono) -> bool {
         let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
             return false;
@@ -155,7 +156,7 @@ impl SendWindow {
         let Some((sent_at, batch)) = self.probe.take() else {
             return;
         };
-        // After a prompt answer, the window keeps its size: the link was not the cause of the delay.
+        // A prompt answer shows that the link did not cause the delay, so keep the window's size.
         let window = self.window;
         self.acknowledge(batch.epoch, batch.seq, now);
         if now.since(sent_at) <= PROMPT_ACK {

@@ -81,8 +81,8 @@ impl ResponseDecoder {
     /// Removes an interim response from the end of `output`, unless the script has consumed part of
     /// it.
     ///
-    /// Call this only once more data has arrived. Until then, an error message has nothing else to
-    /// show.
+    /// Call this only after more data has arrived. Until then, the interim response is all that an
+    /// error message can quote.
     pub fn skip_interim(&mut self, output: &mut Vec<u8>) {
         if self.part == HttpPart::AfterInterim {
             output.truncate(output.len().checked_sub(self.head_len).unwrap_or(output.len()));
