@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
             let [len] = cursor.array()?;
             let is_pointer = len & POINTER_MARK == POINTER_MARK;
             let content = cursor.bytes(if is_pointer { 1 } else { len.into() })?;
-            // The name ends in the message at its first pointer.
+            // The next field starts right after the name's first pointer.
             if pointers == 0 {
                 self.offset = cursor.offset;
             }

@@ -1,4 +1,4 @@
-//! The heartbeat check, for jobs that call us instead of being probed.
+//! The heartbeat check, for jobs that report by HTTP request (a *call*) instead of being probed.
 //!
 //! Calls arrive in the [`Inbox`], which has a [`tracker`] and a small state file for each
 //! heartbeat. A "probe" only polls the tracker, so heartbeats produce ordinary results on an

@@ -70,8 +70,9 @@ pub(super) enum Verdict {
 /// | public | | | missing | three public addresses | line, as a guess |
 /// | public | | | | | target |
 ///
-/// The verdict is [`Verdict::Wait`] while an awaited reference point or address could still change
-/// which row applies. Anchors take precedence over this table, but the manager applies those.
+/// "Line" is the internet connection. The verdict is [`Verdict::Wait`] while a pending response
+/// from a reference point or address could still change which row applies. Anchor targets take
+/// precedence over this table, but are evaluated by the manager.
 pub(super) fn decide(evidence: &Evidence) -> Verdict {
     if evidence.has_public_answer {
         return Verdict::Target;

@@ -20,9 +20,9 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive misses after which a reference point is silent.
 const MISSES_MIN: u32 = 3;
-/// The number of consecutive pings that a router may miss while traffic passes through it, before
-/// it is dropped as a reference point. Otherwise its silence would hide the next real outage of a
-/// target.
+/// The number of consecutive missed pings after which a router that still forwards traffic is
+/// dropped as a reference point. Otherwise the next real outage of a target would be blamed on the
+/// network.
 const CONTRADICTIONS_MAX: u32 = 3;
 /// The greatest TTL at which the outer reference point is searched for.
 const TTL_MAX: u64 = 8;

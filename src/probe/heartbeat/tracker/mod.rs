@@ -1,6 +1,6 @@
-//! Decides the state of one heartbeat from its calls and the passing of time. This module is pure.
+//! Determines a heartbeat's state from its calls and the elapsed time. This module does no I/O.
 //!
-//! A call is due one period after the previous one, and is missed once the grace has passed too:
+//! A call is due one period after the previous one, and is missed after a further grace time:
 //!
 //! ```text
 //! call              due              deadline
@@ -9,9 +9,9 @@
 //! ```
 //!
 //! A missing call is only the job's fault if this process could have received it. The tracker is
-//! polled regularly, so it knows that it was listening at any moment that lies between two close
-//! polls. If it was not listening at the due time or at the deadline, the state becomes unknown at
-//! the deadline, and the job gets another period and grace in which to call.
+//! polled regularly, and assumes that the process was listening between any two closely spaced
+//! polls. If the process was not listening at the due time or at the deadline, the state becomes
+//! unknown at the deadline, and the job gets another period and grace time in which to call.
 
 use std::time::Duration;
 
