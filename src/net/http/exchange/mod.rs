@@ -9,8 +9,8 @@ use std::io::{self, BufRead, Read};
 use super::message::{Body, Framing, Headers, MessageError, read_line};
 use crate::net::connection::Connection;
 
-/// Maximum size of a response's status line and headers, including any interim responses. This is
-/// also the limit of curl.
+/// Maximum size of a response's status line and headers, including any interim responses. curl has
+/// the same limit.
 pub(crate) const RESPONSE_HEAD_BYTES_MAX: usize = 300 * 1024;
 const VERSION_PREFIX: &[u8] = b"HTTP/1.";
 const USER_AGENT: &str = concat!("tcpmon/", env!("CARGO_PKG_VERSION"));
@@ -23,9 +23,9 @@ pub(crate) struct ClientRequest<'a> {
     pub(crate) target: &'a str,
     /// The value of the `Host` header.
     pub(crate) host: &'a str,
-    /// Further headers. One named `Host`, `User-Agent` or `Connection` replaces the default.
+    /// Additional headers. A `Host`, `User-Agent` or `Connection` header replaces the default one.
     pub(crate) headers: &'a [(&'a str, &'a str)],
-    /// With `None`, the request has no `Content-Length`.
+    /// The request body. If it is `None`, no `Content-Length` header is sent.
     pub(crate) body: Option<&'a [u8]>,
 }
 
@@ -61,12 +61,12 @@ impl ClientRequest<'_> {
     }
 }
 
-/// The reason that a request got no status.
+/// The reason why no response status was received.
 #[derive(Debug)]
 pub(crate) enum ExchangeError {
     Send(io::Error),
     Receive(MessageError),
-    /// The server answered with this line, or this start of a line, in another protocol.
+    /// The server responded in another protocol. Contains the first line, which may be incomplete.
     NotHttp(Vec<u8>),
 }
 
@@ -77,8 +77,8 @@ pub(crate) fn send<'c>(
 ) -> Result<Response<ConnectionReader<'c>>, ExchangeError> {
     let sent = connection.send(&request.to_bytes());
     let reader = ConnectionReader { connection, buffer: Vec::new(), consumed: 0 };
-    // A server may reject a request and close before reading all of it, so a response takes
-    // precedence over a send error. So does a TLS alert that explains the rejection.
+    // A server may reject a request and close before reading all of it. A response, or a TLS alert
+    // that explains the rejection, therefore takes precedence over a send error.
     match (Response::read(reader, request.method), sent) {
         (Err(ExchangeError::Receive(error)), Err(send_error)) if !is_unsupported(&error) => {
             Err(ExchangeError::Send(send_error))
@@ -97,7 +97,7 @@ pub(crate) struct Response<S> {
     /// Empty until [`Response::read_headers`] is called.
     pub(crate) headers: Headers,
     source: S,
-    /// The number of bytes that the headers may still take.
+    /// The number of bytes that remain of the header size limit.
     budget: usize,
     has_body: bool,
 }
@@ -133,7 +133,7 @@ impl Response<ConnectionReader<'_>> {
     pub(crate) fn peek_length(&self) -> Option<u64> {
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
-        // The headers that are complete may be enough.
+        // Ignore errors, because `Content-Length` may be among the headers that have arrived.
         let _ = headers.read_from(&mut arrived, self.budget);
         match headers.framing() {
             Ok(Framing::Length(length)) if self.has_body => Some(length),
@@ -148,7 +148,8 @@ impl Response<ConnectionReader<'_>> {
 }
 
 fn read_status(source: &mut dyn BufRead, budget: &mut usize) -> Result<u16, ExchangeError> {
-    // Another protocol may never send a line feed, so its first bytes must be enough to fail.
+    // A server that speaks another protocol may never send a line feed, so reject it by its first
+    // bytes.
     let start = source.fill_buf().map_err(|error| ExchangeError::Receive(error.into()))?;
     if !start.starts_with(VERSION_PREFIX) && !VERSION_PREFIX.starts_with(start) {
         let line = start.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
