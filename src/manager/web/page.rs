@@ -104,7 +104,7 @@ pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     let footer_links: &[(&str, &str)] = if !view.is_public() {
         &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
     } else if view.grant != Grant::Public {
-        &[("report", "monthly report"), ("login", "log in")]
+        &[("report", "monthly report")]
     } else if web.access.has_login() {
         &[("login", "log in")]
     } else {

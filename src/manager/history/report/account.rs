@@ -156,10 +156,10 @@ impl<'w> Accountant<'w> {
             explanations.push(explanation(*cause, periods.clone(), None));
         }
         explanations.extend([
-            explanation(UnobservedCause::History, self.missing_history(target), Some(State::Stale)),
+            explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // If the agent recorded inconclusive results in such an outage, it blamed its network.
-            explanation(UnobservedCause::Line, unknown.clone(), Some(State::Unknown)),
+            // An agent that kept recording inconclusive results during an outage blamed its network.
+            explanation(UnobservedCause::Line, unknown.clone().without(&stopped), Some(State::Unknown)),
         ]);
         // A target's gap is longer than its site's outage, because it lasts from probe to probe.
         let margin = self.margin(target);

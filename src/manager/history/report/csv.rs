@@ -42,7 +42,8 @@ const OUTAGE_COLUMNS: &[&str] = &[
     "from",
     "until",
 ];
-/// Without a byte order mark, Excel reads the file in a legacy encoding.
+/// Without a byte order mark, Excel reads a file in a legacy encoding. Some other programs take the
+/// mark for text, so it is omitted if the file is plain ASCII.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// The characters that start a formula. Some locales also accept the full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
@@ -61,14 +62,17 @@ impl Report {
     fn csv(&self, list: &str, columns: &[&str]) -> String {
         let text = self.json();
         let document = json::parse(text.as_bytes()).expect("a report is valid JSON");
-        let mut out = format!("{BYTE_ORDER_MARK}{}\r\n", columns.join(","));
+        let mut out = columns.join(",") + "\r\n";
         document.get(list).expect("a report has this list").each_item(|row| {
             let cells = columns.iter().map(|key| row.get(key).map(cell).unwrap_or_default());
             out += &cells.collect::<Vec<String>>().join(",");
             out += "\r\n";
         });
-        out
-    }
+if !out.is_ascii() {
+out.insert(0, BYTE_ORDER_MARK);
+}
+out
+}
 }
 
 /// Formats a JSON value as a cell. A list of names is separated by spaces, and null is empty.

@@ -83,13 +83,13 @@ impl Report {
         };
         let sum_note = if self.targets.len() > 1 { "summed over all targets" } else { "in total" };
         let unobserved = Ratio(total.time.unobserved_ms, total.time.total_ms()).short_percent();
-        let unobserved_note = format!("{} of the time", unobserved.as_deref().unwrap_or("0%"));
+        
 
         let figures = [
             figure("Uptime", &self.uptime_html(&total), &format!("of {targets}")),
             figure("Outages", &format_count(self.outages.len() as u64), &outages_note),
             figure("Downtime", &length_or(total.time.down_ms, "None"), sum_note),
-            figure("Unobserved", &length_or(total.time.unobserved_ms, "None"), &unobserved_note),
+            figure("Unobserved", unobserved.as_deref().unwrap_or(DASH), "of the time"),
         ];
 
         let finality = escape_html(&self.describe_finality());
