@@ -73,11 +73,15 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         record: &Record,
         now: Wall,
     ) {
-        let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
+        // Most records have only this one time, so convert it only once.
+        let recorded_at = clocks.manager_time(epoch, record.seq, record.at);
+        let manager_time = |at| {
+            if at == record.at { recorded_at } else { clocks.manager_time(epoch, record.seq, at) }
+        };
         let is_estimate = clocks.is_estimate(epoch, record.seq);
-        self.site.apply(epoch, record, manager_time(record.at));
+        self.site.apply(epoch, record, recorded_at);
         self.site.keep_latest(scope.changes_max);
-        self.matcher.observe(epoch, record, manager_time(record.at));
+        self.matcher.observe(epoch, record, recorded_at);
         let matcher = &self.matcher;
         let has_restarted = self.records.route(
             record,
@@ -87,9 +91,8 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             &mut row_updater(&mut self.rows, &mut self.site, matcher, scope, is_estimate, now),
         );
         if has_restarted {
-            let restarted_at = manager_time(record.at);
             for row in self.rows.values_mut() {
-                row.timeline.mark_stale_if_overdue(restarted_at);
+                row.timeline.mark_stale_if_overdue(recorded_at);
             }
         }
     }

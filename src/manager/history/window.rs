@@ -186,9 +186,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             // The verdicts were reset, so every row has to be set again.
             changed.clone_from(&self.rows);
         }
+        // A last result that was still valid at the end of the window stays so, however long ago that is.
+        let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
-                self.verdicts.set_row(&self.plan, row, self.measured(&target, &agent, now));
+                self.verdicts.set_row(&self.plan, row, self.measured(&target, &agent, measured_at));
             }
         }
         self.verdicts.update(&self.plan, now);

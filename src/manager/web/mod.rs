@@ -353,6 +353,7 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
         ("feed.atom", "") => outages::feed(web, &view),
         _ if view.is_public() => Err(not_found()),
         ("metrics", part @ ("" | "short")) => Ok(metrics::render(web, &view, part.is_empty())),
+        ("api", "v1/report") => report::api(web, &view, request),
         ("api", path) => api::handle_read(web, &view, request, path),
         _ => Err(not_found()),
     };

@@ -58,12 +58,12 @@ pub fn page(web: &Web, view: &View, request: &Request) -> Result {
 }
 
 /// Handles `/api/v1/report`, which returns the same document as `tcpmon-manager report --json`.
-pub fn api(web: &Web, view: &View, request: &Request) -> Result<String> {
+pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     let patterns = requested_patterns(&view.names, request)?;
     let part = selected_part(&view.names, request)?;
     let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
     let period = ReportRequest::new(window, view.now, view.names.fleet.zone_for(&patterns));
-    Ok(build(web, request, period, &patterns, &part)?.json())
+    Ok(Reply::new(JSON, build(web, request, period, &patterns, &part)?.json()))
 }
 
 /// Builds the report for `period` on the `part` of the fleet that `patterns` select.

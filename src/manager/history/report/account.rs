@@ -159,7 +159,11 @@ impl<'w> Accountant<'w> {
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
             // An agent that kept recording inconclusive results during an outage blamed its network.
-            explanation(UnobservedCause::Line, unknown.clone().without(&stopped), Some(State::Unknown)),
+            explanation(
+                UnobservedCause::Line,
+                unknown.clone().without(&stopped),
+                Some(State::Unknown),
+            ),
         ]);
         // A target's gap is longer than its site's outage, because it lasts from probe to probe.
         let margin = self.margin(target);

@@ -68,11 +68,11 @@ impl Report {
             out += &cells.collect::<Vec<String>>().join(",");
             out += "\r\n";
         });
-if !out.is_ascii() {
-out.insert(0, BYTE_ORDER_MARK);
-}
-out
-}
+        if !out.is_ascii() {
+            out.insert(0, BYTE_ORDER_MARK);
+        }
+        out
+    }
 }
 
 /// Formats a JSON value as a cell. A list of names is separated by spaces, and null is empty.

@@ -127,24 +127,24 @@ impl Report {
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
         let names: Vec<&str> = names.into_iter().collect();
         let count = format_count(names.len() as u64);
-if names.len() > TARGETS_LISTED_MAX {
-if names.len() == self.targets.len() {
-return format!("all {count} targets");
-}
-if let Some(group) = self.group_consisting_of(&names) {
-return format!("all {count} targets of {group}");
-}
-}
-format_list(&names, TARGETS_LISTED_MAX)
-}
+        if names.len() > TARGETS_LISTED_MAX {
+            if names.len() == self.targets.len() {
+                return format!("all {count} targets");
+            }
+            if let Some(group) = self.group_consisting_of(&names) {
+                return format!("all {count} targets of {group}");
+            }
+        }
+        format_list(&names, TARGETS_LISTED_MAX)
+    }
 
-/// Returns the group whose targets are exactly `names`.
-fn group_consisting_of(&self, names: &[&str]) -> Option<&Name> {
-let names: BTreeSet<&str> = names.iter().copied().collect();
-let first = self.targets.iter().find(|target| names.contains(target.name.as_str()))?;
-let members = self.targets.iter().filter(|target| target.group == first.group);
-let members: BTreeSet<&str> = members.map(|target| target.name.as_str()).collect();
-first.group.as_ref().filter(|_| members == names)
+    /// Returns the group whose targets are exactly `names`.
+    fn group_consisting_of(&self, names: &[&str]) -> Option<&Name> {
+        let names: BTreeSet<&str> = names.iter().copied().collect();
+        let first = self.targets.iter().find(|target| names.contains(target.name.as_str()))?;
+        let members = self.targets.iter().filter(|target| target.group == first.group);
+        let members: BTreeSet<&str> = members.map(|target| target.name.as_str()).collect();
+        first.group.as_ref().filter(|_| members == names)
     }
 
     pub(super) fn list_maintained(&self, entry: &MaintenanceEntry) -> String {

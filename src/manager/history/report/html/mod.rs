@@ -83,7 +83,6 @@ impl Report {
         };
         let sum_note = if self.targets.len() > 1 { "summed over all targets" } else { "in total" };
         let unobserved = Ratio(total.time.unobserved_ms, total.time.total_ms()).short_percent();
-        
 
         let figures = [
             figure("Uptime", &self.uptime_html(&total), &format!("of {targets}")),

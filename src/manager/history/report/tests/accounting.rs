@@ -135,28 +135,35 @@ fn unobserved_time_has_its_cause() {
 
 #[test]
 fn deleted_records_are_history_that_is_no_longer_kept() {
-let data = tempfile::tempdir().unwrap();
-let from = ago(600 * MINUTE);
-write_script(data.path(), 7, "attic", from, &"u".repeat(90));
-let mut history = History::open(data.path(), Id(7), &made::name("attic")).unwrap();
-assert!(history.delete_oldest().unwrap() > 0);
-let report = report_on(data.path(), &site_fleet(&["attic"], ""), from, ago(520 * MINUTE));
-let nas = &report.targets[1];
-assert_eq!(nas.all.time.total_ms(), 80 * MINUTE);
-let causes: Vec<_> = nas.unobserved_by_cause().into_keys().map(|cause| cause.as_str()).collect();
-assert_eq!(causes, ["history"]);
+    let data = tempfile::tempdir().unwrap();
+    let from = ago(600 * MINUTE);
+    write_script(data.path(), 7, "attic", from, &"u".repeat(90));
+    let mut history = History::open(data.path(), Id(7), &made::name("attic")).unwrap();
+    assert!(history.delete_oldest().unwrap() > 0);
+    let report = report_on(data.path(), &site_fleet(&["attic"], ""), from, ago(520 * MINUTE));
+    let nas = &report.targets[1];
+    assert_eq!(nas.all.time.total_ms(), 80 * MINUTE);
+    let causes: Vec<_> =
+        nas.unobserved_by_cause().into_keys().map(|cause| cause.as_str()).collect();
+    assert_eq!(causes, ["history"]);
 }
 
 #[test]
 fn a_replay_of_a_period_reads_just_one_segment_after_it() {
-let data = tempfile::tempdir().unwrap();
-let from = ago(600 * MINUTE);
-write_script(data.path(), 7, "attic", from, &format!("uuuuu{}{}", "h".repeat(95), "u".repeat(200)));
-let period = Span { from, until: ago(590 * MINUTE) };
-let mut last = from;
-let dir = history_dir(data.path(), Id(7));
-replay_period(&dir, &Default::default(), period, |_, record| last = record.at).unwrap();
-assert!((ago(500 * MINUTE)..ago(470 * MINUTE)).contains(&last), "{last:?}");
+    let data = tempfile::tempdir().unwrap();
+    let from = ago(600 * MINUTE);
+    write_script(
+        data.path(),
+        7,
+        "attic",
+        from,
+        &format!("uuuuu{}{}", "h".repeat(95), "u".repeat(200)),
+    );
+    let period = Span { from, until: ago(590 * MINUTE) };
+    let mut last = from;
+    let dir = history_dir(data.path(), Id(7));
+    replay_period(&dir, &Default::default(), period, |_, record| last = record.at).unwrap();
+    assert!((ago(500 * MINUTE)..ago(470 * MINUTE)).contains(&last), "{last:?}");
 }
 
 #[test]
@@ -218,7 +225,7 @@ fn a_failure_that_one_agent_sees_is_listed_but_the_edge_of_an_outage_is_not() {
 #[test]
 fn csv_rows_have_the_values_of_the_json_report() {
     let mut report = report_on_script("uuuuuuuuuudddduuuuhhhhhhuuuuuu", 5);
-let text = report.json();
+    let text = report.json();
     let document = json::parse(text.as_bytes()).unwrap();
     let nas = document.get("targets").unwrap().array().unwrap()[1];
     let csv = report.render(Format::Csv);
@@ -231,9 +238,8 @@ let text = report.json();
     let outage = "\"nas\",\"2026-11-24 11:11:07\",\"2026-11-24 11:15:07\"";
     assert!(report.outages_csv().lines().nth(1).unwrap().starts_with(outage));
 
-
-report.outages[0].cause.as_mut().unwrap().text = "größe".into();
-assert!(report.outages_csv().starts_with("\u{feff}target,"));
+    report.outages[0].cause.as_mut().unwrap().text = "größe".into();
+    assert!(report.outages_csv().starts_with("\u{feff}target,"));
 }
 
 fn random_script(rng: &mut SeededRng, minutes: usize) -> String {
