@@ -257,6 +257,20 @@ fn a_response_means_the_same_however_it_is_split() {
 }
 
 #[test]
+fn any_location_leads_to_a_valid_request_or_to_none() {
+    let golden: Vec<Vec<u8>> = ["https://me:pw@[::1]:8443/a/../b?c#d", "../é x/./;p?q", "//h.example:81"]
+        .map(|text| text.as_bytes().to_vec())
+        .into();
+    let base: crate::base::units::HttpUrl = "http://h/a/b?c".parse().unwrap();
+    fuzz("locations", &golden, |input| {
+        if let Ok(url) = base.join(input) {
+            assert!(url.target.starts_with('/'), "{url}");
+            assert!(url.to_string().bytes().all(|byte| byte.is_ascii_graphic()), "{url}");
+        }
+    });
+}
+
+#[test]
 fn accepted_target_lists_make_valid_fleet_files() {
     let golden: Vec<Vec<u8>> = [
         "web w.example:80 # http\n\ndb=10.0.0.7:5432\n[::1]:22\n",

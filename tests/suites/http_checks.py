@@ -279,14 +279,13 @@ def wait_for(what, find):
 
 
 def settled_states():
-    """Returns each target's state and reason once all have a result."""
+    """Returns each target's state once all have a result."""
     result = subprocess.run([MANAGER, "status", "--json", "--data", "data"], capture_output=True, text=True)
     targets = json.loads(result.stdout)["targets"] if result.stdout else []
     states = {}
     for target in targets:
-        reason = target["agents"][0].get("text") or ""
         if target["state"] in ("up", "down") or target["why"] in ("local", "unsupported"):
-            states[target["name"]] = target["state"], reason
+            states[target["name"]] = target["state"]
     return states if len(states) == len(CASES) else None
 
 
@@ -309,18 +308,18 @@ def main():
         command = [MANAGER, "serve", "--config", "fleet.json", "--data", "data"]
         servers.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
     states = wait_for("a result for every target", settled_states)
-    for line in Path("nginx.log").read_text().splitlines():
-        print("nginx:", line)
 
     agreed = failed = 0
     for number, case in enumerate(CASES):
-        state, reason = states[f"t{number}"]
+        state = states[f"t{number}"]
         curl = curl_state(case)
         is_right = state == case.state and (state == curl) != bool(case.difference)
         agreed += state == curl
         failed += not is_right
         options = json.dumps(case.options, ensure_ascii=False) if case.options else ""
-        print(f"{'ok  ' if is_right else 'FAIL'} {state:7} curl {curl:4} {case.url} {options} {reason or case.difference}")
+        print(f"{'ok  ' if is_right else 'FAIL'} {state:7} curl {curl:4} {case.url} {options} {case.difference}")
+        if not is_right:
+            print(run(MANAGER, "status", f"t{number}", "--data", "data"))
     for server in servers:
         server.terminate()
         server.wait()

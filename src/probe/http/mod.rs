@@ -37,12 +37,13 @@ const EXCERPT_BYTES_MAX: usize = 40;
 /// Runs a scheduled probe, and closes its last connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>, check: &HttpCheck) -> Result<ProbeOutcome, String> {
     let mut note = None;
-    let sample = tcp::run_with(request, &mut |due| {
+    let ProbeRequest { resolver, target, due, .. } = request;
+    let (sample, connection) = tcp::repeat_if_moved(resolver, target, due, &mut |due| {
         let result = probe_once(ProbeRequest { due, ..request }, check)?;
         note = result.note;
         Ok((result.sample, result.connection))
     })?;
-    Ok(ProbeOutcome { sample, note })
+    Ok(ProbeOutcome { sample: tcp::finish(request, sample, connection), note })
 }
 
 /// The result of [`probe_once`].
@@ -200,7 +201,7 @@ impl Chain<'_> {
             FailureKind::Local if self.is_forbidden(&hop.address) => {
                 self.navigation.stop_at(Obstacle::Forbidden, failure)
             }
-            // The name of the next host was never looked up, so the name server is not to blame.
+            // Earlier requests used up the time, so neither this host nor a name server is to blame.
             _ if now >= self.deadline => {
                 let text = format!("the timeout of {} ran out", format_duration(target.timeout));
                 Err(self.navigation.explain(Failure { why: FailureKind::Timeout, text }))

@@ -36,21 +36,20 @@ type ProbeOnce<'a> = &'a mut dyn FnMut(Mono) -> Result<(Sample, Option<OpenConne
 
 /// Runs a scheduled probe, and closes its connection gracefully.
 pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
-    let ProbeRequest { resolver, reach, target, retries, .. } = request;
-    run_with(request, &mut |due| probe_once(resolver, reach, target, retries, due))
+    let ProbeRequest { resolver, reach, target, retries, due, .. } = request;
+    let (sample, connection) = probe_tcp(resolver, reach, target, retries, due)?;
+    Ok(finish(request, sample, connection))
 }
 
-/// Like [`run`], but for a kind of check that extends [`probe_once`].
-pub(super) fn run_with(request: ProbeRequest<'_>, probe: ProbeOnce<'_>) -> Result<Sample, String> {
-    let ProbeRequest { resolver, target, due, is_first, .. } = request;
-    let (mut sample, connection) = repeat_if_moved(resolver, target, due, probe)?;
+/// Closes the connection of a scheduled probe gracefully, and adds the time for that to its result.
+pub(super) fn finish(request: ProbeRequest<'_>, mut sample: Sample, connection: Option<OpenConnection>) -> Sample {
     if let Some(mut connection) = connection {
-        if is_first {
+        if request.is_first {
             connection = connection.allow_greeting();
         }
-        sample.phases.close = Some(micros(connection.close(target.interval)));
+        sample.phases.close = Some(micros(connection.close(request.target.interval)));
     }
-    Ok(sample)
+    sample
 }
 
 /// Probes a TCP target, with up to `retries` extra attempts, if `reach` allows its address.
@@ -76,7 +75,7 @@ pub fn probe_tcp(
 }
 
 /// Runs `probe`, and runs it again if the target's host name has meanwhile changed its address.
-fn repeat_if_moved(
+pub(super) fn repeat_if_moved(
     resolver: &Resolver,
     target: &Target,
     due: Mono,

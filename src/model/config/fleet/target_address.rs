@@ -165,7 +165,12 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     } else {
         return Err(format!("expected a port: {scheme}://{host}:PORT"));
     };
-    let address = host_and_port.parse()?;
+    let address = match host_and_port.parse() {
+        Err(_) if user_info.is_empty() && rest.contains('@') => {
+            return Err("expected %2F, %3F and %23 for /, ? and # in a password".to_string());
+        }
+        parsed => parsed?,
+    };
 
     let mut exchange = Exchange::default();
     if defaults.uses_tls {
@@ -306,6 +311,7 @@ mod tests {
             ("dns://ns:5353/example.org", "ns-dns dns://ns:5353/example.org"),
             ("dns://ns:53", "ns-53 ns:53"),
             ("dns://ns:53/", "ns-53 ns:53"),
+            ("https://me:a/b@h", "expected %2F, %3F and %23 for /, ? and # in a password"),
             ("gopher://h", "expected a port: gopher://h:PORT"),
             ("bücher=https://bücher.example/", NAME),
             ("b=https://bücher.example/", "b xn--bcher-kva.example:443"),
