@@ -258,9 +258,10 @@ fn a_response_means_the_same_however_it_is_split() {
 
 #[test]
 fn any_location_leads_to_a_valid_request_or_to_none() {
-    let golden: Vec<Vec<u8>> = ["https://me:pw@[::1]:8443/a/../b?c#d", "../é x/./;p?q", "//h.example:81"]
-        .map(|text| text.as_bytes().to_vec())
-        .into();
+    let golden: Vec<Vec<u8>> =
+        ["https://me:pw@[::1]:8443/a/../b?c#d", "../é x/./;p?q", "//h.example:81"]
+            .map(|text| text.as_bytes().to_vec())
+            .into();
     let base: crate::base::units::HttpUrl = "http://h/a/b?c".parse().unwrap();
     fuzz("locations", &golden, |input| {
         if let Ok(url) = base.join(input) {

@@ -42,7 +42,11 @@ pub(super) fn run(request: ProbeRequest<'_>) -> Result<Sample, String> {
 }
 
 /// Closes the connection of a scheduled probe gracefully, and adds the time for that to its result.
-pub(super) fn finish(request: ProbeRequest<'_>, mut sample: Sample, connection: Option<OpenConnection>) -> Sample {
+pub(super) fn finish(
+    request: ProbeRequest<'_>,
+    mut sample: Sample,
+    connection: Option<OpenConnection>,
+) -> Sample {
     if let Some(mut connection) = connection {
         if request.is_first {
             connection = connection.allow_greeting();
