@@ -29,7 +29,7 @@ pub(super) struct Held<T> {
     response: Response,
     scope: AddressScope,
     started: Mono,
-    /// The interruption during which the probe started, if any.
+    /// The interruption during which the probe started. Of two, this is the one that ended last.
     interruption: Option<Interruption>,
     /// The number of later results that were queued behind this one when the target was last
     /// rechecked.
@@ -159,8 +159,9 @@ impl<T> PathMonitor<T> {
         censuses: &Censuses,
         now: Mono,
     ) -> Option<bool> {
-        if held.interruption.is_none() && self.counted(target) == 0 {
-            held.interruption = self.interruption_at(held.scope, held.started);
+        if self.counted(target) == 0 {
+            let candidates = self.interruptions_at(held).chain(held.interruption);
+            held.interruption = candidates.max_by_key(|candidate| candidate.until);
         }
         let Some(interruption) = held.interruption else {
             return self.is_counted(held, censuses, now).then_some(false);
@@ -173,7 +174,9 @@ impl<T> PathMonitor<T> {
         });
         match next {
             Some(next) if next.response == Response::Answered => {
-                self.report_interruption(interruption);
+                for cause in self.interruptions_at(held).chain([interruption]) {
+                    self.report_interruption(cause);
+                }
                 Some(true)
             }
             Some(next) => self.is_counted(next, censuses, now).then_some(false),
@@ -212,12 +215,13 @@ impl<T> PathMonitor<T> {
         false
     }
 
-    /// Returns the interruption that may have caused the failure of a probe, if there is one.
-    fn interruption_at(&self, scope: AddressScope, started: Mono) -> Option<Interruption> {
-        let candidates = self.lan.interruption.into_iter().chain(self.part(scope).interruption);
+    /// Returns the latest interruptions of the LAN and the line, if they may have caused a failure.
+    fn interruptions_at(&self, held: &Held<T>) -> impl Iterator<Item = Interruption> + use<T> {
+        let started = held.started;
+        let candidates =
+            self.lan.interruption.into_iter().chain(self.part(held.scope).interruption);
         candidates
-            .filter(|candidate| (candidate.fault.since..candidate.until).contains(&started))
-            .max_by_key(|candidate| candidate.until)
+            .filter(move |candidate| (candidate.fault.since..candidate.until).contains(&started))
     }
 
     /// Reports an interruption as a fault that has already ended, unless it has been reported

@@ -561,6 +561,8 @@ impl<T> PathMonitor<T> {
         }
 
         let mut worst_case = without_awaited_hosts(evidence);
+        // Suspicion of the LAN must not clear the line, which may take longer to recover.
+        worst_case.has_lan_answer |= scope == AddressScope::Public;
         worst_case.gateway = assume_worst(evidence.gateway, self.references.gateway.misses);
         worst_case.outer = assume_worst(evidence.outer, self.references.outer.misses);
         self.part_mut(scope).suspected = self.fault_of(scope, decide(&worst_case), censuses);

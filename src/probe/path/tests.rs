@@ -291,6 +291,14 @@ fn a_short_cut_counts_against_no_target_and_is_reported() {
 }
 
 #[test]
+fn short_cuts_that_overlap_count_against_no_target() {
+    for (lan_down, line_down) in [(100..112, 100..124), (112..124, 100..124)] {
+        let outcome = Scenario { lan_down, line_down, ..Scenario::new(&[NAS, WEB]) }.run();
+        assert_eq!(outcome.counted, [0, 0]);
+    }
+}
+
+#[test]
 fn a_dead_hoster_is_not_the_line() {
     let outcome = Scenario::new(&[NAS]).with_dead(&ONE_HOSTER, 100..200).run();
     assert_eq!(outcome.blame(), "+xxx");

@@ -12,9 +12,9 @@ use crate::sim::host::BEGINS_MS;
 
 /// A fault that lasts this long must appear in the report.
 const REPORTED_FROM: Duration = Duration::from_secs(60);
-/// The report may be wrong for this long around the start or end of any fault. It is the longest
-/// probe interval plus the timeout, with a little to spare.
-const EDGE: Duration = Duration::from_secs(20);
+/// The report may be wrong for this long around the start or end of any fault. It is the time
+/// between two pings, plus the longest probe interval and the timeout.
+const EDGE: Duration = Duration::from_secs(28);
 
 type Checked = Result<(), String>;
 
@@ -36,7 +36,11 @@ fn check_target_outages(world: &World, report: &Report) -> Checked {
         let server = server.unwrap().object;
         let has_cause = world.faults.iter().any(|fault| {
             let is_remote = fault.object == Object::Provider && fault.object.cuts_off(server);
-            (fault.object == server || is_remote) && span_of(fault).contains(outage.from)
+            let truth = span_of(fault);
+            // The first failed probe may have been lost in a brief cut just before the server died.
+            let starts_in_time = outage.from.after(EDGE) >= truth.from && outage.from < truth.until;
+            let overlaps = outage.until.is_none_or(|until| until > truth.from);
+            (fault.object == server || is_remote) && starts_in_time && overlaps
         });
         if !has_cause {
             return Err(format!("{} was healthy at {}", outage.target, seconds(outage.from)));
