@@ -299,3 +299,11 @@ fn a_typed_host_without_a_port_is_pinged_and_the_user_is_told() {
         assert!(add_rows(&mut fleet, &parse_typed_targets(&words)).added.is_empty(), "{typed}");
     }
 }
+
+#[test]
+fn a_pinged_host_wins_over_an_unused_url_field() {
+    let list = r#"[{"name": "Router", "type": "ping", "url": "https://", "hostname": "10.0.0.1"}]"#;
+    let mut fleet = Fleet::default();
+    add_rows(&mut fleet, &parse_service_list(list));
+    assert_eq!(fleet.targets[0].full_address().to_string(), "ping://10.0.0.1");
+}

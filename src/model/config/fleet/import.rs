@@ -524,14 +524,15 @@ fn services_in_row(cells: &[TitledCell], line: &str) -> Vec<Service> {
                 && has_digit(cell.text)
                 && find_address(cell.text).is_none()
         });
-    let host_cell = choose_host_cell(&other_cells, !port_cells.is_empty());
+    let protocol = row_protocol(&other_cells);
+    let needs_bare_host = !port_cells.is_empty() || matches!(protocol, Some(Protocol::Icmp));
+    let host_cell = choose_host_cell(&other_cells, needs_bare_host);
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
     let is_blocked = other_cells.iter().any(|cell| {
         cell.title_matches(STATUS_TITLES)
             && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
     });
 
-    let protocol = row_protocol(&other_cells);
     let ports = match choose_port_cell(&port_cells, host_cell) {
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
@@ -629,11 +630,11 @@ fn parse_error(line: &str) -> String {
     EXPECTED.to_string()
 }
 
-/// Chooses the cell that holds the host. If the row has a port column, a bare IP address or host
-/// name is preferred. Otherwise, an address that includes a port is.
+/// Chooses the cell that holds the host. If the row has a port column or is pinged, a bare IP
+/// address or host name is preferred. Otherwise, an address that includes a port is.
 fn choose_host_cell<'c, 'a>(
     cells: &[&'c TitledCell<'a>],
-    has_port: bool,
+    needs_bare_host: bool,
 ) -> Option<&'c TitledCell<'a>> {
     let mut ip = None;
     let mut full_address = None;
@@ -652,7 +653,7 @@ fn choose_host_cell<'c, 'a>(
             host_name = Some(cell);
         }
     }
-    if has_port { ip.or(host_name).or(full_address) } else { full_address.or(ip).or(host_name) }
+    if needs_bare_host { ip.or(host_name).or(full_address) } else { full_address.or(ip).or(host_name) }
 }
 
 fn is_host_name(text: &str) -> bool {
