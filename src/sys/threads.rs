@@ -18,7 +18,7 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// and parsing maximally nested JSON needs over 64 KiB in a debug build.
 pub const STACK_BYTES: usize = 256 * 1024;
 /// Maximum number of jobs queued in a [`SerialQueue`]. Submitting more blocks the caller.
-const LANE_JOBS_MAX: usize = 1_000;
+const QUEUED_JOBS_MAX: usize = 1_000;
 
 /// A handle to a thread. Dropping it detaches the thread.
 #[derive(Debug)]
@@ -209,7 +209,7 @@ impl SerialQueue {
             job();
             return Ok(());
         }
-        let is_full = |state: &mut LaneState| state.jobs.len() >= LANE_JOBS_MAX;
+        let is_full = |state: &mut LaneState| state.jobs.len() >= QUEUED_JOBS_MAX;
         let mut state =
             self.progress.wait_while(lock(&self.state), is_full).expect("mutex poisoned");
         state.jobs.push_back(Box::new(job));

@@ -88,8 +88,9 @@ fn expected(file: &str, path: &str, key: &str, wrong: &str) -> Option<String> {
     let place = if path.is_empty() { key.to_string() } else { format!("{path}.{key}") };
     let text =
         problems.into_iter().find(|(at, text)| *at == place && text.starts_with("expected "))?.1;
-    let (text, _) = text.strip_prefix("expected ")?.rsplit_once(", found")?;
-    Some(text.to_string())
+    let text = text.strip_prefix("expected ")?;
+    // An error about a secret doesn't quote the value.
+    Some(text.rsplit_once(", found").map_or(text, |(text, _)| text).to_string())
 }
 
 /// Compares the table of an object's keys: what each takes, its default, and its meaning. The keys

@@ -21,6 +21,7 @@ const LAYERS: [Layers; 2] = [
         parent: "manager::",
         order: &[
             "silences",
+            "pins",
             "fleet_file",
             "evaluate",
             "board",

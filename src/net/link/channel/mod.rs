@@ -371,8 +371,8 @@ impl Handshake {
     }
 
     fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
-        let addr = self.lines.source().local();
-        let line = self.secrets().introduce_from(&me.hello(key), me.identity, addr);
+        self.secrets().own_addr = self.lines.source().local();
+        let line = self.secrets().introduce(&me.hello(key), me.identity);
         self.asked = clock::mono();
         self.send(&line)
     }

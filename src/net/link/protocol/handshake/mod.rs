@@ -130,6 +130,7 @@ impl Opening {
             session_secret: derive_key(&session, "key", Side::Dialler),
             sealer: CipherState::new(derive_key(&session, "lines", self.side)),
             opener: CipherState::new(derive_key(&session, "lines", self.side.other())),
+            own_addr: None,
             opening: self,
             their_public: theirs.public,
             openings,
@@ -149,6 +150,8 @@ fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
 pub struct Secrets {
     /// A secret unique to this session. When an agent joins, it becomes the agent's permanent key.
     pub session_secret: [u8; 32],
+    /// The IP address at this end of the connection, which an agent reports in its hello.
+    pub(crate) own_addr: Option<IpAddr>,
     pub sealer: CipherState,
     pub opener: CipherState,
     opening: Opening,
@@ -160,21 +163,12 @@ pub struct Secrets {
 impl Secrets {
     /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
-        self.introduce_from(hello, identity, None)
-    }
-
-    /// Like [`Secrets::introduce`], but an agent also reports `addr` as its own address.
-    pub(crate) fn introduce_from(
-        &self,
-        hello: &Hello,
-        identity: &Identity,
-        addr: Option<IpAddr>,
-    ) -> String {
+        
         let shared = identity.shared_secret(&self.their_public);
         let introduction = ProvenHello {
             hello: hello.clone(),
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
-            addr: addr.filter(|_| hello.role == Role::Agent),
+            addr: if hello.role == Role::Agent { self.own_addr } else { None },
             public: identity.public(),
             // `Opening::agree` has already rejected an invalid public key, so the default is never
             // used.
