@@ -249,7 +249,8 @@ impl<'w> Accountant<'w> {
                 continue;
             }
             let assigned = self.past.expected_from(target, agent);
-            let Some(end) = assigned.iter().filter_map(|span| span.overlap(window)).next_back() else {
+            let Some(end) = assigned.iter().filter_map(|span| span.overlap(window)).next_back()
+            else {
                 continue;
             };
 

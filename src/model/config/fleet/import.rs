@@ -653,7 +653,11 @@ fn choose_host_cell<'c, 'a>(
             host_name = Some(cell);
         }
     }
-    if needs_bare_host { ip.or(host_name).or(full_address) } else { full_address.or(ip).or(host_name) }
+    if needs_bare_host {
+        ip.or(host_name).or(full_address)
+    } else {
+        full_address.or(ip).or(host_name)
+    }
 }
 
 fn is_host_name(text: &str) -> bool {

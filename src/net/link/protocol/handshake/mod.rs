@@ -163,7 +163,6 @@ pub struct Secrets {
 impl Secrets {
     /// Returns this side's hello line, including the proof of its ID. The caller must encrypt it.
     pub fn introduce(&self, hello: &Hello, identity: &Identity) -> String {
-        
         let shared = identity.shared_secret(&self.their_public);
         let introduction = ProvenHello {
             hello: hello.clone(),
