@@ -47,7 +47,9 @@ pub(super) fn parse_unix(output: Output<'_>, _destination: IpAddr) -> Result<Ech
     }
 
     let was_sent = output.stdout.lines().any(|line| line.starts_with("1 packets transmitted, 0 "));
-    if was_sent { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
+    // macOS and FreeBSD count a reply that arrives after `-W` as received, but don't print it.
+    let was_late = output.stdout.contains("packets out of wait time");
+    if was_sent || was_late { Ok(EchoOutcome::Lost) } else { Err(explain_failure(output)) }
 }
 
 /// Splits a line such as `64 bytes from ADDRESS: MESSAGE` or `From ADDRESS MESSAGE`.
@@ -117,9 +119,10 @@ pub(super) fn parse_windows(
     })
 }
 
-/// Parses an IP address that may be followed by a zone such as `%eth0`, a colon or a comma.
+/// Parses the IP address at the start of `word`. It may be followed by punctuation, a zone such as
+/// `%eth0`, a non-breaking space (French Windows) or a grammatical suffix (Korean Windows).
 fn parse_address(word: &str) -> Option<IpAddr> {
-    let word = word.split(['%', ',']).next()?;
+    let word = word.split(|c: char| !c.is_ascii_hexdigit() && c != '.' && c != ':').next()?;
     let without_colon = word.strip_suffix(':').unwrap_or(word);
     without_colon.parse().or_else(|_| word.parse()).ok()
 }

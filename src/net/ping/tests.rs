@@ -41,12 +41,12 @@ fn each_system_gets_its_own_options() {
         ("linux", V6, "ping -n -c 1 -W 2 -t 3"),
         ("android", V4, "ping -n -c 1 -W 2 -t 3"),
         ("macos", V4, "ping -n -c 1 -W 1500 -m 3"),
-        ("macos", V6, "ping6 -n -v -c 1 -h 3"),
+        ("macos", V6, "ping6 -n -c 1 -h 3 -v"),
         ("freebsd", V4, "ping -n -c 1 -W 1500 -m 3"),
         ("freebsd", V6, "ping -n -c 1 -W 1500 -m 3"),
         ("netbsd", V4, "ping -n -c 1 -w 2 -T 3"),
-        ("openbsd", V4, "ping -n -v -c 1 -w 2 -t 3"),
-        ("openbsd", V6, "ping6 -n -v -c 1 -h 3"),
+        ("openbsd", V4, "ping -n -c 1 -w 2 -t 3 -v"),
+        ("openbsd", V6, "ping6 -n -c 1 -h 3 -v"),
         ("windows", V6, "ping.exe -n 1 -w 1500 -i 3"),
     ] {
         let timeout = Duration::from_millis(1500);
@@ -55,6 +55,20 @@ fn each_system_gets_its_own_options() {
         let command = format!("{} {}", variant.program, arguments.join(" "));
         assert_eq!(command, format!("{expected} {addr}"), "{system}");
     }
+}
+
+#[test]
+fn a_probe_does_not_ask_for_the_icmp_errors_of_other_processes() {
+    let request = EchoRequest { addr: ip(V4), timeout: Duration::from_secs(2), ttl: None };
+    let arguments = Variant::of("openbsd", request.addr).arguments(request);
+    assert_eq!(arguments, ["-n", "-c", "1", "-w", "2", V4]);
+}
+
+#[test]
+fn a_reply_after_the_wait_counts_as_lost() {
+    let stdout = "1 packets transmitted, 1 packets received, 0.0% packet loss, \
+                  1 packets out of wait time\n";
+    assert_eq!(unix(stdout, ""), Ok(EchoOutcome::Lost));
 }
 
 #[test]
@@ -133,7 +147,9 @@ fn windows_is_read_in_any_language() {
     for (addr, line, expected) in [
         (V4, "Reply from 10.0.2.9: bytes=32 time=14ms TTL=57", reply(14_000)),
         (V4, "Antwort von 10.0.2.9: Bytes=32 Zeit<1ms TTL=64", reply(1000)),
-        (V4, "R\u{fffd}ponse de 10.0.2.9 : octets=32 temps=3 ms TTL=64", reply(3000)),
+        (V4, "R\u{fffd}ponse de 10.0.2.9\u{fffd}: octets=32 temps=3 ms TTL=64", reply(3000)),
+        (V4, "10.0.2.9의 응답: 바이트=32 시간=4ms TTL=64", reply(4000)),
+        (V6, "R\u{fffd}ponse de fd00:2::9\u{fffd}: temps<1ms", reply(1000)),
         (V4, "Ответ от 10.0.2.9: число байт=32 время=7мс TTL=64", reply(7000)),
         (V4, "10.0.2.9 からの応答: バイト数 =32 時間 =2ms TTL=64", reply(2000)),
         (V6, "Reply from fd00:2::9: time=5ms", reply(5000)),

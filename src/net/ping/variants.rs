@@ -32,6 +32,9 @@ pub(super) struct Variant {
     options: &'static [&'static str],
     wait: WaitOption,
     ttl_option: &'static str,
+    /// Whether the program prints ICMP errors only with `-v`. That option also prints the errors that
+    /// are meant for other processes, so it is passed only to find the router at a given TTL.
+    hides_errors: bool,
     pub(super) parse: fn(Output<'_>, IpAddr) -> Result<EchoOutcome, String>,
 }
 
@@ -45,12 +48,11 @@ const LINUX: Variant = Variant {
     options: &["-n", "-c", "1"],
     wait: WaitOption::Seconds("-W"),
     ttl_option: "-t",
+    hides_errors: false,
     parse: output::parse_unix,
 };
 
 const BSD: Variant = Variant { directory: "/sbin/", ..LINUX };
-/// Some BSD variants print ICMP errors only in verbose mode.
-const VERBOSE: &[&str] = &["-n", "-v", "-c", "1"];
 
 /// The variants in order of precedence.
 const VARIANTS: &[Variant] = &[
@@ -59,7 +61,7 @@ const VARIANTS: &[Variant] = &[
         systems: &["macos", "dragonfly", "netbsd", "openbsd"],
         family: Family::V6,
         program: "ping6",
-        options: VERBOSE,
+        hides_errors: true,
         wait: WaitOption::Missing,
         ttl_option: "-h",
         ..BSD
@@ -72,7 +74,7 @@ const VARIANTS: &[Variant] = &[
         ..BSD
     },
     Variant { systems: &["netbsd"], wait: WaitOption::Seconds("-w"), ttl_option: "-T", ..BSD },
-    Variant { systems: &["openbsd"], options: VERBOSE, wait: WaitOption::Seconds("-w"), ..BSD },
+    Variant { systems: &["openbsd"], hides_errors: true, wait: WaitOption::Seconds("-w"), ..BSD },
     Variant {
         systems: &["windows"],
         family: Family::Any,
@@ -81,6 +83,7 @@ const VARIANTS: &[Variant] = &[
         options: &["-n", "1"],
         wait: WaitOption::Millis("-w"),
         ttl_option: "-i",
+        hides_errors: false,
         parse: output::parse_windows,
     },
 ];
@@ -109,6 +112,9 @@ impl Variant {
         }
         if let Some(ttl) = request.ttl {
             arguments.extend([self.ttl_option.to_string(), ttl.to_string()]);
+            if self.hides_errors {
+                arguments.push("-v".to_string());
+            }
         }
         arguments.push(request.addr.to_string());
         arguments
