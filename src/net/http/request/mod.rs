@@ -10,10 +10,13 @@ use crate::base::text::escape;
 use crate::base::text::http::decode_header_value;
 use crate::base::units::percent_decode;
 pub use crate::base::units::percent_encode;
+use crate::model::heartbeat;
 
 /// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const BODY_BYTES_MAX: usize = 4 * 1024;
+/// How much of an ignored body is read before the request is answered.
+const IGNORED_BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 words! {
     pub enum Method {
@@ -68,6 +71,10 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
 
     let request = parse_head(&line, &headers)?;
     let framing = body_framing(&headers)?;
+    let is_too_long = matches!(framing, Framing::Length(length) if length > BODY_BYTES_MAX as u64);
+    if is_too_long && !request.ignores_body() {
+        return Err(refuse_body(MessageError::TooLong));
+    }
     let expects_continue = !line.ends_with(b"HTTP/1.0")
         && framing != Framing::Length(0)
         && headers.list("expect").any(|item| item.eq_ignore_ascii_case(b"100-continue"));
@@ -82,10 +89,26 @@ impl RequestHead {
         from: IpAddr,
     ) -> Result<Request, Option<Reply>> {
         let mut body = Vec::new();
-        Body::new(source, self.framing)
-            .read_to_end(&mut body, BODY_BYTES_MAX)
-            .map_err(refuse_body)?;
+        let mut reader = Body::new(source, self.framing);
+        if self.request.ignores_body() {
+            discard(reader);
+        } else {
+            reader.read_to_end(&mut body, BODY_BYTES_MAX).map_err(refuse_body)?;
+        }
+
         Ok(Request { body, from: Some(from.to_canonical()), ..self.request })
+    }
+}
+
+/// Reads a body without keeping it, so that the client can finish sending and read the response.
+/// The request remains valid if its body is incomplete or exceeds the limit.
+fn discard(mut body: Body<'_>) {
+    let mut total = 0;
+    while total < IGNORED_BODY_BYTES_MAX {
+        match body.next_piece() {
+            Ok(piece) if !piece.is_empty() => total += piece.len(),
+            _ => return,
+        }
     }
 }
 
@@ -110,9 +133,6 @@ fn body_framing(headers: &Headers) -> Result<Framing, Option<Reply>> {
         return Err(Some(Reply::text(501, "the only supported transfer coding is chunked")));
     }
     match headers.framing().map_err(refuse_body)? {
-        Framing::Length(length) if length > BODY_BYTES_MAX as u64 => {
-            Err(refuse_body(MessageError::TooLong))
-        }
         Framing::Unmarked => Ok(Framing::Length(0)),
         framing => Ok(framing),
     }
@@ -179,6 +199,11 @@ impl Request {
     /// Returns the value of a header. `name` must be lowercase.
     pub fn header(&self, name: &str) -> Option<&str> {
         find_value(&self.headers, name)
+    }
+
+    /// Returns whether the body has no meaning. Jobs often post their whole log with a heartbeat.
+    fn ignores_body(&self) -> bool {
+        self.path.starts_with(heartbeat::PATH_PREFIX)
     }
 
     pub fn is_read_only(&self) -> bool {

@@ -39,6 +39,22 @@ fn unusual_but_valid_requests_are_accepted() {
 }
 
 #[test]
+fn a_heartbeat_counts_whatever_its_body() {
+    let log = "x".repeat(0x20000);
+    for rest in [
+        format!("Content-Length: {}\r\n\r\n{log}", log.len()),
+        format!("Transfer-Encoding: chunked\r\n\r\n20000\r\n{log}\r\n0\r\n"),
+        "Content-Length: 99999999999\r\n\r\nincomplete".to_string(),
+    ] {
+        let text = format!("POST /beat/secret/0 HTTP/1.1\r\n{rest}");
+        let mut unread = text.as_bytes();
+        let request = read(&mut unread, FROM).unwrap();
+        assert!(request.body.is_empty() && unread.is_empty());
+        assert_eq!(read_all(&text.replace("/beat/", "/api/")).unwrap_err(), 413);
+    }
+}
+
+#[test]
 fn each_invalid_request_gets_the_right_status() {
     let long = format!("GET /{} HTTP/1.1\r\n\r\n", "x".repeat(HEAD_BYTES_MAX));
     let large_chunk =
