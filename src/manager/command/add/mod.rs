@@ -47,6 +47,7 @@ pub const ADD: Program = Program {
     usage: &[
         "tcpmon-manager add NAME=HOST:PORT... [--group NAME] [--config FILE] [--data DIR]",
         "tcpmon-manager add NAME=HOST NAME=dns://SERVER/NAME...",
+        "tcpmon-manager add NAME=heartbeat:PERIOD...",
         "tcpmon-manager add - <LIST",
     ],
     opts: &["--group NAME  add the targets to this group", CONFIG_IN_USE, DATA],
@@ -55,6 +56,8 @@ Without NAME=, a target is named HOST-PORT. A URL such as
 https://www.example.org/health also selects the protocol to check. A HOST
 without a port is pinged, and dns://SERVER/NAME sends a DNS query. The fleet
 file is created if it is missing, and existing targets are left unchanged.
+A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
+once per period. `status NAME` prints the URL.
 A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
 without a TCP port are pinged if they are marked as ping or ICMP, and are
 otherwise skipped and reported. The exit code is 1 if a line can't be parsed.",
