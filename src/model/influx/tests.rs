@@ -50,6 +50,10 @@ fn results_of_matching_targets_become_lines() {
             "tcpmon,agent=attic.1,target=web,group=shop up=1i,us=1i 1000000000\n",
         ),
         (r#"{"seq":9,"at":1,"target":"db","ok":true,"us":1}"#, ""),
+        (
+            r#"{"seq":9,"at":1,"target":"web","ok":false,"us":0,"why":"local","text":"waiting for the first heartbeat"}"#,
+            "",
+        ),
         (r#"{"seq":9,"at":1,"event":"ended","target":"web","address":"h:1"}"#, ""),
     ] {
         let count = u64::from(!expected.is_empty());
