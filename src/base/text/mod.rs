@@ -150,5 +150,19 @@ pub fn with_cause(message: &str, cause: &str) -> String {
     if cause.is_empty() { message.to_string() } else { format!("{message}: {cause}") }
 }
 
+/// Hides a URL's credentials, path and query, which may contain a password or an API key.
+///
+/// Returns `None` if `text` is not a URL.
+pub(crate) fn redact_url(text: &str) -> Option<String> {
+    let (scheme, rest) = text.split_once("://")?;
+    let (credentials, rest) = match rest.split_once('@') {
+        Some((_, rest)) => ("…@", rest),
+        None => ("", rest),
+    };
+    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let path = if path.len() > 1 { "/…" } else { path };
+    Some(format!("{scheme}://{credentials}{host}{path}"))
+}
+
 #[cfg(test)]
 mod tests;

@@ -209,7 +209,8 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
             parsed.free.push(arg);
             if parsed.free.len() > program.free_max {
                 let last = parsed.free.last().map_or("", String::as_str);
-                return Err(format!("unexpected argument \"{last}\"").into());
+                let shown = text::redact_url(last).unwrap_or_else(|| last.to_string());
+                return Err(format!("unexpected argument \"{shown}\"").into());
             }
             continue;
         }

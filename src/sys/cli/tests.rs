@@ -86,6 +86,7 @@ fn errors_say_what_is_wrong_with_an_argument() {
         (&["--listen"], "--listen needs a value: --listen ADDR"),
         (&["--listen", "--quiet"], "--listen needs a value: --listen ADDR"),
         (&["a", "b"], "unexpected argument \"b\""),
+        (&["a", "https://h/secret"], "unexpected argument \"https://h/…\""),
     ];
     for (words, expected) in table {
         assert_eq!(error_of(parse_words(words)), *expected, "{words:?}");

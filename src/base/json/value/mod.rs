@@ -138,7 +138,7 @@ impl<'a> Value<'a> {
 
 /// Escapes, truncates and quotes `text` for an error message. Secrets in a URL are redacted.
 pub fn brief_text(text: &str, quote: &str) -> String {
-    let redacted = redact_url(text);
+    let redacted = text::redact_url(text);
     let text = reveal_invisible(&text::escape(redacted.as_deref().unwrap_or(text)));
     let len_max = BRIEF_LEN_MAX - 2 * quote.len();
     let len = text::width(&text).min(len_max);
@@ -162,20 +162,6 @@ fn reveal_invisible(text: &str) -> String {
         }
     }
     revealed
-}
-
-/// Hides a URL's credentials, path and query, which may contain a password or an API key.
-///
-/// Returns `None` if `text` is not a URL.
-fn redact_url(text: &str) -> Option<String> {
-    let (scheme, rest) = text.split_once("://")?;
-    let (credentials, rest) = match rest.split_once('@') {
-        Some((_, rest)) => ("…@", rest),
-        None => ("", rest),
-    };
-    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    let path = if path.len() > 1 { "/…" } else { path };
-    Some(format!("{scheme}://{credentials}{host}{path}"))
 }
 
 #[cfg(test)]
