@@ -319,6 +319,7 @@ impl Export {
             let len = part.len();
             let lines = part.lines().count();
             let post = Post {
+                method: "POST",
                 url: &endpoint.url,
                 headers: &headers,
                 body: part.as_bytes(),

@@ -124,6 +124,19 @@ fn a_webhook_gets_the_message_in_its_form() {
 }
 
 #[test]
+fn only_a_matrix_room_gets_a_transaction_id() {
+    let room = "/_matrix/client/v3/rooms/!a:b/send/m.room.message";
+    for (target, expected) in [
+        (format!("{room}?access_token=t"), format!("PUT {room}/8f3a52c10e6d4b97?access_token=t")),
+        (format!("/relay?to={room}"), format!("POST /relay?to={room}")),
+    ] {
+        let keys = format!(r#""webhook":"http://SERVER{target}""#);
+        let (_, requests) = post(&receiver(&keys), example(), |_| 200);
+        assert_eq!(requests[0].head[0], format!("{expected} HTTP/1.1"));
+    }
+}
+
+#[test]
 fn credentials_and_custom_headers_are_sent_once() {
     for (keys, name, expected) in [
         (r#""webhook":"http://me:${WORD}@SERVER/""#, "Authorization", "Basic bWU6dDBrZW4="),
@@ -199,7 +212,9 @@ fn the_templates_in_the_reference_match_their_services() {
 
         // Pushover's "Message API" limits the message to 1,024 characters and the title to 250.
         let pushover = post_with_template("pushover", message.clone());
-        assert_eq!(pushover.head[0], "POST /1/messages.json?token=t0ken&user=t0ken HTTP/1.1");
+        assert_eq!(pushover.head[0], "POST /1/messages.json HTTP/1.1");
+        assert_eq!(pushover.json().field("token"), Ok("t0ken".to_string()));
+        assert_eq!(pushover.json().field("user"), Ok("t0ken".to_string()));
         let body: String = pushover.json().field("message").unwrap();
         assert!(body.contains(&message.subject()) && body.len() <= 1_024, "{body}");
         assert!(pushover.json().field::<String>("title").unwrap().len() <= 250);
@@ -211,8 +226,8 @@ fn the_templates_in_the_reference_match_their_services() {
         assert!(gotify.json().field::<u64>("priority").is_ok());
 
         let matrix = post_with_template("matrix", message);
-        assert!(matrix.head[0].starts_with("POST /_matrix/client/v3/rooms/!"));
-        assert!(matrix.head[0].ends_with("/send/m.room.message HTTP/1.1"));
+        assert!(matrix.head[0].starts_with("PUT /_matrix/client/v3/rooms/!"));
+        assert!(matrix.head[0].ends_with("/send/m.room.message/8f3a52c10e6d4b97 HTTP/1.1"));
         assert_eq!(matrix.headers("Authorization"), ["Bearer t0ken"]);
         assert_eq!(matrix.json().field("msgtype"), Ok("m.text".to_string()));
         assert!(matrix.json().field::<String>("body").unwrap().ends_with(&text));

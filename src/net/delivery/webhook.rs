@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::webhook_formats::build_requests;
 use crate::base::secret::{Credentials, SecretHeader};
-use crate::base::units::HttpUrl;
+use crate::base::units::{HttpUrl, percent_encode};
 use crate::model::alert::{Endpoint, Notification, PayloadFormat};
 use crate::net::http::{DeliveryError, PermanentStatuses, Post, Retry};
 
@@ -38,8 +38,10 @@ impl Webhook {
                 headers.retain(|(name, _)| !name.eq_ignore_ascii_case(&custom.name));
                 headers.push((&custom.name, custom.value.expose()));
             }
+            let transaction = matrix_transaction(&request.url, message);
             let post = Post {
-                url: &request.url,
+                method: if transaction.is_some() { "PUT" } else { "POST" },
+                url: transaction.as_ref().unwrap_or(&request.url),
                 headers: &headers,
                 body: request.body.as_bytes(),
                 timeout: self.timeout,
@@ -55,6 +57,19 @@ impl Webhook {
         }
         outcome
     }
+}
+
+/// Returns the URL to `PUT` the message to, if `url` is that of a Matrix room.
+///
+/// Matrix requires a transaction ID at the end of the path ("Sending events to a room"). A retry has
+/// the same ID, so the room gets the message only once.
+fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> {
+    let (path, query) = url.target.split_at(url.target.find('?').unwrap_or(url.target.len()));
+    if !path.contains("/_matrix/client/") || !path.ends_with("/send/m.room.message") {
+        return None;
+    }
+    let target = format!("{path}/{}{query}", percent_encode(&message.id));
+    Some(HttpUrl { target: target.into(), ..url.clone() })
 }
 
 /// Returns the status codes with which a service rejects a request permanently. Except for 410

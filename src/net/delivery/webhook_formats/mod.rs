@@ -127,6 +127,10 @@ pub fn build_requests(
                 .collect()
         }
         PayloadFormat::Alertmanager => vec![alertmanager(message)],
+        PayloadFormat::Template(template) if is_for_pushover(&url, template) => {
+            let fields = take_query_as_fields(&mut url);
+            vec![prepend_fields(&fields, &fill(template, message))]
+        }
         PayloadFormat::Template(template) => vec![fill(template, message)],
     };
     let content_type = match form {
@@ -134,6 +138,13 @@ pub fn build_requests(
         _ => JSON,
     };
     bodies.into_iter().map(|body| WebhookRequest { url: url.clone(), content_type, body }).collect()
+}
+
+/// Returns whether `template` is a JSON object for Pushover, whose "Message API" expects the tokens
+/// in the body. They are written in the URL, because a template can't refer to the environment.
+fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
+    let is_object = template.starts_with('{') && is_json(template);
+    url.target.starts_with("/1/messages.json?") && is_object && template.contains("\"message\"")
 }
 
 /// Breaks up mentions and links with zero-width spaces.

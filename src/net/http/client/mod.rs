@@ -96,12 +96,14 @@ pub fn post(
     timeout: Duration,
     refusals: PermanentStatuses,
 ) -> Result<(), DeliveryError> {
-    Post { url, headers, body, timeout, refusals }.send(resolver)
+    Post { method: "POST", url, headers, body, timeout, refusals }.send(resolver)
 }
 
-/// A POST request, and the rules for interpreting its response.
+/// A request that delivers a message, and the rules for interpreting its response.
 #[derive(Clone, Copy)]
 pub(crate) struct Post<'a> {
+    /// `POST`, unless the service requires `PUT`.
+    pub(crate) method: &'static str,
     pub(crate) url: &'a HttpUrl,
     pub(crate) headers: &'a [(&'a str, &'a str)],
     pub(crate) body: &'a [u8],
@@ -127,7 +129,7 @@ impl Post<'_> {
         let host = self.url.authority();
         let body = Some(self.body);
         let request =
-            ClientRequest { method: "POST", target, host: &host, headers: self.headers, body };
+            ClientRequest { method: self.method, target, host: &host, headers: self.headers, body };
         let response = connection
             .and_then(|connection| deliver(connection, self.url, request, self.timeout))
             .context(|| operation.to_string())?;

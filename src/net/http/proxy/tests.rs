@@ -26,8 +26,14 @@ fn proxy(answer: &'static str) -> (Proxy, JoinHandle<Vec<String>>) {
 
 fn post(proxy: &Proxy, url: &str) -> Result<(), DeliveryError> {
     let refusals = PermanentStatuses { content: &[], everything: &[410] };
-    let post =
-        Post { url: &url.parse().unwrap(), headers: &[], body: b"", timeout: TIMEOUT, refusals };
+    let post = Post {
+        method: "POST",
+        url: &url.parse().unwrap(),
+        headers: &[],
+        body: b"",
+        timeout: TIMEOUT,
+        refusals,
+    };
     proxy.post(&Resolver::default(), post)
 }
 
