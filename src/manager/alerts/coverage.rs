@@ -1,13 +1,13 @@
-//! Decides what a receiver is told about targets that can't be checked.
+//! Decides which notifications a receiver gets about targets that can't be checked.
 //!
-//! Each receiver keeps a list of open [`Incident`]s: an agent, a cause, and the targets that it was
-//! told about. [`review`] compares that list with the board's blind spots:
+//! Each receiver keeps a list of open [`Incident`]s, each with an agent, a cause, and the targets
+//! that were reported. [`review`] compares that list with the board's blind spots:
 //!
-//! - A blind spot opens an incident once it is due and has lasted for `group_wait`. All targets with
-//!   the same agent and cause share that incident.
+//! - A blind spot opens an incident once it is due and has lasted for `group_wait`. All targets
+//!   with the same agent and cause share that incident.
 //! - A target that is noticed later, because it is probed less often, joins the incident without a
-//!   message. One that still worked after the message was sent is news, and opens another.
-//! - A blind spot that another message to this receiver explains opens none.
+//!   message. A target that still worked after the message was sent opens a new incident.
+//! - A blind spot opens no incident if another message to this receiver already explains it.
 //! - An incident ends when all its unmuted targets have a state again.
 //!
 //! This module is pure.
@@ -23,14 +23,14 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::{Name, Wall};
 
-/// Stands for all agents whose names a receiver must not learn.
+/// The placeholder for agent names that must be hidden from a receiver.
 const OTHER_AGENTS: &str = "others";
-/// Maximum number of targets that are named for one cause.
+/// Maximum number of targets listed by name for one cause.
 const TARGETS_NAMED_MAX: usize = 20;
 /// Maximum number of incidents that one event describes.
 const INCIDENTS_NAMED_MAX: usize = 5;
 
-/// Targets that a receiver knows can't be checked by one agent, for one reason.
+/// A set of targets that one agent can't check for the same reason, as reported to a receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incident {
     pub(super) agent: Name,
@@ -52,12 +52,12 @@ pub(super) struct Observer<'a> {
     pub now: Wall,
 }
 
-/// The incidents of one agent, as a message sent now would leave them.
+/// The state that one agent's incidents would have if a message were sent now.
 #[derive(Debug, Default)]
 pub(super) struct AgentReview {
     opened: Vec<Incident>,
     ongoing: Vec<Incident>,
-    /// Each with the time at which it ended.
+    /// The incidents that have ended, each with its end time.
     ended: Vec<(Incident, Wall)>,
 }
 
@@ -74,7 +74,8 @@ pub(super) fn other_agents() -> Name {
     OTHER_AGENTS.parse().expect("a valid name")
 }
 
-/// Returns which incidents to open and to end. Changes that need no message are made in `incidents`.
+/// Determines which incidents to open and which to close. Changes that need no message are applied
+/// directly to `incidents`.
 pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> Review {
     let mut review =
         Review { has_edited: drop_removed_targets(incidents, observer), ..Review::default() };
@@ -120,7 +121,8 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     has_dropped
 }
 
-/// Returns the blind spots that no incident lists, each agent, cause and target once.
+/// Returns the blind spots that are not part of any incident, deduplicated by agent, cause and
+/// target.
 fn unreported<'s, 'a>(
     incidents: &[Incident],
     spots: &'s [BlindSpot<'a>],
@@ -136,7 +138,7 @@ impl Incident {
     /// Opens an incident for blind spots that share their agent and reason. `spots` must not be empty.
     fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
         let first = spots[0];
-        // A new target without a result yet may be perfectly fine.
+        // Skip new targets whose first result is not overdue yet, because they may be healthy.
         let spots =
             spots.iter().filter(|spot| spot.cause != Blindness::NoResults || spot.due <= now);
         Incident {
@@ -149,7 +151,8 @@ impl Incident {
         }
     }
 
-    /// Returns whether the message about this incident also explains a target that it didn't name.
+    /// Returns whether the message about this incident also explains a blind spot that it didn't
+    /// list.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -157,7 +160,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns when the last unmuted target got a state again, or `None` if it is still open.
+    /// Returns when the last unmuted target regained a state, or `None` if the incident is still
+    /// open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -203,7 +207,7 @@ impl AgentReview {
         is_audible.then_some(Condition::Trouble.since(since))
     }
 
-    /// Describes what is new, and then what is still open, in one line.
+    /// Returns a one-line description of the changes, followed by the incidents that remain open.
     pub fn text(&self, agent: &Name, observer: &Observer<'_>) -> String {
         let agent = match agent.as_str() {
             OTHER_AGENTS => "another agent".to_string(),

@@ -89,7 +89,7 @@ pub(super) struct AnnouncedTarget {
     pub is_new: bool,
     /// When the target became stale or unknown, or `None` if it has a state.
     pub lost_at: Option<Wall>,
-    /// When the target last got a state after having none. Zero means never.
+    /// When the target last regained a state after being stale or unknown. Zero means never.
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
@@ -171,7 +171,7 @@ impl Board {
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns the target's state without counting down rows that have just succeeded or whose
+    /// Returns the target's state, ignoring down rows whose latest probe succeeded or whose
     /// failures may have another cause.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
@@ -207,7 +207,8 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the anchors whose failure would excuse a row's. None excuses a heartbeat's.
+    /// Returns the anchors whose failure would suppress the row's failures. The list is empty for a
+    /// heartbeat.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -235,7 +236,8 @@ impl Board {
     pub(super) fn update_uplink(&mut self, agent: AgentNo) {
         let anchors = &self.plan.anchors[agent];
         let (is_up, down_since) = if anchors.is_empty() {
-            // The agent reports when it lost its network: zero if it is online, `None` if unknown.
+            // The time at which the agent reports having lost its network: zero if it is online,
+            // and `None` if unknown.
             let offline = self.agents[agent].link.as_ref().and_then(|link| link.offline);
             (offline == Some(Wall(0)), offline)
         } else {

@@ -64,7 +64,8 @@ impl Board {
         }
         let before = self.last_event();
         self.run_round(now, muted);
-        // The check rebuilds the agenda, so running it every round would hide bugs in the timers.
+        // The check rebuilds the dirty set, so running it in every round would hide bugs in the
+        // timers.
         #[cfg(test)]
         if now.0 / 1_000 % 5 == 0 {
             self.check_round(now, muted);

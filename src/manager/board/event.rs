@@ -59,7 +59,7 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The catalogue's stamp as of which the target names here were current.
+    /// The version of the catalogue to which the saved target names refer.
     pub named_at: Option<Wall>,
     /// The start and end of each period within an outage that reports don't count as downtime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
@@ -117,8 +117,8 @@ impl Board {
         saved
     }
 
-    /// Applies the state saved before a restart to the current fleet, and returns finished outages
-    /// to targets that were added back.
+    /// Applies the state saved before a restart to the current fleet, and restores the finished
+    /// outages of targets that were added back.
     pub(super) fn restore_announced(&mut self) {
         let before = self.saved_state.take();
         let catalogue = Arc::clone(&self.catalogue);
@@ -214,11 +214,12 @@ impl Board {
         self.events.push_back(Arc::new(Event { no, at, text, change }));
     }
 
-    /// Moves the end of a target's latest finished outage earlier if its timeline now says so.
+    /// Moves the end of a target's latest finished outage back if the timeline now shows an earlier
+    /// recovery.
     ///
     /// Agents can confirm a recovery in a different order than they first saw it, for example when
-    /// their probes were backing off. A message that is still waiting for `group_wait` then reports
-    /// the same duration as the report.
+    /// their probes were backing off. With this correction, a message that is still waiting for
+    /// `group_wait` gives the same duration as the report.
     pub(super) fn correct_last_recovery(&mut self, target: TargetNo) {
         let known = &mut self.targets[target];
         let Some(recorded) = known.finished_outages.last_mut() else { return };

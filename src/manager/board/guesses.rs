@@ -1,9 +1,9 @@
 //! Overrules agents that wrongly guess that their line is down.
 //!
-//! An agent without reference points blames its line when several addresses stop responding
-//! together. If an agent in another place loses the same targets while both stay connected, the
-//! targets are at fault instead. The manager tells the agent so, rather than correcting its results
-//! afterwards, because each record then keeps its own verdict.
+//! An agent without reference points assumes that its line is down when several addresses stop
+//! responding together. If an agent at another location sees the same targets fail while both
+//! agents stay connected, the targets are at fault instead. The manager notifies the agent, rather
+//! than correcting its results afterwards, so that each record keeps its own verdict.
 
 use std::time::Duration;
 
@@ -13,19 +13,20 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// The minimum number of targets that two agents must both have lost.
+/// The minimum number of targets that must have failed for both agents.
 const SHARED_MIN: usize = 2;
 /// Time between reviews of a guess that has not been overruled.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// Time between repetitions of an overruling, which the agent heeds only for a limited time.
+/// How often an overruling is resent, because the agent applies it only for a limited time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
-/// How long the announcement of a guess waits for the results of agents in other places.
+/// How long the announcement of a guess is delayed to wait for results from agents at other
+/// locations.
 const WITNESS_WITHIN: Duration = Duration::from_secs(10);
 
 /// An agent's guess that its line is down.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess {
-    /// When the line seemed to fail.
+    /// When the line appeared to go down.
     since: Wall,
     /// When the manager learned of the guess.
     reported_at: Wall,
@@ -34,13 +35,14 @@ pub(super) struct Guess {
 }
 
 impl LiveAgent {
-    /// Returns since when the agent guesses that its line is down, if it does.
+    /// Returns when the line went down according to the agent's guess, or `None` if there is no
+    /// such guess.
     fn guessed_since(&self, now: Wall) -> Option<Wall> {
         let fault = self.connected_link()?.path?.line?;
         (fault.evidence == PathEvidence::Guess).then(|| self.clock(now)(fault.since))
     }
 
-    /// Returns whether two agents are in different places, judging by their sites and addresses.
+    /// Returns whether two agents are at different locations, based on their sites and addresses.
     fn is_apart_from(&self, other: &LiveAgent) -> bool {
         let have_sites = !self.groups.is_empty() && !other.groups.is_empty();
         if have_sites && !self.groups.iter().any(|group| other.groups.contains(group)) {
@@ -58,7 +60,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the agents that must be told now that their line works. Call this in every round.
+    /// Returns the agents that must now be notified that their line is working. Call this in every
+    /// round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         let mut overruled = Vec::new();
         for index in AgentNo::all(&self.agents) {
@@ -80,7 +83,8 @@ impl Board {
         overruled
     }
 
-    /// Returns the guess that an agent holds, or would make again if it were no longer overruled.
+    /// Returns an agent's current guess, or the guess that it would make again if it were no longer
+    /// overruled.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {
@@ -103,7 +107,7 @@ impl Board {
         is_recent && !self.is_rehearsal && self.witnesses(index).next().is_some()
     }
 
-    /// Returns the connected agents that are in another place than this one.
+    /// Returns the connected agents that are at a different location than this agent.
     fn witnesses(&self, index: AgentNo) -> impl Iterator<Item = AgentNo> {
         let agent = &self.agents[index];
         AgentNo::all(&self.agents).filter(move |other| {
@@ -112,9 +116,9 @@ impl Board {
         })
     }
 
-    /// Returns whether an agent in another place has lost most of the targets that it shares with
-    /// this agent's losses. Only results that arrived after `since` count, because they prove that
-    /// the other agent stayed connected.
+    /// Returns whether an agent at another location also sees failures for most of the shared
+    /// targets that have failed for this agent. Only results that arrived after `since` are
+    /// considered, because they prove that the other agent stayed connected.
     fn has_witness(&self, index: AgentNo, since: Wall) -> bool {
         let mut lost = vec![0; self.agents.len()];
         let mut reached = vec![0; self.agents.len()];

@@ -51,16 +51,17 @@ pub struct LinkState {
     /// The state of the agent's LAN and line, with times by the agent's clock. Older agents do not
     /// report it.
     pub path: Option<PathState>,
-    /// A description of since when and why the manager can't store the agent's results.
+    /// The start time and cause of the failure, as text, if the manager can't store the agent's
+    /// results.
     pub unstored: Option<String>,
-    /// The number of targets whose host names no name server resolves, including `stale` ones.
+    /// The number of targets whose host names can't be resolved, including those in `stale`.
     pub unresolved: u64,
     /// Unresolved targets that the agent still probes at cached addresses. The list may be
     /// truncated.
     pub stale: Vec<Name>,
     /// The agent's version, if it differs from the manager's.
     pub version: Option<String>,
-    /// Where jobs reach the agent's `--http`, if it has one.
+    /// The address at which jobs can reach the agent's `--http` listener, if it has one.
     pub http: Option<SocketAddr>,
 }
 
@@ -70,8 +71,8 @@ impl LinkState {
         self.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_SKEW_MS.unsigned_abs())
     }
 
-    /// Returns when a disconnected agent was last heard from. A dead connection is only noticed some
-    /// time after that.
+    /// Returns the time of the last contact with a disconnected agent. A dead connection is only
+    /// detected some time after that.
     pub(super) fn last_contact(&self) -> Wall {
         self.last_seen.map_or(self.since, |seen| seen.min(self.since))
     }

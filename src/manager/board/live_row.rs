@@ -200,7 +200,8 @@ impl LiveRow {
         let ok = finding.why.is_none();
         self.reported = true;
 
-        // Compare the outcome too, because a stopped clock gives different results the same time.
+        // Compare the outcome too, because different results have the same timestamp if the clock
+        // has stopped.
         let is_duplicate = self
             .last
             .as_ref()
@@ -221,7 +222,8 @@ impl LiveRow {
         let streak = Streak {
             answered_us: ok.then_some(finding.us),
             packets: None,
-            // Successes count only once, because only the last one's latency is known.
+            // A run of successes is applied as one result, because only the latest latency is
+            // known.
             count: if ok { 1 } else { new_results.max(1) },
             since: manager_time(since),
         };

@@ -95,8 +95,8 @@ struct LiveAgent {
     records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
-    /// The record as of which the agent sent its latest results, while the backlog up to that
-    /// record is still outstanding.
+    /// The newest record at the time when the agent sent its latest results. Cleared once the
+    /// backlog up to that record has arrived.
     awaited_record: Option<(Epoch, u64)>,
     /// When the agent's uplink went down. Cleared as soon as an anchor is up again.
     uplink_down: Option<Wall>,
@@ -151,8 +151,8 @@ pub struct Board {
     started_at: Wall,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// When the last usable result arrived, and the shortest probe interval among the results
-    /// leading up to it.
+    /// When the last usable result arrived, and the shortest probe interval among the preceding
+    /// results.
     last_usable_result: (Wall, Duration),
     /// Whether records are replayed from histories instead of arriving live.
     pub(crate) is_rehearsal: bool,
@@ -205,8 +205,8 @@ impl Board {
         }
     }
 
-    /// Forgets that records of `epoch` after `seq` have arrived, so that the agent's current states
-    /// count again after it was restored from a snapshot.
+    /// Resets the position in `epoch` to `seq`, so that an agent's latest results are accepted
+    /// again after it was restored from a snapshot.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
         let Some(agent) = self.agent_mut(name) else { return };
         if agent.newest.is_some_and(|(known, newest)| known == epoch && newest > seq) {

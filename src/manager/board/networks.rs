@@ -1,4 +1,4 @@
-//! Finds the targets whose address means a different device in another agent's network.
+//! Finds the targets whose address refers to a different device in another agent's network.
 
 use super::origin::Network;
 use super::{Board, LiveAgent, Origin};
@@ -29,8 +29,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the targets that are up at an address that a new agent with this `origin` can't
-    /// share, each with the agents that reach it.
+    /// Returns the targets that are up at an address that would refer to a different device for a
+    /// new agent with this `origin`. Each target is listed with the agents that reach it.
     pub(crate) fn targets_to_pin(&self, origin: Origin) -> Vec<ProbedFrom> {
         let mut found = Vec::new();
         if !origin.is_outside() {
@@ -71,7 +71,7 @@ impl Board {
         found
     }
 
-    /// Returns whether the target responded when the row's agent last knew its state.
+    /// Returns whether the target was responding in the row's last known state.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.verdicts.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

@@ -9,7 +9,7 @@ use crate::base::units::AddressScope;
 pub(crate) struct Origin {
     agent: IpAddr,
     manager: IpAddr,
-    /// Whether the agent knows itself by another address, which means that it is behind NAT.
+    /// Whether the agent reports a different address for itself, which means that it is behind NAT.
     is_translated: bool,
 }
 
@@ -39,18 +39,18 @@ impl Origin {
     /// Returns whether the agent connects through NAT or from a public address.
     pub fn is_outside(self) -> bool {
         let scope = AddressScope::classify(self.agent, |ip| ip == self.manager);
-        // Hosts in one LAN have public IPv6 addresses.
+        // With IPv6, even hosts in the same LAN have public addresses.
         let is_neighbour = self.agent.is_ipv6() && subnet(self.agent) == subnet(self.manager);
         self.is_translated || (scope == AddressScope::Public && !is_neighbour)
     }
 
-    /// Returns whether the agent is in another place than the manager: in another network, or in
-    /// another subnet of the same one.
+    /// Returns whether the agent is at a different location than the manager: in another network,
+    /// or in another subnet of the same network.
     pub fn is_apart_from_manager(self) -> bool {
         self.is_outside() || subnet(self.agent) != subnet(self.manager)
     }
 
-    /// Returns whether two agents are in different places.
+    /// Returns whether two agents are at different locations.
     pub fn is_apart_from(self, other: Origin) -> bool {
         if self.agent.is_loopback() {
             return other.is_apart_from_manager();

@@ -1,15 +1,15 @@
-//! Restricts the problems of an agent that serves several sites to those of one site.
+//! Filters the problems of an agent that serves several sites, keeping those of one site.
 //!
-//! An agent's problems name targets, and a rejected configuration can quote their addresses. A
-//! receiver that covers only some of the agent's targets must not learn about the others, and has
-//! no use for a problem that affects only them.
+//! An agent's problems include target names, and the error for a rejected configuration can quote
+//! addresses. A receiver that covers only some of the agent's targets must not see the other
+//! targets, and doesn't need problems that affect only those.
 
 use super::{Board, LinkState};
 use crate::base::units::Host;
 use crate::model::config::Selection;
 use crate::model::{Name, Target};
 
-/// What a receiver may be told about an agent that is in trouble.
+/// The details of an agent's problems that a receiver may see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisibleTrouble {
     /// The receiver covers all of the agent's targets, and gets the usual message.
@@ -47,14 +47,15 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     }
     restricted.stale.retain(|target| selection.has_target(target));
 
-    // The agent only counts the unresolved targets that it doesn't list, so any target with a host
-    // name may be among them.
+    // The agent reports only the number of unlisted unresolved targets, so any target with a host
+    // name may be one of them.
     let unlisted = link.unresolved.saturating_sub(link.stale.len() as u64);
     let named = selected.iter().filter(|target| matches!(target.address.host, Host::Name(_)));
     let listed = restricted.stale.len() as u64;
     restricted.unresolved = (listed + unlisted).min(named.count() as u64);
 
-    // A limitation names nothing but targets, and the receiver redacts those names itself.
+    // Limitations contain only target names, which the receiver redacts itself, so they are kept if
+    // any selected target has one.
     restricted.limitations.take_if(|limitations| {
         selected.iter().all(|target| limitations.describe_target(&target.name).is_none())
     });

@@ -71,7 +71,8 @@ impl Board {
             for row in self.plan.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
                 due = due.max(diagnosis.due);
-                // A history doesn't show whether results were missing or the manager was stopped.
+                // A history doesn't show whether results are missing because of a fault or because
+                // the manager was stopped.
                 if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
@@ -147,7 +148,8 @@ impl Board {
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
-    /// Records when a target loses or regains its state. Waiting counts as a state.
+    /// Records when a target loses or regains its state. A heartbeat that is waiting for its first
+    /// call is treated as having a state.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.verdicts.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
@@ -277,7 +279,7 @@ impl Board {
         notes
     }
 
-    /// Gives all agents time to deliver again, after the manager's host was asleep or paused.
+    /// Restarts the grace period of all agents after the manager's host was asleep or paused.
     pub(super) fn wake(&mut self, now: Wall) {
         self.woke_at = now;
         for agent in &mut self.agents {
@@ -330,7 +332,8 @@ impl LiveRow {
         self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
     }
 
-    /// Returns whether the latest probe got no response, regardless of whom the agent blamed.
+    /// Returns whether the latest probe got no response, whether the agent attributed that to the
+    /// target or to its own network.
     pub(super) fn is_unresponsive(&self) -> bool {
         self.last.as_ref().is_some_and(|last| match last.why {
             Some(FailureKind::Timeout | FailureKind::Unreachable) => true,

@@ -1,9 +1,10 @@
-//! Explains why an agent was disconnected or offline, from the timeline of its site.
+//! Explains why an agent was disconnected or offline, based on the timeline of its site.
 //!
-//! The cause of a disconnection is in the records that the agent delivers when it returns, so its
-//! return is announced only after that backlog has arrived, or after a short time. If the records
-//! show nothing wrong, either the manager was unreachable or the agent could not measure its line.
-//! The board decides between the two, because only it knows how the other agents fared meanwhile.
+//! The cause of a disconnection is in the records that the agent delivers when it reconnects, so
+//! the reconnection is announced only after that backlog has arrived, or after a short timeout. If
+//! the records show no fault, either the manager was unreachable or the agent could not measure its
+//! line. The board distinguishes these cases, because only the board has the state of the other
+//! agents during that time.
 
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 
-/// How long the announcement of an agent's return waits for the backlog that explains its absence.
+/// How long the announcement of a reconnection is delayed to wait for the backlog that explains the
+/// disconnection.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
 /// Maximum number of runs, faults and disconnections that are kept per site.
 const RECENT_MAX: usize = 16;
@@ -29,9 +31,9 @@ const RECENT_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct LiveSite {
     records: SiteRecords,
-    /// The disconnections that have been reviewed, oldest first.
+    /// The disconnections that have been classified, oldest first.
     absences: Vec<Absence>,
-    /// The last contact before a disconnection that has not been reviewed yet.
+    /// The time of the last contact before a disconnection that has not been classified yet.
     pub lost_at: Option<Wall>,
     /// The latest unexplained disconnection, until the agent's link has saved it.
     unsaved: Option<Span>,
@@ -82,8 +84,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the latest disconnection of an agent that turned out to be an outage of its site
-    /// without a known cause. Each is returned once.
+    /// Takes an agent's latest disconnection if it was classified as a site outage with an unknown
+    /// cause. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
         self.agent_mut(agent)?.site.unsaved.take()
     }
@@ -126,7 +128,8 @@ impl Board {
         }
 
         if is_announced && length >= RESTART_MAX {
-            // The backlog took too long to be waited for.
+            // The reconnection was announced before the backlog arrived, so log the cause
+            // separately.
             if let Some(causes) = describe_causes(&self.site_outages(index, span, now)) {
                 let name = &self.agents[index].name;
                 self.log_event(format!("agent {name} has caught up: {causes}"), now);
@@ -134,8 +137,8 @@ impl Board {
         }
     }
 
-    /// Returns whether a disconnection during `span` points to the site, although its timeline shows
-    /// no outage.
+    /// Returns whether a disconnection during `span` was probably caused by the site, although the
+    /// site's timeline shows no outage.
     fn is_unexplained(&self, index: AgentNo, span: Span, now: Wall) -> bool {
         let timeline = self.site_timeline(index, now);
         if !timeline.outages_within(span).is_empty() {
@@ -172,7 +175,7 @@ impl Board {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // An agent only measures its line if it talks to a public address.
+        // An agent can measure its line only if it communicates with a public address.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {
@@ -241,7 +244,8 @@ impl Board {
         let span = Span { from: change.was.since, until: change.is.since };
         let mut outages = self.site_outages(index, span, now);
         if change.was.condition == Condition::UplinkDown {
-            // The message already says that the network was down, so only measurements add to it.
+            // The message already states that the network was down, so keep only causes that were
+            // measured.
             outages
                 .retain(|outage| outage.evidence.is_some_and(|found| found != PathEvidence::Guess));
         }

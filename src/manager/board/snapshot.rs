@@ -91,7 +91,8 @@ pub struct AgentStatus {
     pub(crate) loss: Ratio,
     /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
-    /// Whether the agent has neither anchors nor reference points to tell if its own network works.
+    /// Whether the agent has neither anchors nor reference points with which to check its own
+    /// network.
     pub is_guessing: bool,
 }
 
@@ -135,7 +136,7 @@ pub struct TargetStatus<'a> {
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
     pub latest: RecentStats,
-    /// The packet loss at the site that has the most. An average would hide a single bad line.
+    /// The highest packet loss among the sites. An average would hide a single bad line.
     pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }

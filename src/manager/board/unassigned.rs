@@ -13,13 +13,14 @@ use crate::manager::silences::Muted;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::{Name, Wall};
 
-/// How long a target may lack an agent, so that an operator can make an edit in several steps.
+/// How long a target may be without an agent before that is reported. This allows an edit to be
+/// made in several steps.
 const EDIT_GRACE: Duration = Duration::from_secs(60);
-/// How long a target may wait for an invited agent, which somebody has to install first.
+/// How long a target may wait for an invited agent to be installed before that is reported.
 const JOIN_GRACE: Duration = Duration::from_secs(3600);
 const NOT_JOINED: &str = "the invited agent has not joined";
 
-/// The name that takes the place of an agent's in alerts about unassigned targets.
+/// The placeholder for the agent's name in alerts about unassigned targets.
 static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a valid name"));
 
 #[derive(Debug)]

@@ -35,8 +35,8 @@ const SINGLES_MAX: u32 = 12;
 /// How long the disk may stay full before old records are removed to make space for new ones.
 /// Until then, the agents can be expected to hold the new records.
 const DISK_FULL_GRACE: Duration = Duration::from_secs(24 * 3600);
-/// Time between removals on a full disk. Other programs may take the freed space, so only one
-/// segment is given up at a time.
+/// Time between deletions on a full disk. Other programs may take the freed space, so only one
+/// segment is deleted at a time.
 const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The disk usage of one agent, across all IDs that it has connected with.

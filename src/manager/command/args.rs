@@ -64,7 +64,7 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
     let data = existing_data_dir(args)?;
     let now = clock::wall();
     let loaded = fleet_path(args).ok().and_then(|path| {
-        // The last valid version still tells in which zone the user types times.
+        // If the fleet file is invalid, its last valid version still provides the time zone.
         let active = invitations::load_active_fleet(&data, &path).ok();
         active.or_else(|| fleet_file::load_copy(&data, &path, KeyRule::Waived, now))
     });

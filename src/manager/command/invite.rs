@@ -154,7 +154,7 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
     if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
         agent.use_join_key();
     }
-    // Drop the error's remedy, which doesn't apply here.
+    // Drop the advice at the end of the error message, because it doesn't apply here.
     let reason = error.split(": ").next().unwrap_or_default();
     Ok(format!(
         "the key of {name} no longer works\n\

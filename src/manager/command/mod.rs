@@ -62,7 +62,7 @@ pub const COMMANDS: &[(&Program, Command)] = &[
     (&keygen::PROGRAM, keygen::command),
 ];
 
-/// Words that people try as commands, each with the command that does what they want.
+/// Words that users commonly try as commands, each with the actual command to suggest.
 const SYNONYMS: &[(&[&str], &str)] = &[
     (&["pause", "mute", "disable", "snooze", "ack", "acknowledge", "maintenance"], "silence"),
     (&["resume", "unpause", "unmute", "enable"], "unsilence"),

@@ -62,7 +62,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 
     let report = build(&data, &fleet.into(), request, &part)?;
     if format == Format::Csv && !report.is_final() {
-        // A CSV file has no place for this.
+        // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })

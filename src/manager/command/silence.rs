@@ -101,7 +101,8 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
         }
     }
     if *zone == Zone::default() {
-        // A user who has not chosen a zone may still mean local time, so the time must name its zone.
+        // A user who has not configured a zone may still mean local time, so require an explicit
+        // UTC time.
         return parse_utc(text);
     }
     zone.parse_timestamp(text).ok_or_else(|| format!("expected {}", zone.describe_timestamp()))

@@ -85,7 +85,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(full);
     }
     request.insert(1, "--short");
-    // A manager of an earlier version has no short form.
+    // Older managers don't support the short form.
     Ok(control_client::send_request_or_fail(&data, &request).unwrap_or(full))
 }
 

@@ -45,7 +45,7 @@ pub(super) fn command_zone(args: &Args, fleet: &Fleet) -> Result<Zone, String> {
     if let Some(zone) = requested_zone(args)? {
         return Ok(zone);
     }
-    // The command itself reports invalid patterns.
+    // Ignore invalid patterns here, because the command itself reports them.
     let patterns = resolve_patterns(args.positionals(), fleet).unwrap_or_default();
     Ok(fleet.zone_for(&patterns))
 }

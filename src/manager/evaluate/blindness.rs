@@ -23,8 +23,9 @@ use super::health::State;
 use crate::base::keyword::words;
 use crate::model::Wall;
 
-/// Minimum time without a state. It hides a single failed probe, and lets targets that share a
-/// cause share a message even if `group_wait` is zero.
+/// Minimum time that a target must be without a state before that is reported. The delay hides a
+/// single failed probe, and lets targets with the same cause share a message even if `group_wait`
+/// is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// How long results may be missing. This exceeds the time that it takes to notice a dead link or a
 /// name server that doesn't answer, so that those are reported once, with their real cause.
@@ -33,7 +34,7 @@ const RESULT_GRACE: Duration = Duration::from_secs(50);
 const START_GRACE: Duration = Duration::from_secs(60);
 
 words! {
-    /// Why an agent gives a target no state.
+    /// The reason why an agent provides no state for a target.
     pub enum Blindness {
         Away = "away",
         NoResults = "no results",
@@ -48,7 +49,7 @@ words! {
 }
 
 impl Blindness {
-    /// Returns the cause in words, to follow "agent NAME cannot check TARGETS: ".
+    /// Returns a description of the cause that completes "agent NAME cannot check TARGETS: ".
     pub(crate) fn description(self) -> &'static str {
         match self {
             Blindness::Away => "it is away",
@@ -69,9 +70,9 @@ impl Blindness {
 pub(crate) enum LatestProbe {
     /// There is no result, or it is too old.
     Missing,
-    /// The agent's host lacked the resources for it.
+    /// The agent skipped the probe because its host was out of resources.
     Skipped,
-    /// The result says something about the target, good or bad.
+    /// The result shows whether the target is up or down.
     Usable,
     /// The agent is unable or not allowed to run this probe.
     OwnError,
@@ -82,7 +83,7 @@ pub(crate) enum LatestProbe {
 /// What the manager knows about one agent's view of a target that has no state.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
-    /// The state that this agent alone gives the target.
+    /// The target's state according to this agent alone.
     pub state: State,
     pub latest: LatestProbe,
     pub is_away: bool,
@@ -91,7 +92,7 @@ pub(crate) struct Evidence {
     pub lost_at: Wall,
     /// When the agent was asked to probe the target with its current settings.
     pub started_at: Wall,
-    /// When the latest result arrived, and when it goes stale.
+    /// When the latest result arrived.
     pub result_at: Wall,
     pub stale_at: Wall,
     /// When the agent last came back after an interruption, or the manager woke from sleep.
@@ -108,11 +109,11 @@ pub(crate) struct Evidence {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub cause: Blindness,
-    /// The time from which the cause is no longer excused, unless results arrive.
+    /// When the grace period for the cause ends, unless results arrive first.
     pub due: Wall,
 }
 
-/// Returns why an agent gives a target no state. `None` means that it does give one.
+/// Returns why an agent provides no state for a target, or `None` if it does provide one.
 pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let cause = cause(evidence)?;
     let due = excused_until(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));
@@ -139,7 +140,7 @@ fn cause(evidence: &Evidence) -> Option<Blindness> {
 
 fn excused_until(cause: Blindness, evidence: &Evidence) -> Wall {
     let backlog = evidence.backlog_at.map_or(Wall(0), |at| at.after(RESULT_GRACE));
-    // Targets that were added together are first probed within this time of each other.
+    // The deadline for the first result. Targets that were added together are all probed by then.
     let first_result = evidence.started_at.after(evidence.first_within);
     match cause {
         Blindness::Away | Blindness::NoQuorum | Blindness::Unassigned => Wall(0),

@@ -9,7 +9,7 @@ use crate::base::units::pluralize;
 use crate::model::{CERT_DAYS_DEFAULT, Certificate, Flaw, Wall};
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// The days before expiry at which the first warning is followed by reminders.
+/// The numbers of days before expiry at which reminders are sent after the first warning.
 const REMINDER_DAYS: [u32; 4] = [7, 3, 1, 0];
 
 /// Returns the most urgent certificate: a flawed one if there is any, and among equals the one that
@@ -50,8 +50,8 @@ pub fn next_warning(certificate: &Certificate, cert_days: Option<u32>, now: Wall
     warning_times(certificate, cert_days).filter(|at| *at > now).min()
 }
 
-/// Describes a certificate's status as the predicate of a sentence, such as `has expired (3 Jan
-/// 2027)`. The date is that in `zone`.
+/// Describes a certificate's status as the predicate of a sentence, such as
+/// `has expired (3 Jan 2027)`. The date is formatted in `zone`.
 pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
     let date = zone.local(certificate.until).date().in_words();
     match certificate.flaw {

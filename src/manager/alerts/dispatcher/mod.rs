@@ -39,8 +39,8 @@ struct Running {
 }
 
 impl Receivers {
-    /// Starts, updates and stops receivers to match `fleet`. Those that remain keep their state.
-    /// Returns the messages to log.
+    /// Starts, updates and stops receivers to match `fleet`, and returns the messages to log.
+    /// Receivers that remain in the fleet keep their state.
     pub fn set_rules(&self, manager: &Arc<Shared>, fleet: &Fleet) -> Result<Vec<String>> {
         let known = self.running();
         let is_configured = |name: &str| fleet.alerts.iter().any(|rule| rule.name.as_str() == name);
@@ -69,7 +69,7 @@ impl Receivers {
         Ok(notices)
     }
 
-    /// Lets a receiver take note of the result of `alert test`.
+    /// Updates a receiver's delivery status with the result of `alert test`.
     pub(crate) fn record_test(
         &self,
         manager: &Shared,
@@ -84,7 +84,7 @@ impl Receivers {
         }
     }
 
-    /// Returns a copy of the map, so that its lock is held only briefly.
+    /// Returns a copy of the map of running receivers, so that its lock is held only briefly.
     fn running(&self) -> BTreeMap<Name, Arc<Running>> {
         lock(&self.0).clone()
     }
@@ -153,8 +153,8 @@ impl Running {
         }
     }
 
-    /// Saves the state if it has changed, or else sends the message that is due. If there is nothing
-    /// to do, returns when to check again.
+    /// Saves the state if it has changed, and otherwise sends the message that is due. If there is
+    /// nothing to do, returns the time of the next check.
     fn turn(
         &self,
         manager: &Shared,

@@ -45,7 +45,7 @@ const SAVE_RETRY_DELAY: Duration = Duration::from_secs(5);
 const LATEST_MAX: usize = 200;
 /// Maximum number of e-mail threads that one message continues.
 const THREADS_MAX: usize = 20;
-/// The time of the next attempt while one is running.
+/// The sentinel value of the next attempt's time while an attempt is in progress.
 const ATTEMPT_RUNNING: Wall = Wall(u64::MAX);
 
 /// A condition that was reported to a receiver, and the time of the report.
@@ -56,7 +56,8 @@ pub struct Notified {
     pub at: Wall,
     /// Set if a message that reported this condition, or an improvement, may have been lost.
     unsure: bool,
-    /// The ID of the e-mail that first reported the problem. Later ones reply to it.
+    /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
+    /// it.
     thread: Option<u64>,
 }
 
@@ -75,15 +76,16 @@ pub struct ReceiverState {
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The time of the fleet edit whose target names this state uses.
+    /// The version of the fleet, identified by its edit time, to which the target names in this
+    /// state refer.
     pub named_at: Option<Wall>,
     /// The last delivered condition of recently reported targets, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
-    /// The unchecked targets that have been reported.
+    /// The open incidents about unchecked targets that have been reported to the receiver.
     pub(crate) incidents: Option<Vec<Incident>>,
     /// The value of `incidents` once the message in flight is delivered.
     pub(crate) incidents_in_flight: Option<Vec<Incident>>,
-    /// The e-mail recipients that were refused, if there ever were any.
+    /// The e-mail recipients that the server refused, or `None` if it has never refused any.
     pub(crate) recipients: Option<Recipients>,
 }
 
@@ -98,7 +100,8 @@ impl Notified {
         self.condition.since(self.since)
     }
 
-    /// Returns whether this is a recovery. Those are kept only for services that need them repeated.
+    /// Returns whether this is a recovery. Recoveries are stored only for services that need them
+    /// to be resent.
     fn is_over(&self) -> bool {
         matches!(self.condition, Condition::Fine | Condition::Gone)
     }
@@ -120,11 +123,12 @@ pub struct Receiver {
     burst_at: Wall,
     /// The time of the next delivery attempt, or [`ATTEMPT_RUNNING`].
     try_at: Wall,
-    /// Whether the failure won't end by itself, so that other receivers are notified of it.
+    /// Whether the failure is permanent, in which case other receivers are notified of it.
     is_rejecting: bool,
     /// Whether the failure concerns a message that is no longer in flight.
     is_failure_past: bool,
-    /// Since when and why the rule can't be used in this process's environment.
+    /// When and why the receiver was disabled, if its rule can't be used in this process's
+    /// environment.
     disabled: Option<(Wall, String)>,
     /// When the receiver was last enabled, or last stopped failing.
     repaired_at: Wall,
@@ -143,8 +147,8 @@ impl Receiver {
         receiver
     }
 
-    /// Applies a changed rule. If the destination may have changed, any backoff or permanent
-    /// rejection by the old one is forgotten. A webhook file may hold a new URL at any time.
+    /// Applies a changed rule. If the destination may have changed, clears any backoff or permanent
+    /// rejection. This is always the case for a webhook file, whose URL can change at any time.
     pub fn set_rule(&mut self, rule: &AlertRule, part: Selection) {
         let may_be_other = self.rule.way != rule.way
             || self.rule.headers != rule.headers
@@ -282,7 +286,7 @@ impl Receiver {
         changes
     }
 
-    /// Stores the outcome of a review that doesn't depend on a message being delivered.
+    /// Stores the results of a review that don't depend on a successful delivery.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -309,7 +313,7 @@ impl Receiver {
         Some(incidents).filter(|incidents| !incidents.is_empty())
     }
 
-    /// Puts a message in flight, to be saved and then sent.
+    /// Makes `message` the message in flight, which is saved and then sent.
     fn begin(&mut self, message: Notification) {
         let now = message.at;
         if message.events.len() >= BURST_MIN {
@@ -322,7 +326,8 @@ impl Receiver {
         self.state.in_flight = Some(message);
     }
 
-    /// Forgets recoveries that no longer need repeating, and entries under a former manager name.
+    /// Removes recoveries that no longer need to be resent, and entries for a former name of the
+    /// manager.
     fn forget(&mut self, manager: &Name, now: Wall) {
         let repeated_for = self.rule.ends_repeated_for();
         self.state.notified.retain(|subject, known| {
@@ -449,7 +454,7 @@ impl Receiver {
     /// unreported past outages.
     fn has_missed(&self, outage: &AlertEvent, ended: &[AlertEvent], events: &[AlertEvent]) -> bool {
         if let Some(event) = events.iter().find(|event| event.subject == outage.subject) {
-            // That event may already report the end of this very outage.
+            // The existing event may already report the end of this outage.
             return event.was.condition != outage.was.condition || outage.began() < event.began();
         }
         let Some(known) = self.state.notified.get(&outage.subject) else { return true };
@@ -548,7 +553,8 @@ impl Receiver {
 
     fn record_latest(&mut self, now: Wall) {
         let latest = self.state.latest.get_or_insert_default();
-        // A message lists the current state first, so iterate in reverse to let it win.
+        // A message lists the current state first, so iterate in reverse to give that state
+        // precedence.
         for event in self.state.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
@@ -585,8 +591,8 @@ impl Receiver {
         self.try_at <= now && Duration::from_millis(age_ms) >= MESSAGE_LIFETIME
     }
 
-    /// Abandons the message in flight. It may or may not have arrived, so for each subject the
-    /// receiver is assumed to believe the worse of the old and the new condition.
+    /// Abandons the message in flight. Because the message may or may not have arrived, the worse
+    /// of the old and the new condition is recorded as reported for each subject.
     fn give_up(&mut self, now: Wall) {
         let message = self.state.in_flight.take();
         for (subject, reported) in message.map_or(Vec::new(), |message| self.reported(&message)) {
@@ -623,13 +629,14 @@ impl Receiver {
 
     /// Returns the e-mail thread of `subject` once `message` has reported it.
     fn thread_after(&self, message: &Notification, subject: &Subject) -> Option<u64> {
-        // Every watchdog message would otherwise be part of one endless thread.
+        // Only e-mails about problems are threaded. Watchdog messages would form one endless
+        // thread.
         if !matches!(self.rule.way, DeliveryMethod::Mail(_))
             || matches!(subject, Subject::Manager(_))
         {
             return None;
         }
-        // A message that may have been lost is no use as the start of a thread.
+        // A message that may have been lost can't serve as the start of a thread.
         let known = self.state.notified.get(subject).filter(|known| !known.unsure);
         known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
@@ -687,7 +694,7 @@ impl Receiver {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
-        // These differ from receiver to receiver: see `coverage_changes`.
+        // Coverage differs between receivers, so `coverage_changes` handles it separately.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
@@ -714,7 +721,7 @@ impl Receiver {
         let (was, is) = match over {
             // Any later failure was too short to count, so report the end of this outage.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
-            // The receiver knows that the subject is down, but not that it was up in between.
+            // The subject was last reported as down, but has recovered and failed again since then.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
             Some(outage) => (outage.was, is),
             None if self.is_news(known, is, now) => (known.fact(), is),
@@ -723,8 +730,9 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns what the receiver certainly knows about `subject`. If the message that reported the
-    /// current condition `is` may have been lost, it is assumed to know of no problem.
+    /// Returns the condition of `subject` that has certainly reached the receiver. If the message
+    /// that reported the current condition `is` may have been lost, no problem is assumed to have
+    /// been reported.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
@@ -762,7 +770,7 @@ impl Receiver {
         Some(condition.since(is.since))
     }
 
-    /// Returns what this receiver may be told if `subject` is an agent that is in trouble.
+    /// Returns the details that this receiver may see if `subject` is an agent with a problem.
     fn visible_trouble(
         &self,
         facts: &impl AlertSource,

@@ -1,8 +1,7 @@
-//! The effect of delivery outcomes on a receiver: when it is tried again, and how its failure is
-//! reported.
+//! Handles the outcome of a delivery: schedules the next attempt, and reports failures.
 //!
-//! No outcome stops a receiver for good. One that rejects every message is still tried hourly, and
-//! at once after a successful `alert test`.
+//! No outcome disables a receiver permanently. A receiver that rejects every message is still
+//! retried hourly, and immediately after a successful `alert test`.
 
 use super::{ATTEMPT_RUNNING, RETRY_MAX, RETRY_MIN, Receiver};
 use crate::base::units::format_age;
@@ -12,12 +11,14 @@ use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
 
 impl Receiver {
-    /// Returns since when and why messages don't reach the receiver, or `None` if they do.
+    /// Returns the start time and the reason of the current delivery failure, or `None` if
+    /// deliveries succeed.
     pub(crate) fn failure(&self) -> Option<&(Wall, String)> {
         self.disabled.as_ref().or(self.state.failing.as_ref())
     }
 
-    /// Returns the e-mail recipients whose latest message was refused, while others got it.
+    /// Returns the e-mail recipients for whom the server refused the latest message while accepting
+    /// it for others.
     pub(crate) fn refused_recipients(&self) -> &[RefusedRecipient] {
         self.state.recipients.as_ref().map_or(&[], |recipients| &recipients.refused)
     }
@@ -79,11 +80,12 @@ impl Receiver {
                 }
                 error.to_string()
             }
-            // The message was rejected, but a retry would be too, so treat it as handled.
+            // A retry would also be rejected, so treat the message as handled.
             Retry::Shorter | Retry::SkipMessage => {
                 self.mark_delivered();
                 self.is_failure_past = true;
-                // A mail server usually objects to an address, which the next message has too.
+                // A mail server usually rejects a message because of an address, so the next
+                // message will be rejected too.
                 self.is_rejecting = matches!(self.rule.way, DeliveryMethod::Mail(_));
                 format!("{error}: the message was rejected permanently")
             }
@@ -155,8 +157,8 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Ends a failure after another message got through. A message that was waiting for the hourly
-    /// retry is sent now.
+    /// Clears the failure after another message was delivered. A message that was waiting for the
+    /// hourly retry is sent now.
     fn resume(&mut self, now: Wall) -> Option<String> {
         if self.state.in_flight.is_none() {
             return self.clear_failure(now);

@@ -1,8 +1,8 @@
-//! Tracks the recipients that a mail server has refused while it accepted others.
+//! Tracks the recipients that a mail server has refused while accepting others.
 //!
-//! A message counts as delivered once any recipient has it. Retrying it as a whole would send
-//! duplicates to the others, and hold back their next messages. A recipient that was refused
-//! temporarily, for example by greylisting, therefore gets its own retries.
+//! A message counts as delivered once it has reached any recipient. Retrying the whole message
+//! would send duplicates to the others, and delay their next messages. A recipient that was refused
+//! temporarily, for example by greylisting, is therefore retried separately.
 
 use std::time::Duration;
 
@@ -13,12 +13,13 @@ use crate::model::alert::Mailbox;
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
 
-/// Maximum number of messages that wait for some of their recipients. The oldest is dropped first.
+/// Maximum number of messages queued for redelivery to some of their recipients. The oldest is
+/// dropped first.
 const DEFERRED_MAX: usize = 20;
 /// How long a message is retried for a recipient.
 const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
-/// The refused recipients of one receiver, and the messages that they are still owed.
+/// The refused recipients of one receiver, and the messages that have not reached them yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Recipients {
     /// The recipients whose latest message was refused.
@@ -28,7 +29,7 @@ pub(crate) struct Recipients {
 
 object_fields!(Recipients: refused, deferred);
 
-/// A message that some recipients have yet to get.
+/// A message that has not been delivered to all of its recipients yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Deferred {
     attempt: Attempt,
@@ -51,14 +52,14 @@ impl Recipients {
         }
     }
 
-    /// Records that a retry which [`Recipients::due`] returned has reached nobody.
+    /// Records that a retry from [`Recipients::due`] failed for all of its recipients.
     pub(super) fn record_failure(&mut self, attempt: &Attempt, failed: &DeliveryError, now: Wall) {
         self.deferred.retain(|deferred| deferred.attempt.message.id != attempt.message.id);
         match failed.retry {
             Retry::After(_) => self.defer(attempt.clone(), now),
             Retry::Hourly => {
                 self.defer(attempt.clone(), now);
-                // Each message would repeat the rejected login.
+                // Postpone all messages, because each of them would repeat the rejected login.
                 for deferred in &mut self.deferred {
                     deferred.try_at = now.after(HOURLY);
                 }
@@ -101,7 +102,7 @@ impl Recipients {
         self.deferred.iter_mut().map(|deferred| &mut deferred.try_at)
     }
 
-    /// Forgets all recipients that are not among the `configured` ones.
+    /// Removes all recipients that are not in `configured`.
     pub(super) fn retain(&mut self, configured: &[Mailbox]) {
         self.refused.retain(|known| configured.iter().any(|to| to.address == known.address));
         self.deferred.retain(|deferred| {

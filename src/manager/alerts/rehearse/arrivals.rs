@@ -122,7 +122,8 @@ fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange
         changes.push(LinkChange { at: span.from, agent, state });
     }
     changes.extend(within);
-    // Machines that have used the same name have separate histories, but share their changes.
+    // Machines that have used the same name have separate histories but the same connection
+    // changes, so remove the duplicates.
     changes.dedup();
     changes
 }
@@ -147,7 +148,7 @@ impl AgentHistory {
         changes
     }
 
-    /// Estimates when the manager received a record that the agent could send from `ready_at` on.
+    /// Estimates when the manager received a record that was ready to be sent at `ready_at`.
     fn arrival_time(&self, ready_at: Wall) -> Wall {
         let begun = self.disconnections.partition_point(|period| period.heard <= ready_at);
         match self.disconnections[..begun].last().and_then(|period| period.until) {

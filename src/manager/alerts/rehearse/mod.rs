@@ -27,7 +27,7 @@ use arrivals::{Arrival, Arrivals, LinkChange};
 #[doc(hidden)]
 pub use crate::compat::in_manager_alerts_rehearse::*;
 
-/// An outage that notifications reported. If they did not report its end, the span ends at
+/// An outage that was reported in a notification. If its end was not reported, the span ends at
 /// [`Wall::LAST`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportedOutage {
@@ -39,9 +39,11 @@ pub struct ReportedOutage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceiverComparison {
     pub receiver: Name,
-    /// The notifications under the current rules, or `None` if those lack this receiver.
+    /// The notifications under the current rules, or `None` if those rules don't define this
+    /// receiver.
     pub current: Option<Vec<Notification>>,
-    /// The notifications under the candidate rules, or `None` if those lack this receiver.
+    /// The notifications under the candidate rules, or `None` if those rules don't define this
+    /// receiver.
     pub candidate: Option<Vec<Notification>>,
 }
 
@@ -277,7 +279,8 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // A shorter pause means that the receivers have not observed this round's outcome yet.
+        // Don't skip rounds while a receiver is waiting, or has not observed this round's outcome
+        // yet, which a shorter pause indicates.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

@@ -133,7 +133,7 @@ impl ReceiverComparison {
     }
 }
 
-/// Formats a message count, or a dash if the rules lack the receiver.
+/// Formats a message count, or a dash if the rules don't define the receiver.
 fn count_text(count: Option<u64>) -> String {
     match count {
         Some(count) => count.to_string(),

@@ -37,7 +37,8 @@ pub trait AlertSource {
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
     /// Returns whether a target currently has a state.
     fn visibility(&self, target: &Name) -> Visibility;
-    /// Returns what a receiver of the targets in `selection` may be told about an agent's trouble.
+    /// Returns the details of an agent's problems that a receiver of the targets in `selection` may
+    /// see.
     fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
         VisibleTrouble::All
     }

@@ -12,8 +12,8 @@ impl Link {
         lock(&self.inner).state.site_context(now)
     }
 
-    /// Adds what the manager has learned about the agent's disconnections to its state. Returns
-    /// whether the state should be saved now.
+    /// Updates the disconnections in the agent's state. Returns whether the state should be saved
+    /// now.
     pub(crate) fn update_absences(&self) -> bool {
         let now = self.manager.now();
         let unexplained = self.manager.board().take_unexplained_absence(&self.name);
@@ -23,7 +23,7 @@ impl Link {
             inner.has_unsaved_absence = true;
         }
 
-        // An agent can also disappear while the manager is stopped.
+        // Also record a disconnection for an agent that went away while the manager was stopped.
         let is_overdue = !inner.shown.connected && now.since(inner.shown.since) >= AWAY_AFTER;
         if is_overdue && inner.state.id.is_some() && !inner.state.is_away() {
             inner.state.record_disconnect(inner.shown.since, now, &inner.shown.last_error);
@@ -37,8 +37,8 @@ impl Link {
         std::mem::take(&mut inner.has_unsaved_absence)
     }
 
-    /// Ends the disconnection of an agent that was removed from the fleet. No backlog will explain
-    /// it any more, so it remains an outage of the site.
+    /// Ends the disconnection of an agent that was removed from the fleet. No backlog will arrive
+    /// to explain the disconnection, so it remains a site outage.
     pub(super) fn close_absence(&self) {
         let now = self.manager.now();
         let mut inner = lock(&self.inner);

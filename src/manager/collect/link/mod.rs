@@ -68,9 +68,10 @@ struct Inner {
     offered_counter: u64,
     /// The revision that is active on the agent.
     applied: Option<Revision>,
-    /// The key allows only reading, so the agent gets no configuration.
+    /// Whether the key is read-only, in which case the agent is sent no configuration.
     reads_only: bool,
-    /// The agent left the fleet: the link ends once it has stopped probing, or after a short time.
+    /// Whether the agent was removed from the fleet. The link then ends once the agent has stopped
+    /// probing, or after a short timeout.
     is_leaving: bool,
     /// When to offer the configuration next. It is normally offered once per session, or two
     /// managers would replace each other's forever. A rejected offer is repeated, because the cause
@@ -80,14 +81,17 @@ struct Inner {
     /// For each run, the last sequence number passed to the board. The agent resends records that
     /// were not stored, and the board must not count them twice.
     board_cursors: HashMap<Epoch, u64>,
-    /// The session is being restarted deliberately, so its end is not reported as a disconnect.
+    /// Whether the session is being restarted deliberately, in which case its end is not reported
+    /// as a disconnect.
     renews: bool,
-    /// The last fsync of the history failed, so a later one may succeed even though data was lost.
+    /// Whether the last fsync of the history failed. A later fsync may then succeed even though
+    /// data was lost.
     distrusts_disk: bool,
     sync_took: Duration,
-    /// `state` has changed since it was last saved.
+    /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// A disconnection has begun or been classified, which reports need to learn promptly.
+    /// Whether a disconnection has begun or been classified since the last save. Reports need this
+    /// information promptly.
     has_unsaved_absence: bool,
     /// The number of sessions so far, which identifies the current one.
     sessions: u64,
@@ -151,7 +155,7 @@ impl Link {
         Ok(link)
     }
 
-    /// Tells the link's threads to exit, without waiting for them.
+    /// Signals the link's threads to exit, without waiting for them.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::SeqCst);
         self.end_session("the fleet has changed");
@@ -168,7 +172,7 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Returns whether there is no session, or it has been told to end.
+    /// Returns whether there is no session, or the session is being ended.
     fn is_session_over(&self) -> bool {
         lock(&self.inner).session.as_ref().is_none_or(|live| live.end_reason.is_some())
     }
@@ -182,10 +186,11 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Tells the agent that its line works, contrary to its guess.
+    /// Notifies the agent that its line is working, which overrules its guess.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
-        // An older agent would reject the message, and may have connected since the decision.
+        // An older agent would reject this message, and one may have connected since the guess was
+        // overruled.
         let is_guessing = inner.shown.connected && inner.shown.path.is_some();
         if is_guessing && !inner.outbox.contains(&Message::Overrule) {
             inner.outbox.push_back(Message::Overrule);
@@ -194,7 +199,8 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Records that the board is given record `seq`. Returns false if it has already seen it.
+    /// Records that record `seq` is being passed to the board. Returns false if the board has
+    /// already received it.
     pub fn advance_board_cursor(&self, epoch: Epoch, seq: u64) -> bool {
         let cursors = &mut lock(&self.inner).board_cursors;
         if cursors.len() > BOARD_CURSORS_MAX {
@@ -252,7 +258,8 @@ impl Link {
                 }
                 Contact::BuiltIn => self.manager.connect_embedded_agent(&self.name),
             };
-            // `dial` moves on to another key when the agent was reached, but refused this one.
+            // `dial` switches to another key if the agent was reachable but refused the current
+            // one.
             let is_reached = channel.is_ok() || key_index != previous_key_index;
             let Err(ended) = channel.and_then(|channel| self.session(channel));
             if lock(&self.inner).renews {
@@ -385,7 +392,7 @@ impl Link {
         let Err(ended) = intake.read(&mut reader);
         intake.finish();
         if reader.is_closed && !self.is_session_over() {
-            // Only an agent that can still reach the manager is able to close the connection.
+            // If the agent closed the connection, it could still reach the manager at this time.
             lock(&self.inner).shown.last_seen = Some(self.manager.now());
         }
         self.end_session(&ended.to_string());

@@ -1,4 +1,4 @@
-//! `tcpmon-manager remove --with-data`: removes targets, and has the manager forget their data.
+//! `tcpmon-manager remove --with-data`: removes targets, and asks the manager to forget their data.
 
 use std::path::Path;
 use std::slice::from_ref;
@@ -16,13 +16,13 @@ use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
 
-/// The word in a [`FORGET`] request that ends the patterns, and precedes the other names.
+/// The word in a [`FORGET`] request that separates the patterns from the other names.
 const SEPARATOR: &str = "/";
 
 /// What was removed from the fleet file.
 struct Removal {
     targets: Vec<FleetTarget>,
-    /// The selectors that match nothing in the file, but something that was removed earlier.
+    /// The selectors that match only previously removed entries, and nothing in the current file.
     earlier: Vec<String>,
     /// The names of the agents, groups and receivers that were removed too.
     others: Vec<Name>,
@@ -71,7 +71,8 @@ pub(super) fn remove_with_data(args: &Args, path: &Path) -> Result<String, Early
     Ok(text)
 }
 
-/// Removes what `selectors` match. Those in `has_data` need not match anything in the fleet.
+/// Removes the entries that `selectors` match. The selectors in `has_data` need not match anything
+/// in the fleet.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
     let (earlier, current): (Vec<String>, Vec<String>) =
         selectors.iter().cloned().partition(|text| {
@@ -91,7 +92,8 @@ impl Removal {
 
         let mut words = vec![FORGET];
         for target in &self.targets {
-            // A target that is selected only through its group keeps the time in other groups.
+            // A target that is selected only through its group keeps the history that it has in
+            // other groups.
             let is_in_group = any_matches(&groups, target.name_and_group());
             if !is_in_group || selectors.iter().any(|text| selects_directly(text, target)) {
                 words.push(target.name.as_str());

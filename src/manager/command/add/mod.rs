@@ -32,13 +32,13 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length of a name as typed that is kept in its target's comment, in bytes.
+/// Maximum length, in bytes, of the originally typed name that is kept in a target's comment.
 const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
-/// The number of heartbeat URLs that are requested at once, which keeps a request small.
+/// The number of heartbeat URLs per request, which is limited to keep requests small.
 const URLS_PER_REQUEST: usize = 20;
 
 pub const ADD: Program = Program {
@@ -267,7 +267,7 @@ pub struct AddOutcome {
     invalid: usize,
     /// The groups that have their own agents. Only set if targets were added outside these groups.
     sites: Vec<Name>,
-    /// The group of the new targets, if it has no agent although other groups do.
+    /// The group of the new targets, if it has no agent while other groups have one.
     group_without_agent: Option<Name>,
     /// For each new target whose name could not be kept, the old and the new name.
     renamed: Vec<String>,
@@ -286,7 +286,7 @@ pub struct AddOutcome {
 }
 
 impl AddOutcome {
-    /// Returns lines that tell the user where the kind of check may not be the expected one.
+    /// Returns hints for new targets whose kind of check may not be the one that the user expects.
     pub(super) fn hints(&self) -> Vec<String> {
         let mut hints = Vec::new();
         if !self.renamed.is_empty() {
@@ -490,7 +490,7 @@ fn new_target(
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
         exchange_matches && (!is_named || address == target.full_address())
     });
-    // The fleet may have the target under the name that its own shorthand gives it.
+    // The target may already exist under the default name that the fleet file's shorthand gives it.
     let exists_unnamed = row.names.is_empty()
         && look_up(fleet, index, &default_name_for(&address)).any(|target| {
             target.name.as_str().starts_with('-') && target.full_address() == address

@@ -54,7 +54,7 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
     vec![name, with_service, with_port]
 }
 
-/// Returns a name that is derived from `address`, and that no command mistakes for an option.
+/// Derives a name from `address`. The name can't be mistaken for a command-line option.
 fn name_after(address: &TargetAddress) -> String {
     let name = default_name_for(address);
     if name.starts_with('-') { format!("ip6{name}") } else { name }

@@ -405,7 +405,7 @@ fn list_row(fleet: &mut Fleet, number: usize, item: &Item) -> [String; 5] {
     let settings = item_settings(fleet, item, None).unwrap_or_default();
     let value = |key: &str| settings.iter().find(|row| row.key == key).map_or("", |row| &row.value);
     let number = number.to_string();
-    // An item has at most one of these settings.
+    // These settings are mutually exclusive, so at most one of them has a value.
     let places = ["address", "webhook", "weekly", "from"].map(value);
     let address = match item.kind {
         ItemKind::Window => places.into_iter().filter(|text| *text != "-").collect(),

@@ -55,7 +55,7 @@ impl NewMailReceiver {
         let first_recipient = to.first().ok_or_else(|| Error::new(USAGE))?;
 
         let (_, login) = Credentials::take_from(url);
-        // Providers let an account send only from its own address.
+        // Mail providers only allow an account to send from its own address.
         let account = login.as_ref().and_then(|login| login.user.expose().parse().ok());
         let from = account.unwrap_or_else(|| first_recipient.clone());
         let server = remove_password(url).parse()?;
@@ -116,7 +116,8 @@ impl Menu<'_> {
 
     /// Writes a password to a new file, and returns the path to put into the fleet file.
     fn save_password(&self, receiver: &Name, password: &str) -> Result<String> {
-        // A service can't read a private file of root, so its own directory gets the file.
+        // A service can't read a file that is private to root, so store the password in the
+        // service's data directory.
         let dir = match Owner::controlling(&self.data) {
             Some(_) => fleet_file::absolute_path(&self.data),
             None => PathBuf::new(),

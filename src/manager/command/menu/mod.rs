@@ -189,8 +189,8 @@ impl Menu<'_> {
         Ok(())
     }
 
-    /// Adds what `text` describes to the fleet file. If that creates the file, it also gets this
-    /// machine's time zone. Returns hints for the user.
+    /// Adds the targets or the agent in `text` to the fleet file, and returns hints for the user. A
+    /// newly created file is also given this machine's time zone.
     fn add_to_new_file(&self, path: &Path, text: &str) -> Result<Vec<String>> {
         fleet_file::change(path, self.key_rule, |fleet| {
             let hints = add_line(fleet, text)?;

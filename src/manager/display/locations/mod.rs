@@ -95,8 +95,7 @@ pub struct LocationMatrix<'s> {
 }
 
 impl<'s> LocationMatrix<'s> {
-    /// Builds a line for each target, in order, and a column for each agent that probes any of
-    /// them.
+    /// Builds a row for each target, in order, and a column for each agent that probes any of them.
     pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> LocationMatrix<'s> {
         let probers: Vec<&AgentStatus> = agents
             .iter()
@@ -209,8 +208,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     })
 }
 
-/// Returns when the target entered its state or, if only some agents reach it, when the first of
-/// the others saw it go down.
+/// Returns when the target entered its state. If only some agents reach the target, returns the
+/// earliest time at which one of the other agents saw it go down.
 fn since(target: &TargetStatus<'_>) -> Option<Wall> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     down.filter_map(|row| row.since).min().or(target.since)
@@ -290,7 +289,8 @@ pub fn notes(target: &TargetStatus<'_>, agents: &[AgentStatus], now: Wall, zone:
             notes.push(format!("certificate {}", describe(certificate, now, zone)));
         }
         if let Some(trust) = certificate.trust {
-            // If the target has an error, that already covers an untrusted certificate.
+            // Mention an untrusted certificate only if there is no error, because an error would
+            // already report it.
             if target.text.is_empty() && trust != Trust::Trusted && !trust.is_inconclusive() {
                 notes.push(format!("certificate {}", trust.description()));
             }

@@ -11,7 +11,8 @@ use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 use crate::model::config::Fleet;
 
-/// The maximum number of guessing agents that are listed by name.
+/// Maximum number of agents listed by name in the note about agents that can't check their own
+/// network.
 const GUESSING_NAMES_MAX: usize = 3;
 
 /// Formats the complete output of `status`. The snapshot must contain all rows.
@@ -110,7 +111,8 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
     following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
 }
 
-/// Names the agents that can only guess whether their own network works, and gives the remedy.
+/// Returns a note that lists the agents that can only guess whether their own network works, and
+/// explains how to fix that.
 fn guessing_note(snapshot: &Snapshot) -> String {
     let guessing = snapshot.agents.iter().filter(|agent| agent.is_guessing);
     let names: Vec<&str> = guessing.map(|agent| agent.name.as_str()).collect();

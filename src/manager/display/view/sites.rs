@@ -1,6 +1,7 @@
 //! The table of sites in the short form of `status`, with one line per site.
 //!
-//! A site is a group. A target without a group belongs to the site of its agent, if it has only one.
+//! Each group is a site. A target that has no group and only one agent belongs to that agent's
+//! site.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -102,7 +102,7 @@ fn add_location_columns(
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Prefer two location columns (the outlier and the rest) to the notes.
+    // Two location columns (the outlier and the rest) take priority over the notes.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);

@@ -22,7 +22,7 @@ const OFFER_AGAIN: Duration = Duration::from_secs(120);
 pub(super) struct AgentConfig {
     /// The targets that the fleet assigns to the agent.
     assigned: Arc<[Target]>,
-    /// The targets in the form that the agent understands.
+    /// The targets, converted to a form that the agent supports.
     adapted: Arc<[Target]>,
     pub(super) hash: ContentHash,
     pub(super) limitations: Arc<Limitations>,
@@ -85,7 +85,8 @@ impl Link {
         }
         self.set_targets(Vec::new());
 
-        // The link's own threads may be blocked on an agent that neither reads nor sends.
+        // Use a separate thread, because the link's own threads may be blocked on an unresponsive
+        // agent.
         let link = Arc::clone(self);
         let deadline = clock::mono().after(LEAVE_TIMEOUT);
         let started = threads::start("leave", STACK_BYTES, move || {
@@ -97,7 +98,7 @@ impl Link {
         }
     }
 
-    /// Stops the link and logs the removal. `outcome` says whether the agent is still probing.
+    /// Stops the link and logs the removal. `outcome` describes whether the agent is still probing.
     pub(super) fn end_after_leaving(&self, outcome: &str) {
         self.stop();
         let name = &self.name;
@@ -173,7 +174,8 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // An offer from before a restart of this manager can arrive late and use up the counter.
+        // An offer that this manager sent before a restart can arrive late and take the same
+        // counter value.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)
@@ -195,7 +197,7 @@ impl Link {
 }
 
 impl Inner {
-    /// Returns whether the agent lacks the configuration that it should have.
+    /// Returns whether the agent has not applied its intended configuration yet.
     pub(super) fn is_config_pending(&self) -> bool {
         let Some(config) = &self.wanted else { return false };
         self.applied.as_ref().is_none_or(|applied| applied.hash != config.hash)

@@ -34,7 +34,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
 /// window, which shrinks to 12 KiB when acknowledgements are late.
 const UNSYNCED_MAX: usize = 8 * 1024;
-/// Minimum time between reports of an agent's deliveries to the embedded agent.
+/// Minimum time between two notifications to the embedded agent that a remote agent has delivered
+/// records.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
 
 pub(super) struct Intake {
@@ -214,8 +215,9 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Schedules the next fsync. A few records can wait for `--flush`, and many are synced sooner.
-    /// A backlog is synced as often as possible without spending over a fifth of the time on it.
+    /// Schedules the next fsync. A few records can wait for the `--flush` interval, but a larger
+    /// number is synced sooner. A backlog is synced as often as possible while spending at most a
+    /// fifth of the time in fsync.
     fn plan_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let delay = match (inner.shown.to_fetch, self.unsynced) {
@@ -261,8 +263,8 @@ impl Intake {
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // An agent that was restored from a snapshot may have sent later records than
-                // it now knows of.
+                // An agent that was restored from a snapshot may already have sent records beyond
+                // the last one that it now reports.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
@@ -272,8 +274,9 @@ impl Intake {
             }
             is_first
         });
-        // Once the agent has been told where to resume its current run, no gap may be written for
-        // that run: the agent would not learn of it, and would reuse the sequence numbers.
+        // Once the agent has received the resume point of its current run, no gap may be written
+        // for that run. The agent would be unaware of the gap, and would reuse its sequence
+        // numbers.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
         let asked = status.compare.as_ref().map(|asked| asked.epoch);
@@ -295,11 +298,12 @@ fn damaged(damage: impl Display) -> Error {
 }
 
 impl Link {
-    /// Lets the board accept the records of `epoch` after `seq`, the agent's latest, once more.
+    /// Makes the board accept the records of `epoch` after `seq`, the agent's latest record, again.
     ///
     /// An agent that was restored from a snapshot reuses sequence numbers. Normally it then moves
-    /// to a new epoch, but that takes a comparison with the history. While the manager's disk
-    /// fails, there is none, and the board would ignore the new results as duplicates.
+    /// to a new epoch, but that requires a comparison with the history. No comparison is possible
+    /// while the manager's disk is failing, so the board would ignore the new results as
+    /// duplicates.
     fn rewind(&self, epoch: Epoch, seq: u64) {
         if let Some(last) = lock(&self.inner).board_cursors.get_mut(&epoch) {
             *last = seq.min(*last);
@@ -308,7 +312,8 @@ impl Link {
     }
 
     /// Returns whether another manager has replaced the agent's configuration. This is always false
-    /// with `--take-over`, or two such managers would replace each other's configuration forever.
+    /// with `--take-over`, because two such managers would otherwise replace each other's
+    /// configuration forever.
     pub(super) fn is_replaced(&self, applied: Option<&Revision>) -> bool {
         !self.manager.options.take_over
             && applied.is_some_and(|revision| revision.owner != self.manager.identity.id)

@@ -1,9 +1,9 @@
 //! The storage side of a session: writes records to the history, acknowledges them once they are
-//! durable, and tells the agent where to resume.
+//! durable, and sends the agent its resume points.
 //!
-//! Any of this can block on the disk, so it runs in order on a queue separate from the link's
-//! thread. After a disk error, nothing more is stored until a test write succeeds. The session is
-//! then restarted, and the agent resends everything that was not stored.
+//! These operations can block on the disk, so they run in order on a queue that is separate from
+//! the link's thread. After a disk error, nothing more is stored until a test write succeeds. The
+//! session is then restarted, and the agent resends everything that was not stored.
 
 pub(super) mod resume;
 
@@ -30,7 +30,7 @@ const TEST_WRITE_BYTES: usize = 64 * 1024;
 /// The records that an agent is known to hold.
 pub(super) struct Account {
     ranges: Vec<EpochRange>,
-    /// The number of those records that are not stored yet.
+    /// The number of the agent's records that the manager has not stored yet.
     to_fetch: u64,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Store {
     history: HistorySlot,
     /// The disk error and the time of the next test write. Nothing is stored while this is set.
     trouble: Mutex<Option<(Error, Mono)>>,
-    /// An fsync is queued or running.
+    /// Whether an fsync is queued or running.
     is_syncing: AtomicBool,
 }
 
@@ -275,7 +275,8 @@ impl Store {
             self.resume(status, new);
         }
         if is_first {
-            // `audit` reads the saved state to learn which records are still to be fetched.
+            // Save the state, because `audit` reads it to find the records that have not been
+            // fetched yet.
             if let Err(error) = self.link.save_if_changed() {
                 self.handle_disk_error(&error);
             }

@@ -9,7 +9,7 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of runs that are remembered although they did not fit into the last keepalive.
+/// Maximum number of runs to remember beyond those that fit into the last keepalive.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
@@ -84,7 +84,7 @@ impl Store {
             }
             Err(error) => {
                 self.handle_disk_error(&error);
-                // Nothing is known to be durable.
+                // No record is known to be durable, so resume every run from its start.
                 new.iter().map(|range| (range.epoch, 0).into()).collect()
             }
         };
