@@ -54,8 +54,8 @@ pub const REPLACE: FileOperation = FileOperation("@replace", |path, input| {
     Ok(is_saved.then(Vec::new))
 });
 
-/// Fails if `path` is in the directory of the installed service's configuration and is public. The
-/// service runs as another user, so making the file private would lock the service out.
+/// Fails if `path` is a world-readable file in the installed service's configuration directory. The
+/// service runs as another user, so it could no longer read the file if the file were made private.
 fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
     if base_dir(&absolute_path(path)).ends_with(SERVICE_CONFIG_DIR)
         && files::is_world_readable(path)
@@ -69,14 +69,14 @@ fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The end of the path of the directory in which the installed service has its fleet file.
+/// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
 /// The file in the data directory that holds the catalogue.
 const CATALOGUE_FILE: &str = "fleet.catalogue";
 /// The size limit of the catalogue, which is enough for about four million changes.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
-/// The file in which earlier releases kept the fleet's edits. It is read once, and never changed.
+/// The file in which earlier releases stored the fleet's edits. It is read once and never modified.
 const EDITS_FILE: &str = "fleet.edits";
 const EDITS_BYTES_MAX: usize = 32 << 20;
 
@@ -191,11 +191,12 @@ pub enum CatalogueSource {
 }
 
 /// Attaches the catalogue from the data directory to `fleet`, without writing anything. The
-/// catalogue doesn't yet include the edits that no manager has loaded.
+/// catalogue doesn't include edits that no manager has loaded yet.
 ///
 /// # Errors
 ///
-/// Fails if a file exists but can't be read, because continuing would replace the history in it.
+/// Fails if a file exists but can't be read, because continuing would overwrite the history in that
+/// file.
 pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<CatalogueSource> {
     let mut loader = ZoneLoader::default();
     // Errors are ignored: a window whose zone file no longer exists is interpreted in UTC.

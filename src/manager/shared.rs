@@ -57,7 +57,7 @@ const EVENTS: &str = "events.json";
 pub struct ManagerOptions {
     pub data: PathBuf,
     pub name: Name,
-    /// Replace configurations that belong to other managers.
+    /// Whether to replace configurations that belong to other managers.
     pub take_over: bool,
     /// Maximum time before results are fsynced. Agents keep their copies until then.
     pub flush: Duration,
@@ -91,12 +91,12 @@ pub struct Shared {
     /// The times of the first and the latest error in the current series of storage errors.
     pub unstored: Mutex<Option<(Mono, Mono)>>,
     silences: Mutex<Arc<Silences>>,
-    /// Locked while silences change.
+    /// Serializes changes to the silences.
     muting: Mutex<()>,
     /// All histories, including those of agents that left the fleet.
     pub histories: Mutex<BTreeMap<Id, HistorySlot>>,
     pub syncers: Arc<Pool>,
-    /// Locked while history is deleted.
+    /// Serializes deletions from the histories.
     pub retaining: Mutex<()>,
     /// The history limit in bytes, capped according to the size of the disk.
     pub history_limit: u64,
@@ -159,7 +159,8 @@ impl Shared {
         }
     }
 
-    /// Tells the embedded agent, if it is running, that a remote agent has delivered from `ip`.
+    /// Notifies the embedded agent, if it is running, that a remote agent at `ip` has delivered
+    /// records.
     pub(crate) fn record_delivery(&self, ip: IpAddr) {
         if let Some(agent) = &*self.built_in.lock().expect("the built-in agent") {
             agent.record_delivery(ip);
@@ -172,7 +173,8 @@ impl Shared {
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
-                // The agent's own fsyncs can be rare, because the history is synced first.
+                // The embedded agent can fsync rarely, because its records reach the disk sooner
+                // through the history.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
                 let serves_http = self.http_address().is_some();

@@ -12,7 +12,7 @@ pub struct Tls {
     pub version: String,
     /// The name of the cipher suite.
     pub cipher: String,
-    /// `None` if the certificate could not be parsed.
+    /// The server's certificate, or `None` if it could not be parsed.
     pub certificate: Option<Certificate>,
 }
 

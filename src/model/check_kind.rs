@@ -7,9 +7,9 @@ use super::{DnsCheck, Heartbeat};
 
 /// What a probe of a target does.
 ///
-/// A variant holds the settings that only its kind needs. Only the configuration and
-/// `probe::run` match on it. All other code handles results, which look the same for every kind, or
-/// asks one of the methods here.
+/// Each variant holds the settings that are specific to its kind. Only the configuration code and
+/// `probe::run` match on this enum. All other code either handles results, which are the same for
+/// every kind, or calls one of its methods.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum CheckKind {
     /// Connects to a port, and runs the target's script if it has one.
@@ -21,7 +21,7 @@ pub enum CheckKind {
     Dns(Box<DnsCheck>),
     /// Connects like `Tcp`, and then sends an HTTP request and follows its redirects.
     Http(Arc<HttpCheck>),
-    /// Waits for a job to call. The target's address is a placeholder.
+    /// Waits for a request from a job. The target's address is a placeholder.
     Heartbeat(Heartbeat),
 }
 
@@ -45,8 +45,8 @@ impl CheckKind {
         }
     }
 
-    /// Returns whether the target calls us. Such a target has no latency, and its state does not
-    /// depend on the agent's uplink.
+    /// Returns whether the target is a heartbeat, which reports in instead of being probed. A
+    /// heartbeat has no latency, and its state does not depend on the agent's uplink.
     pub(crate) fn is_heartbeat(&self) -> bool {
         self.heartbeat().is_some()
     }

@@ -1,4 +1,5 @@
-//! The settings of a heartbeat, which is a target that calls us instead of being probed.
+//! The settings of a heartbeat, which is a target that reports in over HTTP instead of being
+//! probed.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -14,9 +15,9 @@ pub(crate) const PERIOD: RangeInclusive<Duration> = Duration::from_secs(5)..=YEA
 pub(crate) const GRACE: RangeInclusive<Duration> = Duration::from_secs(1)..=YEAR;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(10);
 
-/// How often the receiving agent records a heartbeat's state, whatever its period. Managers
-/// therefore get results at the same rate as for a probed target, and need no special case to tell
-/// a quiet job from a missing agent.
+/// How often the receiving agent records a heartbeat's state, regardless of its period. Managers
+/// therefore get results at the same rate as for a probed target, and need no special case to
+/// distinguish a silent job from a missing agent.
 pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The start of the path of every heartbeat URL. The secret follows.
@@ -33,7 +34,8 @@ pub struct Heartbeat {
     pub(crate) period: Duration,
     /// How late a call may be, or `None` for the default.
     pub(crate) grace: Option<Duration>,
-    /// Only set in the configuration that a manager sends to an agent.
+    /// The hash of the URL's secret. It is only set in the configuration that a manager sends to an
+    /// agent.
     pub(crate) secret_hash: Option<SecretHash>,
 }
 
@@ -54,10 +56,10 @@ impl Heartbeat {
         self.period + self.effective_grace()
     }
 
-    /// Returns the placeholder that stands for a heartbeat's host and port in records.
+    /// Returns the placeholder for a heartbeat's host and port in records.
     ///
-    /// Nothing ever connects to it. It is a loopback name because, like a target on the agent's own
-    /// host, a heartbeat is no evidence about the agent's network.
+    /// Nothing ever connects to it. It is a loopback name because a heartbeat, like a target on the
+    /// agent's own host, provides no evidence about the agent's network.
     pub(crate) fn endpoint() -> HostPort {
         HostPort { host: Host::Name("heartbeat.localhost".into()), port: 1 }
     }

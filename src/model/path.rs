@@ -1,7 +1,7 @@
-//! What an agent knows about its own path to the internet: whether its LAN or its line is down.
+//! The state of an agent's own path to the internet: whether its LAN or its line is down.
 //!
 //! The agent writes a [`PathState`] into a record whenever the state changes, and includes the
-//! current one in every keepalive. Each run starts with nothing down.
+//! current one in every keepalive. At the start of each run, both are considered up.
 
 use super::Wall;
 use crate::base::json::object_fields;
@@ -10,7 +10,8 @@ use crate::base::keyword::words;
 words! {
     /// The evidence on which an agent concluded that its LAN or its line is down.
     pub enum PathEvidence {
-        /// The gateway does not respond. If other hosts on the LAN do, the fault is the line's.
+        /// The gateway does not respond. If other hosts on the LAN still respond, the fault is
+        /// attributed to the line.
         Gateway = "gateway",
         /// The provider's first router does not respond, and neither does any public address.
         Provider = "provider",

@@ -10,7 +10,7 @@ use super::{INTERVAL_DEFAULT, Target, Wall};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum DownWhen {
     All,
-    /// More than half.
+    /// More than half of the agents.
     #[default]
     Majority,
     Any,

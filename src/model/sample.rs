@@ -52,7 +52,7 @@ pub struct Sample {
     /// Duration of the probe in microseconds, excluding pauses between attempts.
     pub us: u64,
     pub phases: Phases,
-    /// `None` if the target responded as expected.
+    /// The failure, or `None` if the target responded as expected.
     pub failure: Option<Failure>,
     /// For a probe without any response, whether the agent's own network was working at the time.
     /// Older agents do not report this.

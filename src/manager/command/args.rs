@@ -145,7 +145,7 @@ pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     match control_client::send_request(&data, &[SUMMARY]) {
         Ok(None) => None,
-        // A manager that fails to answer is still running.
+        // Assume that a manager that fails to respond is still running.
         Ok(Some(_)) | Err(_) => Some(path),
     }
 }

@@ -48,11 +48,11 @@ pub struct Loss {
     /// One bit per connection or request, set if it lost a packet. The lowest bit is the newest.
     retransmitted: u128,
     count: u32,
-    /// The normal connect time, which follows the fastest connections. For some hosts it exceeds a
+    /// The normal connect time, estimated from the fastest connections. For some hosts it exceeds a
     /// second.
     baseline_us: u64,
     is_high: bool,
-    /// The attempts of the probes without a response since the last reply, which are not counted yet.
+    /// The number of unanswered attempts since the last reply. They are not yet counted as loss.
     unanswered: u32,
     /// The number of bits that the latest probe added to the window.
     last_count: u32,
@@ -100,7 +100,7 @@ impl Loss {
         self.baseline_us = us.min(baseline_us + INITIAL_RTO_US / 64);
     }
 
-    /// Returns the lost and the total packets that the latest probe added.
+    /// Returns the numbers of lost and total packets in the latest probe.
     pub(crate) fn last_share(&self) -> Ratio {
         let bits = self.retransmitted.checked_shl(WINDOW_LEN - self.last_count).unwrap_or(0);
         Ratio(bits.count_ones().into(), self.last_count.into())

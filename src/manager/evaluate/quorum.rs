@@ -32,7 +32,7 @@ pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> Stat
         DownWhen::All => down > 0 && responding == 0,
         DownWhen::Majority => down > responding,
         DownWhen::Any => down > 0,
-        // The target may have fewer agents than the rule asks for.
+        // The target may have fewer agents than the quorum requires.
         DownWhen::AtLeast(quorum) => down > 0 && down >= quorum.min(counts.iter().sum()),
     };
 

@@ -30,8 +30,8 @@ const BUFFERED_SUMMARIES_MAX: usize = 16;
 /// result if it is available.
 pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Returns an identifier for the target's host at the time `at`, or 0 if the target's results are
-/// no evidence about the agent's network.
+/// Returns an identifier for the target's host at the time `at`, or 0 if the target's results
+/// provide no evidence about the agent's network.
 pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
     let (address, want) = target.endpoint_at(at);
     let is_irrelevant = want == Want::Closed || address.is_loopback();
@@ -109,7 +109,8 @@ impl RecordRouter {
                 self.catch_up(target, at, emit_by_name);
                 emit_by_name(target, at, RowRecord::Ended, None);
             }
-            // The buffered results were timed by the clock before this change, so flush them all.
+            // The buffered results have timestamps from before this clock change, so flush them
+            // all.
             Body::Clock { .. } => self.catch_up_all(Wall(u64::MAX), emit_by_name),
             Body::Start { .. } => {
                 self.catch_up_all(at, emit_by_name);
@@ -127,8 +128,8 @@ impl RecordRouter {
 
     /// Converts a result into the record for its row.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
-        // If the agent has anchors, a failure that it blames on its network still counts here, and
-        // suppression deals with it later.
+        // If the agent has anchors, a failure that it attributes to its network is recorded as a
+        // normal failure, and may be suppressed later.
         let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
         if sample.is_unknown() && !defers_to_anchors {
             return RowRecord::Unknown;
@@ -158,7 +159,8 @@ impl RecordRouter {
         }
 
         let is_undiagnosed = sample.is_unresponsive() && sample.network.is_none() && host != 0;
-        // A result also waits behind earlier ones of its target, to keep them in order.
+        // A result is also buffered if earlier results of its target are buffered, to preserve
+        // their order.
         let waits =
             (is_undiagnosed && !self.anchored.contains(at)) || self.unanswered.has_waiting(target);
         if waits {

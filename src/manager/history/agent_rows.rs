@@ -18,7 +18,7 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// A row keeps one outage cause for every this many state changes that it may keep.
+/// The ratio between a row's limit on state changes and its limit on outage causes.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// The state accumulated from one history for one target. `C` collects the probe statistics.
@@ -27,8 +27,8 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The other periods that have results, because a later assignment claimed these or because they
-    /// precede the catalogue.
+    /// The periods outside `assigned` that have results, either because a later assignment claimed
+    /// them or because they predate the catalogue.
     claimed: Vec<Span>,
     /// Whether the last period in `claimed` can still grow.
     is_claiming: bool,
@@ -106,7 +106,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
     }
 }
 
-/// Returns the target that a record counts for, if it is in `scope`.
+/// Returns the target that a record belongs to, if that target is in `scope`.
 fn find_target<'w>(
     scope: &'w Scope,
     matcher: &'w Matcher,
@@ -134,7 +134,7 @@ fn row_updater<'w, C: ResultAccumulator>(
         let is_migrated = scope.catalogue.predates(at);
         let row = match rows.entry(known.label.clone()) {
             Entry::Occupied(row) => row.into_mut(),
-            // An agent that got the target after the window has nothing to add.
+            // Skip a target that was assigned to the agent only after the window.
             Entry::Vacant(_) if at >= scope.window.until && !is_migrated => return,
             Entry::Vacant(free) => {
                 let assigned = matcher.assigned(known);
@@ -173,8 +173,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates a row without results that is scheduled to be probed starting at `from`, as far as
-    /// the target is `assigned` to the agent.
+    /// Creates a row without results. Probing is scheduled from `from` onwards, within the periods
+    /// in which the target is `assigned` to the agent.
     pub(super) fn new(
         scope: &Scope,
         target: &CatalogueTarget,
@@ -200,7 +200,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let known = self.counts.iter().position(|(known, _)| known.as_ref() == group);
         let index = known.unwrap_or(self.counts.len());
         if known.is_none() {
-            // Most targets never change their group, and the statistics are large.
+            // Reserve only one entry, because the statistics are large and most targets never
+            // change their group.
             self.counts.reserve_exact(1);
             self.counts.push((group.cloned(), C::default()));
         }

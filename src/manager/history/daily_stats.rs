@@ -33,7 +33,7 @@ pub type Days = BTreeMap<u64, Probes>;
 /// The contents of `days.json`. The default value stands for a missing file.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct DailyStats {
-    /// Sorted by name after loading, for binary search.
+    /// The saved targets, sorted by name after loading to allow binary search.
     targets: Vec<SavedTarget>,
     /// The time up to which the saved state changes are complete.
     until: Option<Wall>,
@@ -63,13 +63,13 @@ impl DailyStats {
         saved.with_current_labels(catalogue)
     }
 
-    /// Gives the targets their labels in `catalogue`, and drops what has been forgotten.
+    /// Relabels the targets according to `catalogue`, and drops the data that has been forgotten.
     pub fn with_current_labels(mut self, catalogue: &Catalogue) -> DailyStats {
         let until = self.until.unwrap_or_default();
         self.targets.retain_mut(|saved| {
             let by_id = saved.id.and_then(|id| catalogue.by_id(id));
             let Some(target) = by_id.or_else(|| catalogue.holder(&saved.name, until)) else {
-                // A target that has taken this name since must not inherit the statistics.
+                // Another target that has since taken this name must not inherit the statistics.
                 return catalogue.get(&saved.name).is_none();
             };
             saved.name = target.label.clone();
@@ -87,7 +87,7 @@ impl DailyStats {
         self
     }
 
-    /// Returns the earliest time that any figure refers to, or [`Wall::LAST`] if there is none.
+    /// Returns the earliest time that the statistics cover, or [`Wall::LAST`] if they are empty.
     pub fn oldest(&self) -> Wall {
         let mut oldest = Wall::LAST;
         for target in &self.targets {
@@ -167,7 +167,7 @@ impl DailyStats {
     }
 
     /// Merges a target's saved days into `counted`, the days counted from its records. For each
-    /// day, the source with more probes wins.
+    /// day, the source with more probes is used.
     pub fn days(&self, target: &Name, mut counted: Days) -> Days {
         let saved = self.target(target).map(|target| decode_days(&target.days));
         for (day, saved) in saved.unwrap_or_default() {

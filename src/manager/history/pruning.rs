@@ -1,4 +1,4 @@
-//! Drops the catalogue's entries that no record and no daily figure refers to any more.
+//! Drops the catalogue entries that are no longer referenced by any record or daily statistic.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,10 +12,11 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::model::Wall;
 
-/// How long every entry is kept, because agents may still hold results that refer to it.
+/// The minimum time for which an entry is kept, because agents may still hold results that refer to
+/// it.
 const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
 
-/// Prunes the catalogue of a running manager. A failure is reported, and leaves all entries.
+/// Prunes the catalogue of a running manager. On failure, logs the error and keeps all entries.
 pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     let horizon = core.now().before(KEPT_FOR);
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {

@@ -30,7 +30,7 @@ pub struct Scope {
 pub struct ScopeTarget {
     /// The host identifier from [`host_id`].
     pub host: u64,
-    /// The maintenance within the window, in the order in which it was entered.
+    /// The maintenance periods within the window, in the order in which they were added.
     pub(crate) maintenance: Vec<MaintenancePeriod>,
     /// The maintenance periods that don't count towards uptime.
     pub excluded: Spans,
@@ -63,7 +63,8 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Before the catalogue, only later records show that a target had not been added yet.
+        // For times that predate the catalogue, later records are needed to show that a target had
+        // not been added yet.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

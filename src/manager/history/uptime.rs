@@ -45,7 +45,7 @@ impl Uptime {
         let mut uptime = Uptime::default();
         let mut from = window.from;
         let mut state = State::Stale;
-        // The extra change closes the last period at the end of the window.
+        // Append a sentinel change to close the last period at the end of the window.
         for (at, next_state) in changes.copied().chain([(window.until, State::Stale)]) {
             let until = at.max(from);
             let excluded_ms = excluded.overlap_ms(from, until);
@@ -162,14 +162,15 @@ pub mod tests {
             ("", (0, 0, 0, 0)),
             ("uuuuuuuuuuuu", (0, 0, 0, 0)),
             ("uuuddduuuddu", (2, 3, 2, 5)),
-            // Under way before the window; ended before it.
+            // An outage that is in progress at the start of the window, or that ended before it.
             ("dddduuuuuuuu", (1, 2, 1, 2)),
             ("dduuuuuuuuuu", (0, 0, 0, 0)),
-            // Still under way at the window's end, whatever comes after.
+            // An outage that is still in progress at the end of the window, regardless of later
+            // states.
             ("uuuddduuuudd", (2, 3, 1, 3)),
             ("uuuuuuuuuudduuu", (1, 2, 0, 0)),
             ("dddddddddddddd", (1, 10, 0, 0)),
-            // Interrupted by time that was not measured, in which it may end.
+            // An outage that is interrupted by unmeasured time, during which it may have ended.
             ("uuudd...dduu", (1, 4, 1, 4)),
             ("uuudd??ddduu", (1, 5, 1, 5)),
             ("uuudd...uuuu", (1, 2, 1, 2)),
@@ -217,7 +218,7 @@ pub mod tests {
             let got = outage_sums(DownWhen::Majority, &seen, excluded);
             assert_eq!(got, expected, "{excluded:?}");
         }
-        // An answer within an excluded time does not end the outage.
+        // A success during an excluded period does not end the outage.
         let got = outage_sums(DownWhen::Majority, &["uuuddudduuuu"], &[(5, 6)]);
         assert_eq!(got, (1, 4, 1, 4));
     }

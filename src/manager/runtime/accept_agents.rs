@@ -1,5 +1,5 @@
 //! Accepts agents that connect to this manager. Agents that are not in the fleet file, or that have
-//! no valid key, are refused. The log reports that once.
+//! no valid key, are refused. Repeated refusals are logged only once.
 
 use std::cell::OnceCell;
 use std::net::{IpAddr, SocketAddr, TcpStream};

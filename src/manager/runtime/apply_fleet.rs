@@ -42,7 +42,8 @@ impl Core {
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        // Exports come first, or a receiver could take one that is not yet known for removed.
+        // Start the exports first, because a receiver would treat an export that is not yet known
+        // as removed.
         let exports = self.exports.set_rules(self, &fleet.export);
         let alerts = self.receivers.set_rules(self, &fleet);
         for outcome in [alerts, exports] {

@@ -18,7 +18,8 @@ use crate::net::listen;
 use crate::sys::clock;
 use crate::sys::environment;
 
-/// How long a call waits for the built-in agent to start or to apply a new configuration.
+/// How long a heartbeat request waits for the built-in agent to start or to apply a new
+/// configuration.
 const CONFIGURED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The secrets of the current fleet's heartbeats.
@@ -46,7 +47,7 @@ impl Core {
     }
 
     fn generate_heartbeat_secret(&self) -> String {
-        // The identity makes the result unpredictable, so the input only has to be unique.
+        // The secret is derived with the manager's private key, so the input only has to be unique.
         let unique = format!("heartbeat {} {}", self.now().0, clock::random());
         format_secret(&self.identity.derive(&unique))
     }
@@ -63,7 +64,8 @@ impl Core {
         }
     }
 
-    /// Returns the targets in an agent's configuration, including what identifies its heartbeats.
+    /// Returns the targets in an agent's configuration, including the hashed secrets of its
+    /// heartbeats.
     pub(super) fn configuration_of(&self, fleet: &Fleet, agent: &Name) -> Vec<Target> {
         let mut targets = fleet.targets_to_send(agent, &environment::variable);
         lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
@@ -72,7 +74,8 @@ impl Core {
 
     /// Answers a request on the heartbeat route.
     pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
-        // A job may call right after a start or an `add`, before the agent knows its secret.
+        // A job may call right after a start or an `add`, before the agent has received the
+        // heartbeat's secret.
         if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
             link.wait_until_configured(clock::mono().after(CONFIGURED_WITHIN));
         }
@@ -82,8 +85,8 @@ impl Core {
         }
     }
 
-    /// Returns a line that gives a heartbeat's URL, or says why it has none. Returns `None` if the
-    /// fleet has no such heartbeat.
+    /// Returns a line with a heartbeat's URL, or with the reason why it has none. Returns `None` if
+    /// the fleet has no such heartbeat.
     pub(crate) fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {
         let secret = lock(&self.heartbeat_secrets).secrets.get(name)?.to_string();
         let fleet = self.fleet();
@@ -114,9 +117,9 @@ impl Core {
 enum Receiver {
     Manager(Option<SocketAddr>),
     Agent(Name, Option<SocketAddr>),
-    /// An agent whose release does not know heartbeats.
+    /// An agent whose release does not support heartbeats.
     OlderAgent(Name),
-    /// An agent that has not told this manager process whether it serves HTTP.
+    /// An agent that has not yet reported to this manager process whether it serves HTTP.
     DisconnectedAgent(Name),
 }
 

@@ -181,7 +181,8 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // The catalogue comes first, because a migration needs the previous copy until it is saved.
+        // Save the catalogue first, because a migration needs the previous fleet copy until the
+        // catalogue is saved.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;

@@ -1,6 +1,7 @@
-//! Keeps an agent that joins from another network away from the fleet's private targets.
+//! Prevents an agent that joins from another network from probing the fleet's private targets.
 //!
-//! At 192.168.1.1 it would find its own router, and its results would outvote a real failure.
+//! At 192.168.1.1, for example, such an agent would reach its own router, and its results would
+//! outvote a real failure.
 
 use std::sync::Arc;
 
@@ -17,13 +18,13 @@ use crate::model::config::KeyRule;
 const NAMED_MAX: usize = 10;
 
 impl Core {
-    /// Pins the private and loopback targets that are up to the agents that reach them, if the new
-    /// `agent` is in another network. Call this before the agent becomes active.
+    /// If the new `agent` is in another network, pins each private or loopback target that is up to
+    /// the agents that reach it. Call this before the agent becomes active.
     ///
     /// # Errors
     ///
     /// Fails if the pins are needed but can't take effect. The details are logged rather than
-    /// returned, because the new agent must not learn about other sites.
+    /// returned, because they must not reveal other sites to the new agent.
     pub(super) fn pin_private_targets(
         self: &Arc<Core>,
         agent: &Name,

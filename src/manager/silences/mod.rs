@@ -72,7 +72,8 @@ pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
-    /// The sources for queries about other times. If `None`, `open` applies at all times.
+    /// The sources for queries about times other than `now`. If `None`, `active` applies at all
+    /// times.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
 
@@ -123,7 +124,7 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The catalogue's stamp as of which the patterns name their targets.
+    /// The version of the catalogue to which the target names in the patterns refer.
     named_at: Option<Wall>,
 }
 
@@ -368,7 +369,7 @@ pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
     }
 }
 
-/// Returns whether `pattern` matches at least one target and all that it matches are up.
+/// Returns whether `pattern` matches at least one target, and all matching targets are up.
 pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -> bool {
     let mut targets = fleet
         .targets

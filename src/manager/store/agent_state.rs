@@ -35,7 +35,8 @@ pub struct Disconnection {
     pub until: Option<Wall>,
     /// The reason why the connection ended.
     pub text: String,
-    /// Set if the agent had not connected since the manager started, which is then `heard`.
+    /// Whether the agent had not connected since the manager started. In that case, `heard` is the
+    /// manager's start time.
     pub(crate) since_start: bool,
     /// Set if the disconnection counts as an outage of the site, although its cause is unknown.
     pub(crate) unexplained: bool,

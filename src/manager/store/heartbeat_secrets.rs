@@ -1,7 +1,7 @@
-//! The secrets in the URLs of heartbeats, which the manager generates and keeps in one file.
+//! The secrets in heartbeat URLs, which the manager generates and stores in one file.
 //!
-//! A secret belongs to a target for as long as the target is a heartbeat in the fleet, whatever it
-//! is called. Removing the target revokes the secret.
+//! A target keeps its secret for as long as it is a heartbeat in the fleet, even if it is renamed.
+//! Removing the target revokes the secret.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,7 +18,7 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The catalogue's stamp as of which the names in `secrets` are valid.
+    /// The version of the catalogue to which the names in `secrets` refer.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -44,7 +44,8 @@ impl HeartbeatSecrets {
         let mut inherited = BTreeMap::new();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If `was` joins two targets, the earlier one's URL is the one that jobs already use.
+            // If `was` merges two targets, keep the earlier target's secret, because jobs already
+            // use its URL.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }
@@ -61,7 +62,7 @@ impl HeartbeatSecrets {
         HeartbeatSecrets { named_at: fleet.catalogue.stamp(), secrets }
     }
 
-    /// Adds the hash of its secret to each heartbeat among an agent's targets.
+    /// Sets the secret's hash on each heartbeat among an agent's targets.
     pub fn add_hashes(&self, targets: &mut [Target]) {
         for target in targets {
             let Some(secret) = self.secrets.get(&target.name) else { continue };

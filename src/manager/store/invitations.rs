@@ -1,4 +1,5 @@
-//! Invitations, and the keys of the agents that joined with one, in the data directory's `keys`.
+//! Invitations, and the keys of the agents that joined with one. Both are stored in the data
+//! directory's `keys` subdirectory.
 //!
 //! An invitation is valid for a single connection, during which it is exchanged for a key that only
 //! the agent and the manager know. Inviting an agent again replaces its key. An agent is not part

@@ -13,8 +13,8 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::{Epoch, Name, Wall};
 use crate::sys::journal::{Item, SegmentName, walk};
 
-/// A [`Matcher`] that knows the former names of a history's agent, and that can look up `began`
-/// records from before the point at which reading started.
+/// A [`Matcher`] that takes the former names of a history's agent into account, and that can look
+/// up `began` records from before the point at which reading started.
 pub(crate) struct HistoryMatcher {
     matcher: Matcher,
     dir: PathBuf,

@@ -26,7 +26,7 @@ pub type RunId = (Id, Epoch);
 /// The last delivered sequence number of each run.
 pub type Positions = BTreeMap<RunId, u64>;
 
-/// The part of an export's state file that first_segment its positions.
+/// The part of an export's state file that holds its positions.
 struct Exported {
     places: Option<Positions>,
 }
@@ -93,7 +93,8 @@ pub struct Tail {
 #[derive(Debug)]
 struct OpenSegment {
     path: PathBuf,
-    /// `None` for finished runs, whose files are closed to save descriptors.
+    /// The scanner of the segment, or `None` for a finished run, whose file is closed to save
+    /// descriptors.
     scanner: Option<Scanner>,
     /// The size of the segment when it was last read to its end.
     seen_bytes: u64,

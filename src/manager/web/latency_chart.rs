@@ -62,7 +62,7 @@ impl TimeAxis {
 /// The vertical axis.
 struct LatencyAxis {
     step_us: u64,
-    /// `false` if no probe has succeeded, in which case the axis has no labels.
+    /// Whether any probe has succeeded. If not, the axis has no labels.
     has_data: bool,
 }
 

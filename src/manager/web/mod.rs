@@ -67,7 +67,7 @@ struct Web {
 #[derive(Default)]
 struct NameCache {
     fleet: Arc<Fleet>,
-    /// The key `None` stands for the whole fleet.
+    /// The display names of each group. The key `None` stands for the whole fleet.
     by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
@@ -83,7 +83,7 @@ struct View {
     /// The visible targets, sorted by display name.
     targets: Vec<ListedTarget>,
     agents: Vec<AgentStatus>,
-    /// Oldest first.
+    /// The recent events, oldest first.
     events: Vec<Arc<Event>>,
     trends: Arc<Trends>,
     /// Rendered pages, cached by query.

@@ -99,7 +99,7 @@ fn strip_tags(markup: &str) -> String {
 /// Renders the status page or a target's page as a complete document.
 pub fn document(web: &Web, view: &View, query: &Query) -> Result {
     let page = web.page(view, query)?;
-    // This is the relative path to the status page.
+    // The relative path to the status page.
     let root = if query.target.is_some() { "../" } else { "./" };
     let footer_links: &[(&str, &str)] = if !view.is_public() {
         &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]

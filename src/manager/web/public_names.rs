@@ -122,7 +122,8 @@ impl DisplayNames {
     pub fn public_event(&self, event: &Event) -> Option<Arc<Event>> {
         let mut event = event.clone();
         let Subject::Target(target) = &mut event.change.as_mut()?.subject else { return None };
-        // The name may have belonged to another target, or the target to another group.
+        // Look up the target as of the event, because its name or group may have changed since
+        // then.
         let label = match self.fleet.catalogue.holder(target, event.at) {
             Some(known) if self.part.has_part(known, known.group_at(event.at)) => &known.label,
             Some(_) => return None,

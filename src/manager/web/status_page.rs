@@ -29,8 +29,8 @@ use crate::model::{Name, Wall};
 
 /// Normal number of rows per page.
 const ROWS_MAX: usize = 200;
-/// Maximum rows per page when pages are enlarged to fit every target that needs attention on the
-/// first.
+/// Maximum number of rows per page when pages are enlarged so that all targets that need attention
+/// fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
 const EXPANDED_MAX: usize = 12;
@@ -292,8 +292,8 @@ fn current_problems(web: &Web, table: &Table<'_>, total: &UptimeSummary) -> Stri
     out
 }
 
-/// Names the targets with problems in one paragraph, so that the first screen shows them all. The
-/// paragraph is omitted or hidden where the matrix already does that.
+/// Lists the targets with problems in one paragraph, so that all of them are visible without
+/// scrolling. The paragraph is omitted or hidden if the matrix already shows them all.
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> String {
     if problems.len() <= PHONE_PROBLEMS_MAX {
         return String::new();
@@ -536,8 +536,8 @@ fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateCla
     element("b", &text)
 }
 
-/// Counts a group's healthy targets. It also names those that are down, because the group may be
-/// collapsed.
+/// Describes a group by the number of its healthy targets. Targets that are down are listed by
+/// name, because the group may be collapsed.
 fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> String {
     let total = members.len();
     let up = members.iter().filter(|target| target.class() == StateClass::Up).count();

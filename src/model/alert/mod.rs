@@ -191,12 +191,12 @@ pub struct AlertRule {
     pub timeout: Duration,
     /// How often to send a reminder while a problem persists.
     pub repeat: Option<Duration>,
-    /// Events within this time after the first one share a message.
+    /// How long to wait after an event, so that further events can share its message.
     pub group_wait: Duration,
 }
 
 impl AlertRule {
-    /// Checks that every variable to which the rule refers is set and has a suitable value.
+    /// Checks that every environment variable in the rule is set and has a valid value.
     pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
         match &self.way {
             DeliveryMethod::Webhook { url, body } => {
@@ -272,7 +272,7 @@ pub enum Subject {
     Receiver(Name),
     /// Whether an export is disabled by a missing variable.
     Export(Name),
-    /// Whether an agent can check the targets that no other agent can.
+    /// Whether an agent is able to check the targets for which no other agent provides a state.
     Coverage(Name),
 }
 
@@ -318,7 +318,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// How much of the earlier condition was not measured, or is excluded from reports.
+    /// How much of the previous condition's duration was unmeasured or is excluded from reports, in
+    /// milliseconds.
     pub uncounted_ms: u64,
 }
 
@@ -380,7 +381,7 @@ impl Change {
         Some(self.counted())
     }
 
-    /// Returns the time between the two conditions, as a report counts it.
+    /// Returns the time between the two conditions, without the periods that reports don't count.
     pub(crate) fn counted(&self) -> Duration {
         let elapsed = self.is.since.since(self.was.since);
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))

@@ -18,7 +18,7 @@ impl Keys<'_, '_> {
     }
 }
 
-/// Reads an object of headers, converting each with `new`. No problem quotes a value.
+/// Reads an object of headers, converting each with `new`. Error messages never quote a value.
 pub(super) fn read_headers<T>(
     cx: &mut ParseContext<'_, '_>,
     count_max: usize,
@@ -43,7 +43,8 @@ pub(super) fn read_headers<T>(
         };
         match header {
             Ok(header) => headers.push(header),
-            // The path omits the name, because an invalid name may be a whole header with its value.
+            // Omit the name from the path, because an invalid name may be a whole header, including
+            // a secret value.
             Err(text) => cx.problems.add(*at, cx.path, || text),
         }
     }

@@ -317,7 +317,8 @@ fn read_secret<T: FromStr<Err = String>>(
 ) -> Option<T> {
     match cx.value.kind() {
         Kind::String(text) => return text.parse().map_err(|error: String| cx.problem(error)).ok(),
-        // A number may be a password without its quotes.
+        // Don't quote a number in the error, because it may be a password that is missing its
+        // quotes.
         Kind::Number(_) => cx.problem(format!("{expected}, found a number")),
         _ => cx.unexpected(expected),
     }

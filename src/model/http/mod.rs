@@ -21,7 +21,7 @@ words! {
     /// Which redirects a check follows.
     #[derive(Default)]
     pub enum Redirects {
-        /// Those to the same host, ignoring `www.`, the scheme and the port.
+        /// Follow redirects to the same host, ignoring `www.`, the scheme and the port.
         #[default]
         SameHost = "same-host",
         Any = "any",
@@ -145,8 +145,8 @@ impl HttpCheck {
         self.body.is_some() || self.body_absent.is_some() || !self.json.is_empty()
     }
 
-    /// Returns whether the check must reach the final page. Otherwise, a redirect to a login or to a
-    /// place where the agent can't follow is enough to show that the site works.
+    /// Returns whether the check must reach the final page. If not, a redirect to a login page or
+    /// to a location that the agent can't follow is enough to show that the site works.
     pub(crate) fn is_strict(&self) -> bool {
         !self.status.is_empty() || self.needs_body() || self.has_credentials
     }

@@ -29,7 +29,7 @@ pub struct ExportRule {
 }
 
 impl ExportRule {
-    /// Checks that every variable to which the rule refers is set and has a suitable value.
+    /// Checks that every environment variable in the rule is set and has a valid value.
     pub(crate) fn check_environment(&self, environment: Environment<'_>) -> Result<(), String> {
         self.url.resolve(environment)?;
         if let Some(proxy) = &self.proxy {

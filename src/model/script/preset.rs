@@ -205,7 +205,7 @@ fn mysql(user: &str, is_upgraded: bool) -> Dialogue {
         session: vec![
             send(&mysql_packet(login_number, &mysql_login(user, is_upgraded))),
             Step::Expect(reply),
-            // An empty password. Only old agents send this packet; newer ones respond to the
+            // Send an empty password. Only old agents send this packet; newer ones respond to the
             // authentication method that the server requests.
             send(&mysql_packet(login_number + 2, &[])),
         ],
@@ -227,7 +227,7 @@ fn postgres(user: Option<&str>, is_upgraded: bool) -> Dialogue {
 fn postgres_encryption_query() -> Vec<Step> {
     let reply = Expect {
         start: patterns(&["G", "N"]),
-        // Servers before version 12 and older connection poolers don't know the request. They
+        // Servers before version 12 and older connection poolers don't support the request. They
         // answer with the SQLSTATE for "feature not supported" or "protocol violation".
         anywhere: patterns(&["C0A000\0", "C08P01\0"]),
         reject: patterns(&["Ecould not fork"]),
@@ -306,12 +306,14 @@ fn starts_with(texts: &[impl AsRef<[u8]>]) -> Step {
     Step::Expect(Expect { start: patterns(texts), ..Expect::default() })
 }
 
-/// Expects one of `texts` anywhere, unless a line starts with one of `reject` first.
+/// Expects one of `texts` anywhere in the response, and fails if a line that starts with one of
+/// `reject` comes first.
 fn contains(texts: &[&str], reject: &[&str]) -> Step {
     Step::Expect(Expect { anywhere: patterns(texts), reject: patterns(reject), start: Vec::new() })
 }
 
-/// Expects a line that starts with one of `texts`, unless one starts with one of `reject` first.
+/// Expects a line that starts with one of `texts`, and fails if an earlier line starts with one of
+/// `reject`.
 fn line_starts_with(texts: &[impl AsRef<[u8]>], reject: &[&str]) -> Step {
     let start = patterns(texts);
     let anywhere = start.iter().map(|text| [b"\n", &text[..]].concat()).collect();

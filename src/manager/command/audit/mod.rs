@@ -51,7 +51,8 @@ A PATTERN, as in silence, selects the agents that probe the matching targets.",
 /// The result of auditing a data directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Audit {
-    /// Sorted by name. If several machines have used the same name, the latest comes last.
+    /// The agents, sorted by name. If several machines have used the same name, the latest comes
+    /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
     /// Run lists that are missing or damaged. Without them, earlier losses can't be detected.

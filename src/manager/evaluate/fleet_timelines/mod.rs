@@ -3,7 +3,8 @@
 //! A target is evaluated in two steps. First, the failures in each of its rows are
 //! [suppressed](super::suppression) wherever the agent's uplink or one of the target's dependencies
 //! was down. Then the rows are combined by [quorum](super::quorum). An agent's uplink is down while
-//! all of its *anchors* are, which are the targets that the fleet file designates for that purpose.
+//! all of its *anchors* are down. Anchors are targets that the fleet file marks as always expected
+//! to respond.
 //!
 //! Evaluation is incremental. Changing a row marks its target dirty, and a target whose timeline
 //! changes marks its dependents dirty. Dirty targets are processed in dependency order, so each is
@@ -78,7 +79,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Tells a site's `context` when `agent` had anchors, and when all of them were down.
+    /// Adds to a site's `context` the periods in which `agent` had anchors, and those in which all
+    /// of them were down.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -107,8 +109,8 @@ impl FleetTimelines {
         evaluated
     }
 
-    /// Re-evaluates an agent's uplink. If it has changed, marks the targets that the agent has seen
-    /// fail as dirty.
+    /// Re-evaluates an agent's uplink. If it has changed, marks as dirty every target that has
+    /// failed for this agent.
     fn update_uplink(&mut self, plan: &FleetLayout, agent: AgentNo) {
         let outages = self.uplink_outages(plan, agent);
         if outages == self.uplinks[agent] {
@@ -209,7 +211,7 @@ pub fn take_due<N: Ord + Default>(
 
 /// Combines the timelines of a target's rows by quorum. A row counts only while it is scheduled.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
-    // The target's state can change only when a row's state, a row's schedule or the rules do.
+    // The target's state can change only when the rules, a row's state or a row's schedule change.
     let mut times: Vec<Wall> = Vec::new();
     for row in rows {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
@@ -232,8 +234,8 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
-/// Returns the timeline of an uplink, which is down only while all of its anchors are. An anchor
-/// without results may still be reachable, so it does not count as down.
+/// Returns the timeline of an uplink, which is down only while all of its anchors are down. An
+/// anchor without results may still be reachable, so it does not count as down.
 fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
     combine_rows(&Versioned::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)

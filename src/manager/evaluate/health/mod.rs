@@ -16,7 +16,7 @@ words! {
     /// The state of a row or a target. The variants are in display order.
     pub enum State {
         Down = "down",
-        /// Probes fail, but so does a target that this one depends on.
+        /// Probes fail, but one of the target's dependencies is down too.
         Unreachable = "unreachable",
         /// Probes succeed, but latency or packet loss exceeds its threshold.
         Slow = "slow",

@@ -75,7 +75,8 @@ pub struct TargetLayout {
     rows: Range<usize>,
     /// The host identifier from [`host_id`].
     pub host: u64,
-    /// Whether the target is a heartbeat, whose failures a failed uplink does not explain.
+    /// Whether the target is a heartbeat. An uplink outage does not suppress the failures of a
+    /// heartbeat.
     pub(crate) is_heartbeat: bool,
     pub rules: Versioned<Rules>,
     /// The target's current and former dependencies, each with the period in which it applied.
@@ -87,7 +88,7 @@ pub struct TargetLayout {
 }
 
 impl FleetLayout {
-    /// Builds the plan for `rows`, which are `(target, agent)` pairs grouped by target. Each
+    /// Builds the layout for `rows`, which are `(target, agent)` pairs grouped by target. Each
     /// target is a label in `catalogue`. Only the dependencies during `period` are included.
     pub fn new<'n>(
         fleet: &Fleet,
@@ -116,7 +117,7 @@ impl FleetLayout {
     }
 
     /// Adds a row to `target`, which must be either the last target added or a new one. The
-    /// target's group and host are those of the time `at`.
+    /// target's group and host are taken as of time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
         if !self.target_nos.contains_key(&target.label) {

@@ -27,8 +27,8 @@ const STALE_INTERVALS: u32 = 3;
 /// The minimum time before a row is stale, so that rows with short intervals survive a reconnect.
 const STALE_MIN: Duration = Duration::from_secs(2);
 
-/// If a target begins within this time after it ended, the agent has merely applied new settings
-/// for it.
+/// If probing of a target restarts within this time after it stopped, the agent has only applied
+/// new settings.
 const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The information that a record carries for one row.
@@ -74,7 +74,8 @@ pub fn stale_after(interval: Duration) -> Duration {
 }
 
 impl RowTimeline {
-    /// Creates an empty timeline. `from` is the time from which probing is scheduled, if it is.
+    /// Creates an empty timeline. `from` is the time from which probing is scheduled, or `None` if
+    /// it is not scheduled.
     pub fn new(window: Span, rules: Versioned<Rules>, from: Option<Wall>) -> RowTimeline {
         RowTimeline {
             window,
@@ -114,7 +115,7 @@ impl RowTimeline {
         self.mark_stale_if_overdue(streak.since);
         let was_up = self.decided().and_then(|(state, _)| state.is_responding()) == Some(true);
         if self.is_stale() && was_up && !is_success {
-            // Successes from before the gap are no evidence that the target is still up.
+            // Successes from before the gap don't show that the target is still up.
             self.health.decided = None;
         }
 
@@ -288,7 +289,7 @@ impl RowTimeline {
         }
         for span in &mut self.scheduled {
             for at in [&mut span.from, &mut span.until] {
-                // An open end stays open.
+                // Don't shift the sentinel value of an open-ended period.
                 if *at < Wall(u64::MAX) {
                     shift(at);
                 }

@@ -1,11 +1,11 @@
-//! Classifies unanswered probes from early agents, whose records don't state whether their network
-//! worked. Current agents decide that themselves, in `probe::path`. The rule here is frozen, so that
-//! old records keep their verdicts.
+//! Classifies unanswered probes from older agents, whose records don't state whether their network
+//! worked. Current agents determine that themselves, in `probe::path`. The rule here must not
+//! change, so that old records keep their classification.
 //!
-//! An unanswered result is held until a later probe gets a response, and then counts against its
-//! target. If no host is left that could respond, and at least three stopped responding together, the
-//! network has failed. A target that failed just before the network recovered is judged by its next
-//! result.
+//! An unanswered result is held back until a later probe gets a response, and then counts as a
+//! failure of its target. If no host is left that could respond, and at least three stopped
+//! responding together, the network has failed. A target that failed just before the network
+//! recovered is classified by its next result.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -18,10 +18,10 @@ use crate::model::Mono;
 pub const HOSTS_MIN: usize = 3;
 /// The longest time to wait for a response from another host.
 const DOUBT_MAX: Duration = Duration::from_secs(15);
-/// The number of held results at which the rule stops waiting for a response.
+/// Maximum number of results that are held back while waiting for a response.
 const WAITING_MAX: usize = 4096;
 
-/// A probe that nothing answered, not even with a refusal.
+/// A probe that got no response, not even a refusal.
 #[derive(Debug, Clone)]
 pub struct Silence<K> {
     pub target: K,
@@ -34,12 +34,13 @@ pub struct Silence<K> {
 #[derive(Debug)]
 struct Waiting<K, T> {
     silence: Silence<K>,
-    /// Whether the network may have failed briefly, so that the target's next result decides.
+    /// Whether the network may have failed briefly, in which case the target's next result
+    /// determines the cause.
     is_doubted: bool,
-    /// Whether this is the next result after a doubted one.
+    /// Whether this result directly follows one for which `is_doubted` is set.
     is_next: bool,
 
-    /// Whether the network worked, once that is known.
+    /// Whether the network worked, or `None` if that is not known yet.
     worked: Option<bool>,
     result: T,
 }
@@ -51,7 +52,7 @@ impl<K, T> Waiting<K, T> {
     }
 }
 
-/// What is known of the network up to some distance.
+/// The known state of the network up to a certain distance.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
     /// The start of the latest probe that was answered at this distance or beyond.
@@ -62,7 +63,7 @@ struct Route {
     doubted_until: Mono,
 }
 
-/// What is known of a host's network.
+/// The known state of a host's network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NetworkState {
     /// When the network failed, if it is down.
@@ -76,13 +77,13 @@ pub struct NetworkState {
 /// Infers the state of an agent's network from its results. `K` names a target, and `T` is a result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// By distance.
+    /// The state of the network, indexed by distance.
     ways: [Route; 3],
-    /// Oldest first.
+    /// The results that are held back, oldest first.
     waiting: Vec<Waiting<K, T>>,
     /// The targets whose failures are known not to be caused by the network.
     known_silent: HashSet<K>,
-    /// Counts the changes to the held results.
+    /// The number of changes to the held results so far.
     pub changes: u64,
 }
 
@@ -122,7 +123,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         }
     }
 
-    /// Records that a target has responded, which attributes its undecided failures to the network.
+    /// Records that a target has responded, and attributes its unclassified failures to the
+    /// network.
     pub fn answers(&mut self, target: &K) {
         self.known_silent.remove(target);
         for waiting in self.waiting.iter_mut().filter(|w| w.silence.target == *target) {
@@ -130,7 +132,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         }
     }
 
-    /// Takes the result of a probe that nothing answered.
+    /// Records the result of a probe that got no response.
     pub fn silent(&mut self, silence: Silence<K>, result: T) {
         let way = self.ways[silence.distance as usize];
         let is_known = self.known_silent.contains(&silence.target);
@@ -146,8 +148,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Decides the held results if no host is left that could respond. `may_answer` returns whether
-    /// such a host exists at a given distance or beyond.
+    /// Classifies the held results if no host is left that could respond. `may_answer` returns
+    /// whether such a host exists at a given distance or beyond.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
@@ -167,17 +169,18 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // Greater distances can only be judged once this one is decided.
+            // Greater distances can only be classified after this distance has been.
             return;
         }
     }
 
-    /// Takes the results that are decided, the oldest first, and whether the network worked.
+    /// Removes and returns the classified results, oldest first, each with whether the network
+    /// worked.
     pub fn decided(&mut self) -> Vec<(T, bool)> {
         if self.waiting.iter().all(|waiting| waiting.worked.is_none()) {
             return Vec::new();
         }
-        // A later result of a target also decides the ones before.
+        // The classification of a result also applies to the earlier results of the same target.
         let mut later: HashMap<K, bool> = HashMap::new();
         for Waiting { silence, worked, .. } in self.waiting.iter_mut().rev() {
             *worked = worked.or(later.get(&silence.target).copied());
@@ -200,7 +203,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         out
     }
 
-    /// Forgets targets, and returns their held results.
+    /// Removes the targets for which `is_gone` is true, and returns their held results.
     pub fn forget(&mut self, is_gone: impl Fn(&K) -> bool) -> Vec<T> {
         self.known_silent.retain(|target| !is_gone(target));
         let all = std::mem::take(&mut self.waiting).into_iter();

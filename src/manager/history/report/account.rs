@@ -1,5 +1,5 @@
-//! Derives from the history what a report must say besides uptime: why time was unobserved, which
-//! failures only some agents saw, which maintenance applied, and whose results are missing.
+//! Derives the parts of a report other than uptime from the history: the causes of unobserved time,
+//! partial outages, maintenance, and the agents whose results are missing.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -17,14 +17,16 @@ use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
 
-/// How long after a period's end a probe that began within the period may still be stored.
+/// How long after the end of a period the result of a probe that started within it may still be
+/// stored.
 const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PendingAgent {
     pub name: Name,
-    /// The time of its latest stored record, or `None` if it has none near the period.
+    /// The time of the agent's latest stored record, or `None` if it has no records near the
+    /// period.
     pub delivered_until: Option<Wall>,
 }
 
@@ -43,7 +45,7 @@ pub(super) struct PartialOutage {
 pub(super) struct MaintenanceEntry {
     pub span: Span,
     pub exclude: bool,
-    /// When the window was entered, if that was after it had begun.
+    /// When the window was added to the fleet file, if it was added retroactively.
     pub entered_afterwards: Option<Wall>,
     /// The window's comment, which is not escaped.
     pub comment: Option<String>,
@@ -53,7 +55,7 @@ pub(super) struct MaintenanceEntry {
     pub down_ms: u64,
 }
 
-/// Answers questions about the selected part of one history window. A target is identified by its
+/// Provides queries over the selected part of one history window. A target is identified by its
 /// label in the catalogue.
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
@@ -77,13 +79,13 @@ impl<'w> Accountant<'w> {
         Accountant { past, part, sites }
     }
 
-    /// Returns the use of the time for which a target `existed`.
+    /// Classifies the time for which a target `existed`.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
         Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
     }
 
-    /// Completes `stats` with the use of a target's time within `periods`.
+    /// Adds the breakdown of a target's time within `periods` to `stats`.
     pub fn with_time(
         &self,
         mut stats: ReportStats,
@@ -94,7 +96,8 @@ impl<'w> Accountant<'w> {
             stats.time.merge(&target.ledger.totals(span));
         }
 
-        // This is the excluded time that no window covered when it happened.
+        // Compute the time that was excluded retroactively, by windows that were added after the
+        // fact.
         let scoped = &self.past.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.exclude);
         let timely = excluding
@@ -165,7 +168,8 @@ impl<'w> Accountant<'w> {
                 Some(State::Unknown),
             ),
         ]);
-        // A target's gap is longer than its site's outage, because it lasts from probe to probe.
+        // Allow a margin, because a target's gap lasts from one probe to the next and so exceeds
+        // the site's outage.
         let margin = self.margin(target);
         for (cause, periods) in &known {
             explanations.push(explanation(*cause, widened(periods, margin), None));
@@ -178,7 +182,7 @@ impl<'w> Accountant<'w> {
         explanations
     }
 
-    /// Returns by how much a target's timeline may lag behind or run ahead of another one.
+    /// Returns the maximum amount by which a target's timeline may lag or lead another timeline.
     fn margin(&self, target: &Name) -> Duration {
         let Span { from, until } = self.past.scope.window;
         let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
@@ -239,7 +243,7 @@ impl<'w> Accountant<'w> {
         pending
     }
 
-    /// Returns the agents in the fleet whose results for the target may not have reached the end of
+    /// Returns the fleet's agents that may not have delivered the target's results up to the end of
     /// the period.
     fn pending_agents(&self, target: &Name) -> Vec<PendingAgent> {
         let window = self.past.scope.window;

@@ -84,7 +84,7 @@ fn cell(value: Value<'_>) -> String {
         return text_cell(&names.join(" "));
     }
     match value.kind() {
-        // JSON has an exponent in very small numbers.
+        // Very small numbers have an exponent in JSON, so convert them to plain decimals.
         Kind::Number(digits) if digits.contains('e') => {
             digits.parse::<f64>().map(|number| number.to_string()).unwrap_or_default()
         }

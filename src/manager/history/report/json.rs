@@ -55,7 +55,7 @@ impl Report {
         o.objects("agents", &target.agents, |o, (agent, stats)| self.write_stats(o, agent, stats));
     }
 
-    /// Writes the statistics of a target, a group or a tag, with the use of its time.
+    /// Writes the statistics of a target, a group or a tag, including the breakdown of its time.
     fn write_totals(&self, o: &mut Object<'_>, name: &Name, stats: &ReportStats) {
         self.write_stats(o, name, stats);
         o.u64("up_ms", stats.time.up_ms)

@@ -50,7 +50,7 @@ impl UnobservedCause {
     }
 }
 
-/// How a moment counts in a report.
+/// How a period of time is classified in a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TimeUse {
     Up,
@@ -67,7 +67,7 @@ pub(super) struct Explanation {
     pub state: Option<State>,
 }
 
-/// The time of one or more targets, by use.
+/// The total time of one or more targets, broken down by [`TimeUse`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct TimeTotals {
     pub up_ms: u64,
@@ -89,12 +89,12 @@ impl TimeTotals {
     }
 }
 
-/// The use of a target's time, as sorted periods that don't overlap.
+/// The classification of a target's time, as sorted periods that don't overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Ledger(Vec<(Span, TimeUse)>);
 
 impl Ledger {
-    /// Divides the time for which a target `existed` by its state `changes`.
+    /// Classifies the time for which a target `existed` according to its state `changes`.
     pub fn new(
         existed: &Spans,
         excluded: &Spans,
@@ -157,7 +157,7 @@ impl Ledger {
     }
 }
 
-/// Returns the use of a moment that is not excluded.
+/// Classifies the time `at`, which must not be excluded by maintenance.
 fn use_at(at: Wall, changes: &[StateChange], explanations: &[Explanation]) -> TimeUse {
     let passed = changes.partition_point(|(from, _)| *from <= at);
     let state = changes[..passed].last().map_or(State::Stale, |(_, state)| *state);

@@ -1,4 +1,4 @@
-//! What a user asks for: the period, zone and rules of a report, and its format.
+//! The parameters of a report: its period, zone, rules and format.
 
 use super::Report;
 use crate::base::keyword::words;
@@ -29,7 +29,7 @@ words! {
 pub(crate) struct ReportRequest {
     /// The period, which ends no later than `now`.
     pub period: Span,
-    /// The month that was asked for. The period is shorter if the month is not over.
+    /// The requested month, if any. The period is shorter if the month has not ended.
     pub month: Option<Month>,
     pub now: Wall,
     pub zone: Zone,
@@ -61,7 +61,8 @@ impl ReportRequest {
         Ok(ReportRequest { month: Some(month), ..ReportRequest::new(period, now, zone.clone()) })
     }
 
-    /// Names the customer: the one group that `patterns` select, or else the title of the page.
+    /// Sets the customer's name to the title of the single group that `patterns` select, or
+    /// otherwise to the title of the page.
     pub fn for_customer(self, fleet: &Fleet, patterns: &[Pattern]) -> ReportRequest {
         // A report on the past can select a group that is no longer in the fleet.
         let named: Option<Name> = match patterns {

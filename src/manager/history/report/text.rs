@@ -52,7 +52,7 @@ impl Report {
         out
     }
 
-    /// Names the customer, the exact period and the zone.
+    /// Formats the heading, with the customer, the exact period and the zone.
     fn heading(&self) -> String {
         let mut heading = "Report".to_string();
         if let Some(customer) = &self.request.customer {
@@ -82,7 +82,7 @@ impl Report {
         ]
     }
 
-    /// Divides the time of each target that was not up throughout.
+    /// Formats a table that breaks down the time of each target that was not always up.
     fn time_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
@@ -225,8 +225,8 @@ impl Report {
         following_table(["PACKET LOSS", "SITE", "COUNT", "PART"], rows)
     }
 
-    /// Lists per-agent uptime for the targets that some agent saw down for noticeably longer than
-    /// the target as a whole was down.
+    /// Lists per-agent uptime for the targets whose downtime from some agent noticeably exceeds
+    /// their overall downtime.
     fn partly_up_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

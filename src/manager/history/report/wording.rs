@@ -1,4 +1,4 @@
-//! The sentences and lists that the text and the HTML form of a report have in common.
+//! The sentences and lists that are shared by the text and HTML reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,16 +13,17 @@ use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
-/// Maximum number of targets that one row of a list names.
+/// Maximum number of targets listed by name in one row.
 const TARGETS_LISTED_MAX: usize = 6;
-/// Maximum number of agents that the note on missing results names.
+/// Maximum number of agents listed by name in the note on missing results.
 const AGENTS_LISTED_MAX: usize = 20;
-/// Shorter unobserved periods are counted, but only JSON lists them.
+/// Minimum length of a listed unobserved period. Shorter periods are included in the totals, but
+/// listed only in JSON.
 const LISTED_MIN: Duration = Duration::from_secs(1);
 
 /// A period in which targets of one group were unobserved for the same reason.
 pub(super) struct UnobservedPeriod<'r> {
-    /// The period from the first target's last result until all were observed again.
+    /// The period from the first target's last result until all targets were observed again.
     pub span: Span,
     pub cause: UnobservedCause,
     pub targets: BTreeSet<&'r str>,
@@ -151,7 +152,7 @@ impl Report {
         self.list_targets(entry.targets.iter().map(Name::as_str))
     }
 
-    /// Says when a window was entered, or returns `None` if that was before it began.
+    /// Describes when a window was added, or returns `None` if it was added before it began.
     pub(super) fn describe_late_entry(&self, entry: &MaintenanceEntry) -> Option<String> {
         let entered = self.local(entry.entered_afterwards?);
         Some(format!("entered afterwards, on {}", entered.date_and_minute()))

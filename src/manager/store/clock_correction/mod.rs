@@ -80,7 +80,7 @@ impl Clocks {
             runs.entry(epoch).or_default().push(offset);
         }
 
-        // The latest offset says nothing about another machine that had the same name.
+        // The latest offset doesn't apply to another machine that had the same name.
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
         Clocks { runs, default_ahead_ms }
@@ -169,7 +169,8 @@ impl AgentState {
             self.announced_epochs.clear();
         }
 
-        // A slow link leaves a wide range. Prefer the previous offset, then zero, then the middle.
+        // On a slow link, the range of possible offsets is wide. Prefer the previous offset, then
+        // zero, then the midpoint.
         let min_ms = diff_ms(at, between[1]);
         let max_ms = diff_ms(at, between[0]);
         let candidates = [self.clock_offset_ms.unwrap_or(0), 0];
@@ -264,7 +265,7 @@ impl AgentState {
             Some(set) if set.seq == AWAITED || set.ahead_ms.is_none() => {
                 set.ahead_ms = Some(set.base_ms.saturating_sub(booted_ms));
             }
-            // The agent's clock was stepped, and the `clock` record is still on its way.
+            // The agent's clock was stepped, and the `clock` record has not arrived yet.
             Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
             Some(set) => {
                 if !set.booted_ms().is_some_and(|known_ms| is_near(known_ms, booted_ms)) {
@@ -293,11 +294,11 @@ impl AgentState {
             .find_map(ClockSetting::booted_ms)
     }
 
-    /// Starts the entries of a fork's epoch, unless it already has some.
+    /// Creates the entries for a fork's epoch, unless it already has some.
     ///
     /// The fork continues with the clock setting that applied at the last common record. Later
-    /// entries of the parent epoch describe a future that the restore has undone. The restore has
-    /// also rewound the host's uptime, so the boot time comes from the latest beat.
+    /// entries of the parent epoch don't apply, because the restore has undone them. The restore
+    /// has also rewound the host's uptime, so the boot time comes from the latest keepalive.
     pub fn record_fork(&mut self, fork: &Fork) {
         if self.clock_sets.iter().any(|set| set.epoch == fork.epoch) {
             return;
@@ -355,8 +356,9 @@ impl AgentState {
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // While its disk fails, the manager can't detect a fork, so this record may have arrived
-        // before under the parent's epoch. It says nothing about the parent's stored records.
+        // The manager can't detect a fork while its disk is failing, so this record may already
+        // have arrived under the parent's epoch. Remove that entry, because it doesn't apply to the
+        // parent's stored records.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -378,7 +380,8 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // Earlier runs have no entry, and must not follow the current offset.
+            // Earlier runs have no entry, so fix their offset to keep it from changing with the
+            // current one.
             self.otherwise_ms.get_or_insert(0);
         }
 
@@ -435,7 +438,7 @@ impl AgentState {
         by_boot.into_iter().rev().flatten()
     }
 
-    /// Returns the time of a boot during which the agent was connected.
+    /// Returns the boot time of a host whose agent was connected during that boot.
     fn date_by_keepalives(&self, boot: &[ClockSetting]) -> Option<BootTime> {
         let earliest = boot.iter().find_map(ClockSetting::booted_ms);
         let ms = earliest.or_else(|| self.booted_ms(&boot[0].boot))?;

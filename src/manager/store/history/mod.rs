@@ -49,7 +49,8 @@ pub struct History {
     runs: Runs,
     /// The appender for the epoch that was written most recently.
     writer: Option<Appender>,
-    /// Whether the agent has sent any of the writer's records. The manager writes some gaps itself.
+    /// Whether any of the writer's records came from the agent, as opposed to gaps that the manager
+    /// wrote itself.
     has_received: bool,
     /// The durable positions that have not been acknowledged yet.
     durable: Vec<(Epoch, u64)>,
@@ -67,7 +68,8 @@ pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
     files::load_json(&dir.join(FORMER_NAMES_FILE)).ok().flatten().unwrap_or_default()
 }
 
-/// Records the agent's name. Its former name is kept, because earlier targets were assigned to it.
+/// Records the agent's name. The former name is kept, because past assignments of targets refer to
+/// it.
 fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     match read_agent_name(dir) {
         Some(known) if known == *name => return Ok(()),
@@ -152,8 +154,8 @@ impl History {
         }
     }
 
-    /// Returns the base for appending to `epoch`: after the last record that is stored, or that
-    /// retention has deleted.
+    /// Returns the header for a new segment of `epoch`. The segment starts after the last record
+    /// that is stored or that retention has deleted.
     fn tail(&self, epoch: Epoch) -> SegmentHeader {
         let run = self.runs.get(epoch);
         let known = self.index.epoch(epoch).filter(|known| known.last() >= run.deleted.last);
@@ -314,7 +316,7 @@ impl History {
             return;
         };
         self.runs.record_end(&durable);
-        // The agent expects no acknowledgement for an epoch of which it has sent nothing.
+        // Don't acknowledge an epoch for which the agent has sent no records.
         if self.has_received {
             self.durable.push((durable.epoch, durable.last));
         }
@@ -401,8 +403,8 @@ impl History {
             return Ok(self.tail(epoch));
         };
         // Prefer the segment's own end to the start of the next one, because a segment lost between
-        // them must not count as deleted. If the file itself is gone, only the next one is left to
-        // ask.
+        // them must not count as deleted. If the file itself is gone, fall back to the start of the
+        // next segment.
         if files::stamp(&oldest.path).is_none() {
             return Ok(next.base);
         }

@@ -89,7 +89,7 @@ pub fn read_ahead<'s>(
     };
     #[cfg(test)]
     if files::simulated::with(|_| ()).is_some() {
-        // The simulated disk is thread-local.
+        // Read on this thread, because the simulated disk is thread-local.
         let (sender, batches) = mpsc::channel();
         read(&|batch| _ = sender.send(batch));
         return Ok(batches.into_iter().flatten());
@@ -147,7 +147,8 @@ fn count_until(dir: &Path, segments: &[SegmentName], clocks: &Clocks, until: Wal
     if until == Span::ALL.until {
         return segments.len();
     }
-    // A segment is later only if both of its ends are, because a clock may have been set back.
+    // A segment counts as later only if both its first and last records are later, because a clock
+    // may have been set back.
     let later = segments.iter().rev().take_while(|segment| {
         let times = [segment_start(dir, segment, clocks), ends(dir, segment, clocks)];
         times.iter().all(|at| *at > Some(until.after(SLACK)))
@@ -222,8 +223,8 @@ fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     Some(clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 
-/// Returns the time from which all results are stored in full. The manager has summarised earlier
-/// ones.
+/// Returns the time from which all results are stored in full. Earlier results have been
+/// summarised.
 pub fn uncompacted_since(data: &Path) -> Result<Wall> {
     let mut since = Wall(0);
     for (agent, id, dir) in histories(data)? {

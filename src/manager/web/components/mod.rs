@@ -262,7 +262,7 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
 /// The opening tags and the header row of a table of targets or agents.
 pub const TABLE_HEAD: &str = "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95<th>Uptime 24 h<th>30 d<th>Latest</thead><tbody>\n";
 
-/// The uptime of a target, of what one agent saw of it, or of several targets together.
+/// The uptime of a target, of a target as seen by one agent, or of several targets together.
 #[derive(Default)]
 pub struct UptimeSummary {
     /// The start of the history, or `None` if there is none yet.
@@ -336,7 +336,8 @@ impl<'v> Table<'v> {
         )
     }
 
-    /// Formats the uptime of the last day and month. The former is empty while the history is short.
+    /// Formats the uptime cells for the last day and the last month. The day's cell is empty while
+    /// the history is short.
     pub fn uptime_cells(&self, summary: &UptimeSummary) -> [String; 2] {
         let day =
             if self.has_short_history() { String::new() } else { format_uptime(&summary.day) };

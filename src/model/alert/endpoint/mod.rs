@@ -69,7 +69,8 @@ impl<T: ServerUrl> FromStr for Endpoint<T> {
         let (url, credentials) = Credentials::take_from(text);
         match url.parse() {
             Ok(url) => Ok(Endpoint { url, credentials }),
-            // One of these characters has ended the authority before its `@`.
+            // One of these characters in the credentials has ended the URL's authority before the
+            // `@`.
             Err(expected) if url.contains("://") && url.contains('@') => {
                 Err(format!("{expected}; in a password, write / as %2F, ? as %3F and # as %23"))
             }

@@ -28,12 +28,14 @@ pub struct MailSettings {
     pub(crate) password_file: Option<String>,
     pub(crate) from: Mailbox,
     pub(crate) to: Vec<Mailbox>,
-    /// How to verify the server's certificate. `None` lets the presence of a login decide.
+    /// How to verify the server's certificate. If `None`, the rule depends on whether a login is
+    /// configured.
     pub(crate) cert: Option<CertRule>,
 }
 
 impl MailSettings {
-    /// Checks that the URL's `credentials` and the password keys add up to one login, or to none.
+    /// Checks that the URL's `credentials` and the password keys together specify either one
+    /// complete login or none.
     pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());
         let in_url = credentials.is_some_and(|login| !login.password.expose().is_empty());
@@ -79,7 +81,7 @@ pub(crate) struct SmtpUrl {
 }
 
 impl SmtpUrl {
-    /// Returns whether the port is the standard one for the other way to start TLS.
+    /// Returns whether the port is the standard port of the other scheme, such as 465 for `smtp`.
     pub(crate) fn has_port_of_other_scheme(&self) -> bool {
         self.address.port == default_port(!self.is_implicit_tls)
     }

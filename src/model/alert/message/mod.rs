@@ -35,7 +35,7 @@ const KINDS: [(&str, Constructor); 8] = [
     ("agent", Subject::Agent),
 ];
 
-/// A subject is one key of the enclosing event's object.
+/// A subject is serialized as one key of the enclosing event's object.
 impl Field for Subject {
     fn read(value: &Value<'_>) -> Result<Subject, String> {
         let found = KINDS.iter().find(|(key, _)| value.get(key).is_some());

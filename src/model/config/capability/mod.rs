@@ -18,14 +18,15 @@ use crate::model::{CheckKind, Name, Target};
 /// The maximum number of targets that are named in a message.
 const NAMED_MAX: usize = 4;
 
-/// A feature that an agent may lack.
+/// A feature that an agent may not support.
 struct Capability {
-    /// The word in the agent's hello. It must never change.
+    /// The capability's name in the agent's hello. It must never change.
     word: &'static str,
     is_needed_by: fn(&Target) -> bool,
     /// Returns a form of the target that works without the feature, or `None` to withhold it.
     downgrade: fn(&Target) -> Option<Target>,
-    /// What a downgrade loses, to complete "the agent ...". `None` if it loses nothing.
+    /// Describes the effect of the downgrade, as a phrase that completes "the agent ...". `None` if
+    /// the downgrade has no visible effect.
     caveat: Option<&'static str>,
 }
 
@@ -87,7 +88,8 @@ fn require_cert_instead(target: &Target) -> Option<Target> {
     Some(target)
 }
 
-/// The capabilities of an agent, as far as this release knows them. The default is all of them.
+/// The capabilities of an agent, limited to those that this release defines. The default value
+/// includes all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capabilities(Vec<&'static str>);
 
@@ -104,7 +106,8 @@ impl Capabilities {
         Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
     }
 
-    /// Returns the targets that an agent with these capabilities gets, and what it misses.
+    /// Adapts `targets` to these capabilities, and returns them along with the resulting
+    /// limitations.
     pub(crate) fn adapt(&self, targets: &Arc<[Target]>) -> (Arc<[Target]>, Limitations) {
         let missing: Vec<&Capability> =
             CAPABILITIES.iter().filter(|capability| !self.0.contains(&capability.word)).collect();
@@ -112,7 +115,7 @@ impl Capabilities {
     }
 }
 
-/// A list of words. Words of later releases are ignored.
+/// Capabilities are serialized as a list of names. Unknown names from later releases are ignored.
 impl Field for Capabilities {
     fn read(value: &Value<'_>) -> Result<Capabilities, String> {
         let words = Vec::<String>::read(value)?;
@@ -154,7 +157,7 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
     (adapted.into(), limitations)
 }
 
-/// How an agent falls short for one target.
+/// The way in which an agent can't check a target as configured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Limitation {
     Withheld,

@@ -35,8 +35,8 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is a built-in agent that the file does not ask for, and that only runs for the
-    /// targets that must not go to all agents.
+    /// Whether this is a built-in agent that was added implicitly. It only handles the targets that
+    /// must not be sent to all agents.
     pub(crate) is_implied: bool,
 }
 
@@ -62,7 +62,8 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the built-in agent of a manager that otherwise leaves probing to other agents.
+    /// Returns the implicitly added built-in agent, for a fleet whose probing is otherwise done by
+    /// other agents.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }

@@ -1,8 +1,8 @@
 //! The rules for targets whose HTTP checks have credentials.
 //!
-//! An agent stores its configuration on disk, and agents often stand at different customers' sites.
-//! A target with credentials therefore goes only to the agents that it or its group names. If neither
-//! names any, the manager's built-in agent probes it alone.
+//! An agent stores its configuration on disk, and agents are often located at the sites of
+//! different customers. A target with credentials is therefore sent only to the agents that it or
+//! its group lists. If neither lists any, only the manager's built-in agent probes it.
 
 use super::{BUILT_IN, Fleet, FleetTarget};
 use crate::base::secret::Environment;
@@ -11,7 +11,7 @@ use crate::model::config::parse_context::Problems;
 use crate::model::script::CertRule;
 use crate::model::script::preset::Preset;
 
-/// Maximum number of targets that a warning names.
+/// Maximum number of targets listed by name in a warning.
 const NAMED_MAX: usize = 20;
 
 impl FleetTarget {
@@ -19,7 +19,8 @@ impl FleetTarget {
         self.exchange.http_preset().is_some_and(Preset::has_credentials)
     }
 
-    /// Returns whether a password or token is written out instead of coming from the environment.
+    /// Returns whether a password or token is given literally instead of through an environment
+    /// variable.
     pub(crate) fn has_literal_credentials(&self) -> bool {
         self.exchange.http_preset().is_some_and(Preset::has_literal_credentials)
     }
@@ -41,13 +42,13 @@ pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
 }
 
 impl Fleet {
-    /// Returns whether the fleet file contains a target's password or token itself.
+    /// Returns whether the fleet file contains a literal password or token for any target.
     pub(crate) fn has_literal_credentials(&self) -> bool {
         self.targets.iter().any(FleetTarget::has_literal_credentials)
     }
 
     /// Returns warnings about credentials that could reach the wrong server, and about variables
-    /// that `environment` lacks.
+    /// that are missing from `environment`.
     pub(crate) fn credential_warnings(&self, environment: Environment<'_>) -> Vec<String> {
         let mut warnings = Vec::new();
         let mut unencrypted = Vec::new();

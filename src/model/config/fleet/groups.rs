@@ -61,8 +61,8 @@ pub struct Selection {
     /// An allowlist that is set if the selection consists of groups with their own agents. Unlike
     /// `excluded_agents`, it also hides agents that have since been removed from the fleet.
     allowed_agents: Option<HashSet<Name>>,
-    /// The patterns that made the selection, which also select from the past. Empty for the whole
-    /// fleet.
+    /// The patterns from which the selection was built, which are also applied to past data. Empty
+    /// for the whole fleet.
     patterns: Vec<Pattern>,
 }
 
@@ -84,7 +84,7 @@ impl Selection {
         !self.patterns.is_empty() && self.patterns.iter().all(Pattern::is_group)
     }
 
-    /// Returns whether a name is selected while it is in a group.
+    /// Returns whether a target with this name and group is selected.
     pub(crate) fn matches(&self, target: TargetAndGroup<'_>) -> bool {
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
@@ -101,7 +101,8 @@ impl Selection {
         Spans::new(selected.map(|(span, _)| span).collect())
     }
 
-    /// Returns whether the target is selected. Targets that were removed with their data never are.
+    /// Returns whether the target is selected. Targets that were removed with their data are never
+    /// selected.
     pub fn has_target(&self, name: &Name) -> bool {
         let is_member = self.targets.as_ref().is_none_or(|targets| targets.contains(name));
         is_member && name.as_str() != FORGOTTEN
@@ -128,12 +129,12 @@ impl Selection {
     }
 }
 
-/// The agents of a target that needs named agents, but has none.
+/// The fallback agents for a target that requires an explicit list of agents but has none.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
-    /// Returns whether the target must not go to all agents. A heartbeat has only one receiver, and
-    /// credentials must not be stored at every site.
+    /// Returns whether the target must not be sent to all agents. A heartbeat has only one
+    /// receiver, and credentials must not be stored at every site.
     fn needs_named_agents(&self) -> bool {
         self.kind.is_heartbeat() || self.has_credentials()
     }
@@ -233,7 +234,7 @@ impl Fleet {
         entry.and_then(|entry| entry.title.clone()).unwrap_or_else(|| group.to_string())
     }
 
-    /// Adds the built-in agent if the file doesn't ask for it, but a target depends on it. That agent
+    /// Adds the built-in agent if a target needs it although the file doesn't enable it. That agent
     /// gets no other targets by default, and is not written to the file.
     pub(super) fn imply_built_in_agent(&mut self) {
         let [built_in] = &*BUILT_IN_ONLY;

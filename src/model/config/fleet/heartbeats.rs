@@ -1,5 +1,5 @@
-//! What is special about heartbeats in a fleet file: their keys, their fixed rules, and the one
-//! process that receives each of them.
+//! The handling of heartbeats in a fleet file: their keys, their fixed rules, and the requirement
+//! that exactly one process receives each heartbeat.
 
 use super::{BUILT_IN, Fleet, FleetTarget, Settings};
 use crate::model::CheckKind;
@@ -8,8 +8,8 @@ use crate::model::config::schema::Keys;
 use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
 
 impl FleetTarget {
-    /// Returns the target's settings, with the unset ones taken from `defaults`. A heartbeat has
-    /// fixed settings instead, with which a single result changes its state.
+    /// Returns the target's settings, with unset ones taken from `defaults`. A heartbeat instead
+    /// has fixed settings, under which a single result changes its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
         if !self.kind.is_heartbeat() {
             return self.settings.or(defaults);

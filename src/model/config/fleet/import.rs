@@ -40,7 +40,8 @@ const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop
 const HOST_PLACEHOLDERS: [&str; 8] = ["all", "any", "none", "tbd", "dhcp", "total", "sum", "summe"];
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
-/// What the port column of a pinged host may hold: nothing, or the ICMP type of an echo.
+/// The accepted values in the port column of a pinged host: empty, or the ICMP type of an echo
+/// message.
 const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 
 /// The reason for skipping a row that has a host, but neither a port nor a mention of ping.
@@ -573,7 +574,7 @@ fn row_protocol(cells: &[&TitledCell]) -> Option<Protocol> {
 
 /// Combines a host and a port into something that can be probed.
 fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
-    // An address of another kind than TCP states its protocol, whatever other words the row contains.
+    // A non-TCP address specifies its own protocol, regardless of other words in the row.
     if let Ok((address, exchange)) = parse_address(host) {
         if port.number.is_empty() && !address.kind.uses_tcp() {
             return Ok((address, exchange));
@@ -630,8 +631,8 @@ fn parse_error(line: &str) -> String {
     EXPECTED.to_string()
 }
 
-/// Chooses the cell that holds the host. If the row has a port column or is pinged, a bare IP
-/// address or host name is preferred. Otherwise, an address that includes a port is.
+/// Chooses the cell that holds the host. Prefers a bare IP address or host name if the row has a
+/// port column or is pinged, and otherwise an address that includes a port.
 fn choose_host_cell<'c, 'a>(
     cells: &[&'c TitledCell<'a>],
     needs_bare_host: bool,

@@ -45,7 +45,8 @@ impl Entry for Maintenance {
         keys.validated_string("zone", &mut self.zone, ZONE_EXPECTED, Zone::check);
         self.clock = self.zone.as_deref().and_then(Zone::from_posix_rule);
 
-        // An invalid zone still makes the times local, which avoids misleading follow-up errors.
+        // Treat the times as local even if the zone is invalid, to avoid misleading follow-up
+        // errors.
         let is_local = self.zone.is_some() || keys.given("zone").is_some();
         keys.describe("the start of a one-off window, instead of `weekly`");
         keys.key("from", &mut from, |cx| read_time(cx, is_local), |at| write_time(*at, is_local));

@@ -56,7 +56,7 @@ pub use targets::FleetTarget;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fleet {
     pub comment: Option<String>,
-    /// The time zone in which people read and type times. `None` means UTC.
+    /// The time zone in which times are displayed and parsed. `None` means UTC.
     pub zone: Option<Zone>,
     /// The active agents. The built-in agent comes last, unless the file lists it explicitly.
     pub agents: Vec<FleetAgent>,

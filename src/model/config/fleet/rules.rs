@@ -96,7 +96,7 @@ impl Fleet {
 }
 
 impl Catalogue {
-    /// Like [`Fleet::lookback`], for the targets and rules of the time `at`.
+    /// Like [`Fleet::lookback`], but for the targets and rules that applied at time `at`.
     pub(crate) fn lookback(&self, at: Wall) -> Duration {
         let existing = self.targets().filter(|target| {
             target.added() <= at && target.removed().is_none_or(|removed| at < removed)

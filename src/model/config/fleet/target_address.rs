@@ -47,7 +47,8 @@ const SCHEMES: &[Scheme] = &[
 
 /// Other schemes that select a check.
 const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
-/// Schemes of real protocols that resemble one of ours, and are therefore no misspellings.
+/// Schemes of real protocols that resemble a supported scheme, and must not be reported as
+/// misspellings.
 const SIMILAR_SCHEMES: [&str; 20] = [
     "tcp4", "tcp6", "tcps", "ssl", "scp", "rsh", "mssql", "pgsql", "lmtp", "ntp", "tftp", "rtsps",
     "rtmps", "nntps", "xmpps", "ipps", "udp", "rtp", "tds", "stomp",
@@ -65,7 +66,8 @@ pub(crate) fn misspelled_scheme(text: &str) -> Option<String> {
         return None;
     }
     let known = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);
-    // Two swapped letters are two edits, which is too many for a short word.
+    // Check for swapped letters separately, because they count as two edits, which exceeds the
+    // limit for a short word.
     let is_swapped = |name: &&str| sorted_bytes(name) == sorted_bytes(&scheme);
     let similar = known.clone().find(is_swapped).or_else(|| closest_match(&scheme, known))?;
     Some(format!(
@@ -116,7 +118,7 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
         return Err("expected one target, not several".to_string());
     }
     let scheme = scheme.to_ascii_lowercase();
-    // Without a name to look up, `dns://HOST:PORT` is a TCP check, as it has always been.
+    // For backward compatibility, `dns://HOST:PORT` without a name to look up is a TCP check.
     let is_dns_port = rest.trim_end_matches('/').parse::<HostPort>().is_ok();
     if matches!(scheme.as_str(), "ping" | "icmp") || (scheme == "dns" && !is_dns_port) {
         return Ok((text.parse()?, Exchange::default()));

@@ -29,7 +29,7 @@ pub struct FleetTarget {
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether "all agents" excludes the built-in one, because the file does not ask for it.
+    /// Whether "all agents" excludes the built-in agent, because the file does not enable it.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
@@ -59,7 +59,7 @@ impl FleetTarget {
         let Some(suffix) = self.name.as_str().strip_prefix(&default_name) else {
             return false;
         };
-        // Several queries to one name server are numbered.
+        // Several DNS checks of the same name server get a numeric suffix.
         let is_numbered =
             suffix.strip_prefix('-').is_some_and(|number| number.parse::<u32>().is_ok());
         suffix.is_empty() || (is_numbered && matches!(self.kind, CheckKind::Dns(_)))
@@ -117,7 +117,8 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.kind.is_heartbeat() {
-            // The keys that are checked here have already been reported as unknown.
+            // For a heartbeat, the keys that are checked below have already been reported as
+            // unknown.
             return;
         }
         check_port(&self.address, self.family, self.want, object);

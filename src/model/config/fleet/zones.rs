@@ -1,7 +1,7 @@
-//! Chooses the time zone in which people read and type times.
+//! Chooses the time zone in which times are displayed and parsed.
 //!
 //! A group's zone takes precedence over the fleet's, and the default is UTC. Maintenance windows
-//! have zones of their own and never use these.
+//! have their own zones and never use these.
 
 use std::collections::BTreeSet;
 

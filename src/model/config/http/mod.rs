@@ -54,7 +54,7 @@ pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     redirects_key(keys, redirects);
 }
 
-/// Visits the `user` and `password` keys. No problem quotes their values.
+/// Visits the `user` and `password` keys. Error messages never quote their values.
 pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_secrets = keys.hides_secrets();
     // Without a password, the user name may be a token.
@@ -91,7 +91,7 @@ fn parse_password(text: &str) -> Result<Template, String> {
 
 /// Sets the user and password of an HTTP preset from the `user:password` in a URL.
 pub(super) fn set_login(preset: &mut Preset, user_info: &str) -> Result<(), String> {
-    // An encoded `${` is meant literally.
+    // A percent-encoded `${` is literal text, not the start of a variable.
     let user_info = user_info.replace("%24%7B", "$${").replace("%24%7b", "$${");
     let Credentials { user, password } = Credentials::parse(&user_info);
     preset.user = Some(check_user(user.expose())?);
@@ -127,7 +127,8 @@ impl Preset {
         self.is_http() && (self.user.is_some() || self.http.headers.iter().any(is_credential))
     }
 
-    /// Returns whether any credential is written out instead of coming from the environment.
+    /// Returns whether any credential is given literally instead of through an environment
+    /// variable.
     pub(crate) fn has_literal_credentials(&self) -> bool {
         let mut headers = self.http.headers.iter();
         let password = self.http.password.as_ref().map(Template::source);
@@ -257,7 +258,7 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
 }
 
 fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
-    // A request body often contains a login.
+    // Treat the request body as a secret, because it often contains a login.
     let hides_secrets = keys.hides_secrets();
     keys.key(
         "request_body",
@@ -282,7 +283,7 @@ fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
     keys.text("redirects", slot, "\"same-host\", \"any\" or \"none\"");
 }
 
-/// Reads a string like [`ParseContext::string`], but never quotes the value in a problem.
+/// Reads a string like [`ParseContext::string`], but never quotes the value in an error message.
 fn read_secret<T>(
     cx: &mut ParseContext<'_, '_>,
     parse: fn(&str) -> Result<T, String>,

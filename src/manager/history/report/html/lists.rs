@@ -8,7 +8,7 @@ use crate::manager::history::sites::newest_outages;
 use crate::model::Wall;
 
 impl Report {
-    /// Formats the lists. Apart from that of outages, an empty list is omitted.
+    /// Formats the lists. Empty lists are omitted, except for the list of outages.
     pub(super) fn lists_html(&self) -> String {
         [
             self.outages_html(),
@@ -109,7 +109,8 @@ impl Report {
         list("Unobserved time", intro, ["Start", "Length", "Targets", "Cause"], &rows)
     }
 
-    /// Formats a time as `Tue 3 Nov 14:02:10 CET`. The year is added if the period has several.
+    /// Formats a time as `Tue 3 Nov 14:02:10 CET`. The year is added if the period spans several
+    /// years.
     fn time_html(&self, at: Wall) -> String {
         let time = self.local(at);
         let date = time.date();

@@ -18,7 +18,7 @@ use crate::model::stats::{Ratio, percent};
 
 /// The document's only style sheet.
 pub(crate) const STYLE: &str = include_str!("report.css");
-/// Marks a figure that a maintenance window changed afterwards.
+/// The footnote mark for a figure that was changed by a retroactive maintenance window.
 const LATE_MARK: &str = "†";
 
 impl Report {
@@ -46,7 +46,7 @@ impl Report {
         )
     }
 
-    /// Names the period in words: `November 2026`, or `1 Dec 2026 to 7 Dec 2026`.
+    /// Describes the period in words: `November 2026`, or `1 Dec 2026 to 7 Dec 2026`.
     fn period_title(&self) -> String {
         if let Some(month) = self.request.month {
             return month.in_words();
@@ -207,7 +207,8 @@ fn figure(label: &str, value: &str, note: &str) -> String {
     format!("<div><dt>{label}</dt><dd><strong>{value}</strong>{note}</dd></div>")
 }
 
-/// Formats a share with two decimals. It is cut, not rounded, so only a full share is 100%.
+/// Formats a share with two decimals. It is truncated rather than rounded, so that only a full
+/// share shows as 100%.
 fn percent_html(share: Ratio) -> String {
     match share.hundredths() {
         None => DASH.to_string(),

@@ -8,7 +8,7 @@ use crate::manager::history::report::ledger::{Ledger, TimeTotals};
 use crate::manager::history::report::{Report, UnobservedRule};
 use crate::model::maintenance::Span;
 
-/// Maximum number of days in a strip. Of a longer period, only the last days are drawn.
+/// Maximum number of days in a strip. If the period is longer, only its last days are drawn.
 const DAYS_MAX: usize = 366;
 /// Minimum number of positions in a strip, so that a short period doesn't get huge bars.
 const POSITIONS_MIN: usize = 14;
@@ -16,7 +16,7 @@ const POSITIONS_MIN: usize = 14;
 const LABELS_MAX: usize = 5;
 /// The horizontal distance between two bars, in the units of the drawing.
 const PITCH: usize = 4;
-/// A day with less unobserved time, such as that of an ordinary restart, is drawn as if it had none.
+/// Minimum unobserved time per day that is shown in a strip. This hides ordinary restarts.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
 /// The appearance of one day.
@@ -88,7 +88,8 @@ pub(super) struct Calendar {
 }
 
 impl Calendar {
-    /// Covers the report's month, or else its period from when the first target existed.
+    /// Creates a calendar for the report's month, or otherwise for its period, starting when the
+    /// first target existed.
     pub fn new(report: &Report) -> Calendar {
         let zone = &report.request.zone;
         let existed_from = report.targets.iter().filter_map(|target| target.ledger.start()).min();
@@ -115,7 +116,7 @@ impl Calendar {
         self.days.len().max(POSITIONS_MIN)
     }
 
-    /// Draws the dates that stand above the strips, a whole number of weeks apart.
+    /// Draws the date labels above the strips, a whole number of weeks apart.
     pub fn axis(&self) -> String {
         let step = self.positions().div_ceil(7 * LABELS_MAX) * 7;
         let mut labels = String::new();

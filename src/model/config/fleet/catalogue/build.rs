@@ -157,7 +157,7 @@ impl Catalogue {
         }
     }
 
-    /// Iterates over the versions of all targets that count for `group`.
+    /// Iterates over the target versions that are attributed to `group`.
     fn versions_in(&mut self, group: &Name) -> impl Iterator<Item = &mut Version> {
         let versions = self.targets.iter_mut().flat_map(|target| &mut target.versions);
         versions.filter(move |version| version.group.as_ref() == Some(group))
@@ -202,7 +202,8 @@ impl Catalogue {
             }
         }
 
-        // Targets in the fleet keep their names, and then those that were removed most recently.
+        // If several targets have the same name, a target in the fleet takes priority, followed by
+        // the most recently removed one.
         let mut order: Vec<usize> = (0..self.targets.len()).collect();
         order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
         let forgotten = forgotten_label();
@@ -243,8 +244,8 @@ impl Catalogue {
 
 /// Returns the time from which each entry applies. The times never decrease.
 ///
-/// An entry in the future was made before the clock was set back. Its change is active, so it
-/// applies from the next entry at the latest, or else from `now`.
+/// An entry with a future date was made before the clock was set back. Its change is already in
+/// effect, so it applies no later than the next entry, or than `now` if it is the last entry.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
@@ -262,8 +263,8 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// Combines a target's versions with the defaults of their times. Equal rules share the allocation
-/// in `interned`.
+/// Combines each version of a target with the defaults that applied at the time. Equal rules share
+/// the allocation in `interned`.
 fn rules_over_time(
     target: &CatalogueTarget,
     defaults: &[(Wall, Settings)],

@@ -45,7 +45,8 @@ text_fields!(TargetId);
 /// One change to the fleet.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
-    /// Identifies the edit. It equals `clock`, unless that is not later than the previous stamp.
+    /// Identifies the edit. It equals `clock`, but is increased if necessary to be later than the
+    /// previous stamp.
     pub stamp: Wall,
     /// The time of the edit according to the manager's clock.
     pub clock: Wall,
@@ -59,13 +60,13 @@ pub(super) enum Change {
     /// A target was added, changed or added again.
     Target(TargetId, TargetState),
     Removed(TargetId),
-    /// A removed target turned out to be an earlier part of another target's history.
+    /// A removed target was identified as an earlier part of another target's history.
     Merged {
         earlier: TargetId,
         into: TargetId,
     },
     Defaults(Box<Settings>),
-    /// A group's agents changed. A group that is gone has none.
+    /// A group's agents changed. The list is empty if the group was removed.
     Group(Name, Vec<Name>),
     GroupRenamed {
         from: Name,
@@ -74,11 +75,11 @@ pub(super) enum Change {
     /// An agent joined the fleet, or changed.
     Agent(Name, Membership),
     AgentLeft(Name),
-    /// A maintenance window was entered, and was given this number.
+    /// A maintenance window was added under this number.
     Window(u64, Arc<Maintenance>),
     WindowDeleted(u64),
     ForgottenTarget(TargetId),
-    /// The time that targets have spent in this group so far is forgotten.
+    /// The history of all targets in this group up to now was forgotten.
     ForgottenGroup(Name),
     /// The name of an agent, group or receiver must no longer be shown.
     ForgottenName(Name),
@@ -310,7 +311,7 @@ fn read_duration(members: &[Member<'_>], key: &str) -> Result<Option<Duration>, 
 
 fn read_count(members: &[Member<'_>], key: &str) -> Result<Option<u32>, String> {
     let count: Option<u64> = read_member(members, key)?;
-    // Every valid count is small, and the limit keeps arithmetic on damaged ones from overflowing.
+    // Valid counts are small. The limit prevents arithmetic overflow if a count is corrupt.
     Ok(json::at_most(key, count, u16::MAX.into())?.map(|count| count as u32))
 }
 
@@ -358,7 +359,7 @@ fn read_window(members: &[Member<'_>]) -> Result<Maintenance, String> {
         }
     }
     if let Some(zone) = &window.zone {
-        // The name becomes part of a path.
+        // Validate the zone's name, because it becomes part of a path.
         Zone::check(zone)?;
         window.clock = Zone::from_posix_rule(zone);
     }

@@ -35,7 +35,8 @@ pub(super) struct Identities<'c> {
 }
 
 impl<'c> Identities<'c> {
-    /// Gives the target at `index` the identity `known`, unless either is already spoken for.
+    /// Assigns the identity `known` to the target at `index`, unless the target already has an
+    /// identity or `known` is taken.
     fn assign(&mut self, index: usize, known: &'c CatalogueTarget) {
         if self.known[index].is_none() && self.taken.insert(known.id) {
             self.known[index] = Some(known);
@@ -91,7 +92,8 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // When two names are swapped back, both keep their `was`, and only the services move.
+            // When a swap of two names is reverted, both targets keep their `was`, so detect this
+            // case by comparing their services.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -145,7 +147,7 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // A `was` with the target's own name says that it is not a renamed target.
+            // A `was` with the target's own name declares that the target was not renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {

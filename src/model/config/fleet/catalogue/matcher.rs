@@ -23,11 +23,11 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long after a name has changed hands an offline agent is expected to still use it for the
-/// previous target. Within this time, it is worth searching for a `began` record.
+/// How long an offline agent may keep using a name for its previous target after the name was
+/// reassigned. Within this time, the matcher searches for a `began` record.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
-/// The names under which the fleet has known one machine, each with the period in which it applied.
+/// The names that one machine has had in the fleet, each with the period in which it applied.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AgentNames(Vec<(Span, Name)>);
 
@@ -43,7 +43,7 @@ impl AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
         for (reconnected, name) in former {
-            // The new name already applies while the agent has yet to reconnect.
+            // The new name applies from the fleet edit onwards, even before the agent reconnects.
             let presence = catalogue
                 .presence(&name)
                 .map(|(span, _)| span)
@@ -67,7 +67,7 @@ pub(crate) enum Match<'c> {
     Target(&'c CatalogueTarget),
     /// The record belongs to data that has been forgotten, and must not be shown anywhere.
     Forgotten,
-    /// The record counts for nothing.
+    /// The record belongs to no target.
     Unassigned,
 }
 
@@ -89,7 +89,7 @@ enum Outcome {
     Unassigned,
 }
 
-/// What an agent's `began` records say about one target name.
+/// The information about one target name from an agent's `began` records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -128,7 +128,7 @@ pub(crate) struct Matcher {
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The slot of the latest record, which saves looking it up again.
+    /// The slot of the latest record, cached to avoid a second lookup.
     latest_slot: usize,
     /// The epoch and sequence number of the latest record.
     position: Option<(Epoch, u64)>,
@@ -226,7 +226,7 @@ impl Matcher {
         self.to_match(outcome)
     }
 
-    /// Returns the target that a record with this name and time counts for, if any.
+    /// Returns the target that a record with this name and time belongs to, if any.
     pub fn target(&self, name: &Name, at: Wall) -> Option<&CatalogueTarget> {
         self.find(name, at).target()
     }
@@ -320,7 +320,7 @@ impl Matcher {
     }
 }
 
-/// A period in which an agent had to probe one version of a target.
+/// A period in which one version of a target was assigned to an agent.
 struct Assignment<'c> {
     /// The index of `target` in the catalogue.
     index: usize,
@@ -355,7 +355,8 @@ impl<'m> Assignments<'m> {
         self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
     }
 
-    /// Returns whether a result at the time `at` could well belong elsewhere than to `nearest`.
+    /// Returns whether a result at the time `at` could plausibly belong to an assignment other than
+    /// `nearest`.
     fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
         let recent =
             Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };

@@ -179,7 +179,7 @@ impl<'f> FleetState<'f> {
 
     /// Goes back to the state before `edit`, and returns the changes that the edit made.
     fn undo(&mut self, edit: &Edit, earlier: &[Edit], stamp: Wall) -> Vec<Change> {
-        // The states after the edit of the targets that it changed, by index.
+        // The new states of the targets that the edit changed, by index.
         let mut after = BTreeMap::new();
         let mut changes = Vec::new();
         self.undo_renames(edit, stamp, &mut after, &mut changes);
@@ -230,7 +230,7 @@ impl<'f> FleetState<'f> {
             }
         }
         for (was, index) in renamed {
-            // A target that has the old name was added by this edit at the earliest.
+            // If another target now has the old name, it can't have existed before this edit.
             if let Some(successor) = self.holders.remove(was) {
                 after.extend(self.targets[successor].1.take().map(|state| (successor, state)));
             }
@@ -269,7 +269,7 @@ impl<'f> FleetState<'f> {
         let renamed = renamed_groups(
             &moves,
             |group| self.is_gone(group, edit, after),
-            // Other targets in the new group may have been added later, so they prove nothing.
+            // Ignore other targets in the new group, because they may have been added later.
             |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
         );
         renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()
@@ -284,7 +284,7 @@ impl<'f> FleetState<'f> {
             && self.fleet.groups.iter().all(|defined| defined.name != *group)
     }
 
-    /// Returns the changes that create this state from nothing.
+    /// Returns the changes that build this state from an empty fleet.
     fn into_changes(self) -> Vec<Change> {
         let mut changes = vec![Change::Defaults(Box::new(self.defaults))];
         for group in self.fleet.groups.iter().filter(|group| !group.agents.is_empty()) {

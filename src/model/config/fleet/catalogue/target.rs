@@ -9,7 +9,7 @@ use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::stats::Spans;
 use crate::model::{Name, Rules, Versioned, Wall, Want};
 
-/// What a target was between two edits.
+/// The configuration of a target between two edits.
 #[derive(Debug, Clone)]
 pub(super) struct Version {
     /// The period for which the fleet had this version.
@@ -17,8 +17,8 @@ pub(super) struct Version {
     /// The stamp of the edit that introduced this version.
     pub stamp: Wall,
     pub state: TargetState,
-    /// The group that this period counts for. It differs from the group in `state` if that group
-    /// was renamed, or if the target got its first group later.
+    /// The group to which this period is attributed. It differs from the group in `state` if that
+    /// group was renamed, or if the target got its first group later.
     pub group: Option<Name>,
     pub is_forgotten: bool,
 }
@@ -74,7 +74,7 @@ impl CatalogueTarget {
         (!self.is_listed()).then(|| self.latest().span.until)
     }
 
-    /// Returns the periods in which the target was in the fleet, without forgotten ones.
+    /// Returns the periods in which the target was in the fleet, excluding forgotten periods.
     pub fn lifetime(&self) -> Spans {
         Spans::new(self.remembered().map(|version| version.span).collect())
     }
@@ -126,13 +126,13 @@ impl CatalogueTarget {
         (&state.name, state.traits.group.as_ref())
     }
 
-    /// Returns the group that the time `at` counts for.
+    /// Returns the group to which the target's results at time `at` are attributed.
     pub fn group_at(&self, at: Wall) -> Option<&Name> {
         self.version_at(at).group.as_ref()
     }
 
     /// Divides all time that has not been forgotten into consecutive periods, each with the group
-    /// that it counts for.
+    /// to which it is attributed.
     pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
         let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
         for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {
@@ -148,7 +148,7 @@ impl CatalogueTarget {
     }
 
     /// Appends a version, which ends the current one. If this gives the target its first group, the
-    /// earlier versions count for that group too.
+    /// earlier versions are attributed to that group too.
     pub(super) fn push(&mut self, version: Version) {
         if let Some(last) = self.versions.last_mut() {
             last.span.until = last.span.until.min(version.span.from);

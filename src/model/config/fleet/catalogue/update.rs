@@ -28,8 +28,8 @@ enum Subject<'e> {
 }
 
 impl Catalogue {
-    /// Returns the catalogue with the entries that make it describe `fleet` from `now` on. If there
-    /// is nothing to change, the result is the same allocation.
+    /// Returns the catalogue with entries appended so that it describes `fleet` from `now` on. If
+    /// nothing has changed, returns the same allocation.
     pub(crate) fn updated(self: &Arc<Catalogue>, fleet: &Fleet, now: Wall) -> Arc<Catalogue> {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
@@ -64,8 +64,8 @@ impl Catalogue {
         if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
     }
 
-    /// Returns whether the latest edit was made while the clock was behind that of an earlier edit,
-    /// and the clock has caught up since.
+    /// Returns whether the latest edit has an earlier clock time than a previous edit, and the
+    /// clock has since caught up.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)

@@ -34,8 +34,8 @@ impl ListedWindow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MaintenancePeriod {
     pub span: Span,
-    /// When the window was entered, or `Wall(0)` if it is as old as the catalogue. If this is later
-    /// than the start of `span`, the window was entered afterwards.
+    /// When the window was added, or `Wall(0)` if it is as old as the catalogue. If this is later
+    /// than the start of `span`, the window was added retroactively.
     pub entered: Wall,
     /// Whether reports exclude the period.
     pub exclude: bool,
@@ -82,7 +82,7 @@ impl Catalogue {
 }
 
 impl Occurrences<'_> {
-    /// Returns the periods that apply to `target`, in the order in which they were entered.
+    /// Returns the periods that apply to `target`, in the order in which their windows were added.
     pub fn of(&self, target: &CatalogueTarget) -> Vec<MaintenancePeriod> {
         let mut periods: Vec<MaintenancePeriod> = Vec::new();
         for (known, spans) in &self.0 {
@@ -114,7 +114,8 @@ fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) 
     }
 }
 
-/// Returns the part of `era`, in which `target` had `version`, for which a window covers the target.
+/// Returns the part of `era` in which a window covers the target. `era` is the period in which
+/// `target` had `version`.
 fn covered_part(
     known: &ListedWindow,
     target: &CatalogueTarget,
@@ -136,11 +137,11 @@ fn covered_part(
     }
 }
 
-/// Returns whether the patterns of a window that was `entered` afterwards cover an earlier version
-/// of a target.
+/// Returns whether the patterns of a retroactive window, added at `entered`, cover an earlier
+/// version of a target.
 ///
-/// The patterns use the names from when the window was entered. A group covers only the time that
-/// the target spent in it.
+/// The patterns refer to the names in use when the window was added. A group pattern covers only
+/// the time that the target spent in the group.
 fn matches_afterwards(
     patterns: &[Pattern],
     target: &CatalogueTarget,
@@ -155,7 +156,8 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // The exact name of a removed target refers to the target that has taken that name.
+        // Only a wildcard matches a removed target, because its exact name refers to the target
+        // that has since taken that name.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })
