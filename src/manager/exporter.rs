@@ -294,7 +294,7 @@ impl Export {
         })
     }
 
-    /// Sends the batch, splitting it into smaller requests if the receiver demands it.
+    /// Sends the batch, splitting it into smaller requests if the receiver rejects it as too large.
     ///
     /// # Errors
     ///
