@@ -1,21 +1,21 @@
-//! Decides why an agent gives a target no state, and from when that is worth an alert.
+//! Determines why an agent provides no state for a target, and when that should raise an alert.
 //!
-//! A target that is `stale` or `unknown` may be dead without anybody noticing, so losing sight of it
-//! is an incident. But targets also pass through those states in normal operation, for example
-//! before their first probe or while an agent restarts. [`diagnose`] tells the two apart by giving
-//! each cause a deadline, before which it is excused:
+//! A target that is `stale` or `unknown` could go down unnoticed, so being unable to check it is an
+//! incident. However, targets also pass through those states in normal operation, for example
+//! before their first probe or while an agent restarts. [`diagnose`] distinguishes these cases by
+//! giving each cause a grace period:
 //!
-//! | evidence | cause | excused until |
+//! | evidence | cause | the grace period ends when |
 //! |---|---|---|
 //! | the agent is disconnected | `Away` | a few seconds have passed |
 //! | the agent skipped the latest probe for lack of resources | `Exhausted` | the same |
 //! | the latest probe failed on the agent's side | `CannotProbe` | the same |
 //! | the agent sees the target down, but too few others do | `NoQuorum` | the same |
-//! | there is no current result | `NoResults` | almost a minute after the last one was due |
+//! | there is no current result | `NoResults` | the last result is almost a minute overdue |
 //! | no name server answers, or the uplink is down | `NoNameServer`, `NoNetwork` | the agent has had time to report that itself |
 //! | results arrive, but are inconclusive | `Undecided` | enough probes for a decision were due |
 //!
-//! Only arriving results extend an excuse; reconnecting does not. This module is pure.
+//! Only new results extend a grace period; reconnecting does not. This module is pure.
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Accounts for every millisecond of a target's existence within a report's period.
 //!
-//! Each moment has exactly one use, so the parts always add up to the whole. The first row that
-//! applies decides:
+//! Each moment is in exactly one category, so the parts always add up to the whole. The first
+//! matching row determines the category:
 //!
-//! | condition | use |
+//! | condition | category |
 //! |---|---|
 //! | a maintenance window with `exclude` applies | excluded |
 //! | the target is up or slow | up |
