@@ -205,7 +205,7 @@ impl Trends {
 struct HistoryReader {
     /// The position for incremental reads, or `None` before the initial replay.
     tail: Option<Tail>,
-    /// The value of the manager's timestamp correction counter at the last replay.
+    /// The manager's count of retroactive clock corrections at the time of the last replay.
     retold: usize,
     names: NameInterner,
     clocks: ClocksCache,
@@ -451,7 +451,7 @@ impl Counters {
     }
 
     /// Returns the counters for the target that was named `target` at time `at`, creating them if
-    /// necessary. Returns `None` if the record counts for no target.
+    /// necessary. Returns `None` if the record belongs to no target.
     fn tally(
         &mut self,
         agent: &Name,

@@ -467,7 +467,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         part: &Selection,
     ) -> Outage {
         let DownSpan { from, until, ms } = outage;
-        // An outage can't be ongoing once the target has left.
+        // Close an ongoing outage at the time when the target was removed.
         let until = until.or_else(|| {
             let left = self.existed(target, part).within(window).last()?.until;
             (left < window.until).then_some(left)
@@ -539,7 +539,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let built_in = self.fleet.agents.iter().find(|known| known.is_built_in());
         if listed.is_none() {
-            // Nobody expects a former agent to reconnect.
+            // A removed agent is not expected to reconnect, so its disconnection is not an outage.
             context.excuse_disconnection(Wall(0));
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
             if let Some(since) = self.site(&built_in.name, now).offline_since() {
@@ -574,7 +574,7 @@ fn retained_since(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Op
 
 /// Merges the timelines of two machines that have used the same agent name.
 fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
-    // Wherever one timeline has no results, the other one decides.
+    // Where one timeline has no results, use the state from the other.
     let both = combine_rows(&Versioned::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
     Timeline { scheduled, ..both }

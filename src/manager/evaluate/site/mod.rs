@@ -37,7 +37,7 @@ pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
 
 words! {
-    /// The cause of a site's outage. An earlier variant hides the later ones.
+    /// The cause of a site's outage. Where outages overlap, earlier variants take precedence.
     pub enum SiteCause {
         /// The agent's host was off or rebooted.
         Host = "host",
@@ -113,10 +113,11 @@ pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
 pub(crate) struct Absence {
     /// The period up to the reconnection, or to [`ONGOING`].
     pub span: Span,
-    /// Whether the agent was connected before. If not, the period begins with the manager's start.
+    /// Whether the agent was connected before this period. If not, the period begins when the
+    /// manager started.
     pub follows_contact: bool,
-    /// Whether the site is the only suspect: the manager was reachable, and the agent's records show
-    /// neither a cause nor that its line worked.
+    /// Whether the absence is attributed to the site by elimination: the manager was reachable, and
+    /// the agent's records show neither a cause nor a working line.
     pub is_unexplained: bool,
 }
 
@@ -134,7 +135,8 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
-    /// Forgets an ongoing disconnection that began when the manager itself went offline at `since`.
+    /// Discards an ongoing disconnection that began when the manager itself went offline at
+    /// `since`.
     pub fn excuse_disconnection(&mut self, since: Wall) {
         self.absences.retain(|absence| {
             absence.span.until != ONGOING || absence.span.from.after(SIGNIFICANT) < since
@@ -157,7 +159,7 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // Anchors replace the agent's inferences, but not what it measured.
+        // Anchors override the outages that the agent inferred, but not those that it measured.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
@@ -188,7 +190,7 @@ impl SiteTimeline {
         SiteTimeline { running, outages: absorb_short(resolve_overlaps(outages)) }
     }
 
-    /// Returns when the LAN or the line went down, if it still is.
+    /// Returns when the LAN or the line went down, or `None` if neither is down now.
     pub fn offline_since(&self) -> Option<Wall> {
         let last = self.outages.last()?;
         let is_offline =
@@ -216,7 +218,8 @@ impl SiteTimeline {
     }
 }
 
-/// Makes outages disjoint and sorts them by time. The earliest [`SiteCause`] wins an overlap.
+/// Makes outages disjoint and sorts them by time. Where they overlap, the lowest [`SiteCause`]
+/// takes precedence.
 fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     outages.sort_by_key(|outage| (outage.cause, outage.from));
     merge_same_cause(&mut outages);
@@ -245,10 +248,10 @@ fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
     });
 }
 
-/// Merges each short outage into a longer one that it adjoins.
+/// Merges each short outage into an adjacent longer one.
 ///
-/// One fault is often detected in steps. For example, a dead router silences the line a few seconds
-/// before the agent notices that its gateway is gone too.
+/// A single fault is often detected in stages. For example, when a router fails, the agent sees the
+/// line go down a few seconds before it detects that the gateway is down too.
 fn absorb_short(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     outages.dedup_by(|next, previous| {
         let is_short = next.length().min(previous.length()) < SIGNIFICANT;

@@ -15,7 +15,8 @@ use crate::model::{Epoch, PathFault, PathState, Wall};
 
 /// How far an agent's corrected timestamps may differ from the manager's clock.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
-/// How long a host may take to start the agent. Any further delay is an outage of the agent.
+/// How long a host may take to start the agent after booting. Any further delay counts as an outage
+/// of the agent.
 const BOOT_MAX: Duration = Duration::from_secs(300);
 /// How long a fault counts as ongoing after the agent's last record. An agent repeats its record of
 /// an ongoing fault more often than this.
@@ -45,11 +46,12 @@ struct Run {
     has_results: bool,
     /// The host's boot ID, which is empty on systems without one, and the time of the boot.
     boot: Option<(String, Wall)>,
-    /// The schedule that the run took over from the previous one, or `None` if that one was idle.
+    /// The schedule that this run inherited from the previous run, or `None` if the previous run
+    /// was idle.
     resumed: Option<Schedule>,
     /// The number of records that were lost after `last`.
     lost_count: u64,
-    /// The ongoing faults.
+    /// The ongoing fault of the LAN, if any.
     lan: Option<SiteOutage>,
     line: Option<SiteOutage>,
 }
@@ -61,7 +63,7 @@ struct Schedule {
     targets: u32,
 }
 
-/// A series of failures that the agent blamed on its own network.
+/// A series of failures that the agent attributed to its own network.
 #[derive(Debug, Clone, Copy)]
 struct ExcusedPeriod {
     first: Wall,
@@ -71,7 +73,7 @@ struct ExcusedPeriod {
 }
 
 impl SiteRecords {
-    /// Adds a run whose records are not going to be read, because it ended at `last`.
+    /// Adds a run that ended at `last`, before the period whose records are read.
     pub fn add_earlier_run(&mut self, epoch: Epoch, last: Wall) {
         self.runs.push(Run { epoch, first: last, last, ..Run::default() });
     }
@@ -80,7 +82,8 @@ impl SiteRecords {
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // A gap may be written long after the records that it replaces, so its time is useless.
+            // A gap may be written long after the records that it replaces, so its timestamp is
+            // ignored.
             if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
                 let lost_count = &mut self.runs[index].lost_count;
                 *lost_count = lost_count.saturating_add(record.span().count());
@@ -101,7 +104,7 @@ impl SiteRecords {
         run.first = run.first.min(at);
         run.last = run.last.max(at);
 
-        // Converts the other timestamps in the record to the manager's clock.
+        // The offset that converts the record's other timestamps to the manager's clock.
         let offset_ms = at.0 as i64 - record.at.0 as i64;
         match &record.body {
             Body::Result(_) => run.has_results = true,
@@ -133,7 +136,8 @@ impl SiteRecords {
     /// `interval`, because the agent's network seemed to be down.
     pub fn excuse(&mut self, at: Wall, interval: Duration) {
         match self.excused.last_mut() {
-            // Probes of an unresponsive target don't keep to their interval exactly.
+            // Allow some slack, because an unresponsive target is not probed at exactly its
+            // interval.
             Some(period) if at.since(period.last) < period.interval * 2 => {
                 period.first = period.first.min(at);
                 period.last = period.last.max(at);
@@ -220,8 +224,8 @@ impl Run {
         }
     }
 
-    /// Estimates when this run stopped, given that the `next` one started later. Returns `None` if
-    /// it may have run until then.
+    /// Estimates when this run stopped, given the start of the `next` run. Returns `None` if this
+    /// run may have continued until then.
     fn stopped_at(&self, next: &Run, context: &SiteContext) -> Option<Wall> {
         if !next.has_start {
             return None;
@@ -258,7 +262,8 @@ impl Run {
         };
         let has_rebooted = match &self.boot {
             Some((previous_boot, _)) => previous_boot != boot,
-            // The start of this run was deleted or not read, but the uptime shows a reboot too.
+            // This run's start record was deleted or not read, but the boot time also reveals a
+            // reboot.
             None => *booted_at >= self.last,
         };
         if !has_rebooted {
