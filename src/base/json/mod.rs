@@ -23,6 +23,7 @@ pub use field::{Field, at_most, document, read_from_str, read_member};
 pub(crate) use field::{object_fields, text_fields};
 pub use reader::Kind;
 use reader::Reader;
+pub(crate) use value::parse_object;
 pub use value::{Member, Value, brief_text, parse};
 pub use writer::{Object, array, object, quote, string};
 

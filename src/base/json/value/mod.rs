@@ -36,12 +36,27 @@ pub struct Member<'a> {
 
 /// Validates a JSON document and returns its top-level value.
 pub fn parse(text: &[u8]) -> Result<Value<'_>, SyntaxError> {
-    let text = std::str::from_utf8(text)
-        .map_err(|error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() })?;
-    let mut reader = Reader::new(text, 0);
+    let mut reader = Reader::new(as_utf8(text)?, 0);
     let value = Value::skip_next(&mut reader)?;
     reader.end()?;
     Ok(value)
+}
+
+/// Validates a document that must be an object, and returns its members. This reads the text once,
+/// whereas [`parse`] followed by [`Value::object`] reads it twice.
+pub(crate) fn parse_object(text: &[u8]) -> Result<Vec<Member<'_>>, SyntaxError> {
+    let mut reader = Reader::new(as_utf8(text)?, 0);
+    let mut members = Vec::new();
+    reader.object(|reader, key, at| {
+        Value::skip_next(reader).map(|value| members.push(Member { at, key, value }))
+    })?;
+    reader.end()?;
+    Ok(members)
+}
+
+fn as_utf8(text: &[u8]) -> Result<&str, SyntaxError> {
+    std::str::from_utf8(text)
+        .map_err(|error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() })
 }
 
 impl<'a> Value<'a> {

@@ -12,7 +12,7 @@ use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::StateChange;
 use crate::manager::history::window::HistoryWindow;
-use crate::model::config::Selection;
+use crate::model::config::{MaintenancePeriod, Selection};
 use crate::model::maintenance::{Span, any_matches};
 use crate::model::stats::Spans;
 use crate::model::{Failure, Name, Wall};
@@ -111,8 +111,10 @@ impl<'w> Accountant<'w> {
     pub fn maintenance(&self, target: &TargetReport) -> Vec<MaintenanceEntry> {
         let down = periods_in(&self.changes(&target.label, None), &[State::Down]);
         let mut entries = Vec::new();
-        for period in &self.past.scope.targets[&target.label].maintenance {
-            for span in target.existed.within(period.span) {
+        let periods = &self.past.scope.targets[&target.label].maintenance;
+        for (index, period) in periods.iter().enumerate() {
+            let Some(added) = added_part(period, &periods[..index]) else { continue };
+            for span in target.existed.within(added) {
                 entries.push(MaintenanceEntry {
                     span,
                     exclude: period.exclude,
@@ -314,6 +316,24 @@ impl<'w> Accountant<'w> {
         }
         outages
     }
+}
+
+/// Returns the part of a maintenance period to list, given the periods that were entered `earlier`.
+///
+/// Editing a window, for example to rename one of its targets, enters it again. If it adds nothing
+/// to the time before that edit, that time is not listed a second time as entered afterwards.
+fn added_part(period: &MaintenancePeriod, earlier: &[MaintenancePeriod]) -> Option<Span> {
+    let Some(past) = period.span.overlap(Span { from: Wall(0), until: period.entered }) else {
+        return Some(period.span);
+    };
+    let alike = earlier
+        .iter()
+        .filter(|other| other.exclude == period.exclude && other.entered < period.entered);
+    let covered = Spans::new(alike.map(|other| other.span).collect());
+    if !Spans::new(vec![past]).without(&covered).is_empty() {
+        return Some(period.span);
+    }
+    period.span.overlap(Span { from: period.entered, ..Span::ALL })
 }
 
 fn explanation(cause: UnobservedCause, periods: Spans, state: Option<State>) -> Explanation {

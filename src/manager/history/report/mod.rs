@@ -213,7 +213,15 @@ pub(crate) fn build(
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
     let mut sites = past.sites(window, evaluated_at);
-    sites.retain(|site| part.has_agent(&site.name) || agents.contains(&site.name));
+    sites.retain(|site| {
+        // An agent that is in a group now may have been at another customer's site then.
+        let is_selected = if part.has_only_groups() {
+            catalogue.was_member(part, &site.name, window)
+        } else {
+            part.has_agent(&site.name)
+        };
+        is_selected || agents.contains(&site.name)
+    });
     let mut deleted = past.deleted();
     deleted.retain(|(agent, _)| part.has_agent(agent) || agents.contains(agent));
     let mut pending = accountant.all_pending_agents(&targets);
@@ -326,7 +334,7 @@ fn target_report(
         ledger: accountant.ledger(label, &existed),
         existed,
         group: group.cloned(),
-        tags: target.tags().to_vec(),
+        tags: target.tags_in(group).to_vec(),
         all: ReportStats::default(),
         agents,
     };

@@ -1,6 +1,7 @@
 //! Reports on fleets whose targets are added, removed, renamed and moved.
 
 use super::*;
+use crate::base::units::format_utc;
 use crate::manager::history::daily_stats::DailyStats;
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
@@ -10,9 +11,15 @@ use crate::sys::clock::simulated as time;
 /// Returns the last of several fleets, each of which is loaded the given number of seconds ago. The
 /// group `acme` has the agent `attic`, and `bolt` has `cellar`.
 fn edited(edits: &[(u64, &str)]) -> Fleet {
+    let files: Vec<_> = edits.iter().map(|(seconds, list)| (*seconds, fleet_text(list))).collect();
+    loaded(&files)
+}
+
+/// Like [`edited`], for complete fleet files.
+fn loaded(files: &[(u64, String)]) -> Fleet {
     let mut fleet = Fleet::default();
-    for (seconds, targets) in edits {
-        let next = parse_fleet(fleet_text(targets).as_bytes(), KeyRule::Waived).unwrap();
+    for (seconds, text) in files {
+        let next = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
         fleet = Fleet { catalogue: fleet.catalogue.updated(&next, ago(seconds * S)), ..next };
     }
     fleet
@@ -82,6 +89,53 @@ fn a_moved_target_has_a_part_in_each_group() {
     assert_eq!(summary(data.path(), &fleet, Some("acme")), acme);
     let bolt = ["www bolt 40 400 50", "group:bolt 40 50", "outage www 50 ended"];
     assert_eq!(summary(data.path(), &fleet, Some("bolt")), bolt);
+}
+
+/// Reports on `group` from 1,000 to 500 seconds ago, during which both agents were running.
+fn finished_report(fleet: &Fleet, group: &str) -> Report {
+    let data = tempfile::tempdir().unwrap();
+    probe_web(data.path(), 7, "attic", 2_000, (700, 600));
+    probe_web(data.path(), 8, "cellar", 2_000, (0, 0));
+    made::note(data.path());
+    let part = fleet.select(&[format!("group:{group}").parse().unwrap()]);
+    run_selected(data.path(), fleet, Span { from: SINCE, until: ago(500 * S) }, &part)
+}
+
+#[test]
+fn a_group_does_not_see_the_tags_from_after_a_move() {
+    let tagged = |group: &str| {
+        let tags = format!(r#""tags":["{group}-gold"],"group""#);
+        fleet_text(&format!("web w:80 {group}")).replace(r#""group""#, &tags)
+    };
+    let fleet = loaded(&[(2_000, tagged("acme")), (400, tagged("bolt"))]);
+    assert_eq!(finished_report(&fleet, "acme").targets[0].tags, [made::name("acme-gold")]);
+}
+
+#[test]
+fn a_group_does_not_see_the_earlier_site_of_its_agent() {
+    let before = fleet_text("web w:80 acme");
+    let after = before.replace(r#"["attic"]"#, r#"["attic","cellar"]"#);
+    let report = finished_report(&loaded(&[(2_000, before), (400, after)]), "acme");
+    let sites: Vec<&str> = report.sites.iter().map(|site| site.name.as_str()).collect();
+    assert_eq!(sites, ["attic"]);
+}
+
+#[test]
+fn an_edited_window_counts_as_entered_afterwards_only_if_it_adds_time() {
+    let with_window = |name: &str, until: u64| {
+        let [from, to] = [700, until].map(|seconds| format_utc(ago(seconds * S)));
+        let window = format!(
+            r#""maintenance":[{{"targets":["{name}"],"from":"{from}","to":"{to}","exclude":true}}],"groups""#
+        );
+        fleet_text(&format!("{name} w:80 acme")).replace(r#""groups""#, &window)
+    };
+    for (until, expected) in [(600, &[false][..]), (550, &[false, true])] {
+        let fleet = loaded(&[(2_000, with_window("web", 600)), (400, with_window("www", until))]);
+        let entries = finished_report(&fleet, "acme").maintenance;
+        let marks: Vec<bool> =
+            entries.iter().map(|entry| entry.entered_afterwards.is_some()).collect();
+        assert_eq!(marks, expected);
+    }
 }
 
 #[test]

@@ -2,17 +2,18 @@
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
+use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::entry::{Change, Entry, TargetId, TargetState, TraitsInterner};
+use super::entry::{Change, Entry, TargetId, TargetState, Traits, TraitsInterner};
 use super::target::{CatalogueTarget, Version};
 use super::windows::ListedWindow;
-use super::{Catalogue, FORGOTTEN, NEVER};
+use super::{Catalogue, Dated, FORGOTTEN, NEVER, eras};
 use crate::model::config::Settings;
 use crate::model::config::fleet::rules::rules;
 use crate::model::maintenance::{Maintenance, Span};
-use crate::model::{NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall};
+use crate::model::{NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
 
 impl Catalogue {
     /// Parses the stored form, and returns the catalogue with the number of damaged lines, which
@@ -221,23 +222,20 @@ impl Catalogue {
         }
     }
 
-    /// Computes each target's rules over time. Unchanged targets with equal settings share them.
+    /// Computes each target's rules over time. Targets whose own settings are equal and have never
+    /// changed share them.
     fn derive_rules(&mut self) {
+        let mut cache = RulesCache::new(&self.defaults);
         let mut shared = HashMap::new();
-        let mut interned = HashMap::new();
         for target in &mut self.targets {
-            let defaults = &self.defaults;
-            target.rules = match &target.versions[..] {
-                [only] => {
-                    let traits = &only.state.traits;
-                    let key = (traits.settings, traits.is_heartbeat, traits.want);
-                    let rules = shared.entry(key).or_insert_with(|| {
-                        Arc::new(rules_over_time(target, defaults, &mut interned))
-                    });
-                    Arc::clone(rules)
-                }
-                _ => Arc::new(rules_over_time(target, defaults, &mut interned)),
+            let own = OwnSettings::of(target.latest());
+            let is_constant = target.versions.iter().all(|version| OwnSettings::of(version) == own);
+            let rules = if is_constant {
+                Arc::clone(shared.entry(own).or_insert_with(|| cache.over_time(target)))
+            } else {
+                cache.over_time(target)
             };
+            target.rules = rules;
         }
     }
 }
@@ -263,39 +261,68 @@ pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     dates
 }
 
-/// Combines each version of a target with the defaults that applied at the time. Equal rules share
-/// the allocation in `interned`.
-fn rules_over_time(
-    target: &CatalogueTarget,
-    defaults: &[(Wall, Settings)],
-    interned: &mut HashMap<Rules, Arc<Rules>>,
-) -> Versioned<Rules> {
-    let mut changes: Vec<Wall> = defaults.iter().map(|(from, _)| *from).collect();
-    changes.extend(target.versions.iter().skip(1).map(|version| version.span.from));
-    changes.retain(|at| *at > Wall(0));
-    changes.sort_unstable();
-
-    let mut earlier: Vec<Until<Rules>> = Vec::new();
-    let mut current = rules_at(target, defaults, Wall(0));
-    for at in changes {
-        let next = rules_at(target, defaults, at);
-        if next != current {
-            let rules = interned.entry(current).or_insert_with(|| Arc::new(current));
-            earlier.push((at, Arc::clone(rules)));
-            current = next;
-        }
-    }
-    Versioned::new(current, earlier)
+/// The properties of a target that determine its rules, together with the defaults.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct OwnSettings {
+    settings: Settings,
+    is_heartbeat: bool,
+    want: Want,
 }
 
-fn rules_at(target: &CatalogueTarget, defaults: &[(Wall, Settings)], at: Wall) -> Rules {
-    let traits = &target.version_at(at).state.traits;
-    if traits.is_heartbeat {
-        return rules(traits.settings, traits.want);
+impl OwnSettings {
+    fn of(version: &Version) -> OwnSettings {
+        let Traits { settings, is_heartbeat, want, .. } = *version.state.traits;
+        OwnSettings { settings, is_heartbeat, want }
     }
-    let known = &defaults[..defaults.partition_point(|(from, _)| *from <= at)];
-    let defaults = known.last().map(|(_, settings)| *settings).unwrap_or_default();
-    rules(traits.settings.or(defaults), traits.want)
+
+    fn rules(self, defaults: Settings) -> Rules {
+        let settings = if self.is_heartbeat { self.settings } else { self.settings.or(defaults) };
+        rules(settings, self.want)
+    }
+}
+
+/// Combines settings with the defaults of all times, once for each distinct value.
+struct RulesCache<'c> {
+    defaults: &'c [(Wall, Settings)],
+    by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,
+    /// Equal rules share one allocation, so they can be compared by address.
+    interned: HashMap<Rules, Arc<Rules>>,
+}
+
+impl<'c> RulesCache<'c> {
+    fn new(defaults: &'c [(Wall, Settings)]) -> RulesCache<'c> {
+        RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
+    }
+
+    /// Returns the rules over time of a target that has always had the settings `own`.
+    fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
+        self.by_settings.entry(own).or_insert_with(|| {
+            let mut dated = Vec::new();
+            let initial = (Wall(0), Settings::default());
+            for (from, defaults) in once(&initial).chain(self.defaults) {
+                let rules = own.rules(*defaults);
+                let rules = self.interned.entry(rules).or_insert_with(|| Arc::new(rules));
+                dated.push((*from, Arc::clone(rules)));
+            }
+            dated
+        })
+    }
+
+    /// Combines a target's versions with the defaults of their times.
+    fn over_time(&mut self, target: &CatalogueTarget) -> Arc<Versioned<Rules>> {
+        let mut history: Vec<Until<Rules>> = Vec::new();
+        for (era, version) in target.eras() {
+            for (span, rules) in eras(Some(self.dated(OwnSettings::of(version)))) {
+                let Some(span) = span.overlap(era) else { continue };
+                match history.last_mut() {
+                    Some((until, last)) if Arc::ptr_eq(last, rules) => *until = span.until,
+                    _ => history.push((span.until, Arc::clone(rules))),
+                }
+            }
+        }
+        let current = history.pop().map(|(_, rules)| *rules).unwrap_or_default();
+        Arc::new(Versioned::new(current, history))
+    }
 }
 
 pub(super) fn forgotten_label() -> Name {

@@ -149,8 +149,7 @@ impl Entry {
     }
 
     pub fn parse(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
-        let value = json::parse(line).map_err(|error| error.to_string())?;
-        let members = value.object().unwrap_or_default();
+        let members = json::parse_object(line).map_err(|error| error.to_string())?;
         let stamp = read_member(&members, "at")?;
         let clock = read_or(&members, "clock", stamp)?;
         Ok(Entry { stamp, clock, change: Change::read(&members, interner)? })

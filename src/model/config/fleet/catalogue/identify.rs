@@ -202,6 +202,19 @@ impl Catalogue {
             && traits.check == check_of(target)
     }
 
+    /// Returns whether `target` has the address of `known`, and one of its agents. The address alone
+    /// proves nothing, because different sites use the same private addresses.
+    pub(super) fn is_at_same_site(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
+        let last = known.latest();
+        let mut last_agents = None;
+        self.visit_agents(last, |_, agents| last_agents = agents);
+        let shares_agent = match (last_agents, target.probers()) {
+            (Some(old), Some(new)) => old.iter().any(|agent| new.contains(agent)),
+            _ => true,
+        };
+        shares_agent && last.state.address == target.address
+    }
+
     fn last_location<'c>(&'c self, known: &'c CatalogueTarget) -> Location<'c> {
         let last = known.latest();
         let mut first_agent = last.state.traits.agents.as_ref().and_then(|agents| agents.first());
@@ -233,20 +246,21 @@ fn declared_name(known: &CatalogueTarget) -> Option<&Name> {
 pub(super) struct GroupChange<'a> {
     pub from: &'a Name,
     pub to: Option<&'a Name>,
-    pub has_same_address: bool,
+    /// Whether the target kept its address and, as far as is known, one of its agents.
+    pub is_at_same_site: bool,
 }
 
 /// Returns the old and new names of the groups that an edit renamed.
 ///
 /// A group is renamed if it `is_gone`, and all its remaining targets went to one group that `is_new`
-/// and got no targets from another group. If all addresses changed too, the targets have moved to
-/// another site instead.
+/// and got no targets from another group. If every target also got another address or other
+/// agents, the targets have moved to another site instead.
 pub(super) fn renamed_groups<'a>(
     changes: &[GroupChange<'a>],
     is_gone: impl Fn(&Name) -> bool,
     is_new: impl Fn(&Name) -> bool,
 ) -> Vec<(&'a Name, &'a Name)> {
-    let candidates = changes.iter().filter(|change| change.has_same_address);
+    let candidates = changes.iter().filter(|change| change.is_at_same_site);
     let candidates: BTreeMap<&Name, &Name> =
         candidates.filter_map(|change| Some((change.from, change.to?))).collect();
 

@@ -263,7 +263,7 @@ impl<'f> FleetState<'f> {
             let Some(old) = &self.targets[*index].1 else { continue };
             let to = new.traits.group.as_ref();
             if let Some(from) = old.traits.group.as_ref().filter(|from| Some(*from) != to) {
-                moves.push(GroupChange { from, to, has_same_address: old.address == new.address });
+                moves.push(GroupChange { from, to, is_at_same_site: old.address == new.address });
             }
         }
         let renamed = renamed_groups(

@@ -358,6 +358,12 @@ impl Catalogue {
         false
     }
 
+    /// Returns whether `agent` was in one of the groups that `part` selects during `period`.
+    pub(crate) fn was_member(&self, part: &Selection, agent: &Name, period: Span) -> bool {
+        let mut selected = self.groups.keys().filter(|group| part.matches((agent, Some(*group))));
+        selected.any(|group| self.members(group, period).any(|member| member == agent))
+    }
+
     fn is_in_any_group(&self, agent: &Name, period: Span) -> bool {
         self.groups.keys().any(|group| self.members(group, period).any(|member| member == agent))
     }

@@ -99,15 +99,20 @@ impl CatalogueTarget {
         &self.last_remembered().state.name
     }
 
-    /// Returns the last name that the target had while it was in `group`.
-    pub fn name_in(&self, group: Option<&Name>) -> &Name {
+    /// Returns the last version that counts for `group`, or else the latest one.
+    fn last_in(&self, group: Option<&Name>) -> &Version {
         let version = self.remembered().rfind(|version| version.group.as_ref() == group);
-        version.map_or(self.name(), |version| &version.state.name)
+        version.unwrap_or(self.last_remembered())
     }
 
-    /// Returns the target's latest tags.
-    pub fn tags(&self) -> &[Name] {
-        &self.last_remembered().state.traits.tags
+    /// Returns the last name that the target had while it was in `group`.
+    pub fn name_in(&self, group: Option<&Name>) -> &Name {
+        &self.last_in(group).state.name
+    }
+
+    /// Returns the last tags that the target had while it was in `group`.
+    pub fn tags_in(&self, group: Option<&Name>) -> &[Name] {
+        &self.last_in(group).state.traits.tags
     }
 
     /// Returns the address that was probed at the time `at`, and the expected state of its port.

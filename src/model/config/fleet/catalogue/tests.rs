@@ -123,8 +123,10 @@ fn history_counts_for_the_group_of_its_time() {
         // The whole group is renamed, which includes its former members.
         (&["a 1 group=g, b 2 group=g", "a 1 group=h, b 3 group=h"], "h h"),
         (&["a 1 group=g, b 2 group=g", "b 2 group=g", "b 2 group=h"], "h h"),
+        (&["a 1 group=g agents=x", "a 1 group=h agents=y+x"], "h h"),
         // These are moves, although the old group ends up empty.
         (&["a 1 group=g", "a 2 group=h"], "g h"),
+        (&["a 1 group=g agents=x", "a 1 group=h agents=y"], "g h"),
         (&["a 1 group=g, b 2 group=h", "a 1 group=g", "a 1 group=h"], "g h"),
         (&["a 1 group=g, b 2 group=i", "a 1 group=h, b 2 group=h"], "g h"),
         (&["a 1 group=g", r#"a 1 group=h;"groups":[{"name":"g"}]"#], "g h"),

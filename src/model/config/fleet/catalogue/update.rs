@@ -93,8 +93,8 @@ impl Catalogue {
             let Some(known) = known.filter(|known| known.is_listed()) else { continue };
             let last = known.latest();
             if let Some(from) = last.group.as_ref().filter(|_| last.group != target.group) {
-                let has_same_address = last.state.address == target.address;
-                moves.push(GroupChange { from, to: target.group.as_ref(), has_same_address });
+                let is_at_same_site = self.is_at_same_site(known, target);
+                moves.push(GroupChange { from, to: target.group.as_ref(), is_at_same_site });
             }
         }
         let renamed =
