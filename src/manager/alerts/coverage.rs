@@ -43,9 +43,10 @@ pub struct Incident {
 
 object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
-/// The receiver's view of the board.
+/// The monitoring state as one alert receiver sees it.
 pub(super) struct Observer<'a> {
-    /// The blind spots that concern the receiver, and that no other message explains.
+    /// The targets that agents can't check, limited to those that concern the receiver and that no
+    /// other message explains.
     pub spots: &'a [BlindSpot<'a>],
     pub sight: &'a dyn Fn(&Name) -> Visibility,
     pub group_wait: Duration,
@@ -66,7 +67,7 @@ pub(super) struct Review {
     pub agents: BTreeMap<Name, AgentReview>,
     /// Whether the receiver's incidents have changed in a way that needs no message.
     pub has_edited: bool,
-    /// When the next blind spot would open an incident.
+    /// When the next target that can't be checked is due to open an incident.
     pub next_at: Option<Wall>,
 }
 
@@ -121,8 +122,8 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     has_dropped
 }
 
-/// Returns the blind spots that are not part of any incident, deduplicated by agent, cause and
-/// target.
+/// Returns the blind spots (targets that an agent can't check) that are not part of any incident,
+/// deduplicated by agent, cause and target.
 fn unreported<'s, 'a>(
     incidents: &[Incident],
     spots: &'s [BlindSpot<'a>],
@@ -135,7 +136,8 @@ fn unreported<'s, 'a>(
 }
 
 impl Incident {
-    /// Opens an incident for blind spots that share their agent and reason. `spots` must not be empty.
+    /// Opens an incident for targets that one agent can't check for the same reason. `spots` must
+    /// not be empty.
     fn open(spots: &[&BlindSpot<'_>], now: Wall) -> Incident {
         let first = spots[0];
         // Skip new targets whose first result is not overdue yet, because they may be healthy.
@@ -151,8 +153,8 @@ impl Incident {
         }
     }
 
-    /// Returns whether the message about this incident also explains a blind spot that it didn't
-    /// list.
+    /// Returns whether this incident's message also explains why the target in `spot` can't be
+    /// checked, although it didn't list that target.
     fn covers(&self, spot: &BlindSpot<'_>) -> bool {
         self.agent == *spot.agent
             && self.cause == spot.cause
@@ -160,8 +162,8 @@ impl Incident {
             && spot.fine_at < self.notified_at
     }
 
-    /// Returns when the last unmuted target regained a state, or `None` if the incident is still
-    /// open.
+    /// Returns when the last of the incident's unmuted targets could be checked again, or `None` if
+    /// the incident is still open.
     fn ended_at(&self, observer: &Observer<'_>) -> Option<Wall> {
         let mut ended_at = None;
         for target in &self.targets {
@@ -195,7 +197,8 @@ impl AgentReview {
         self.opened.iter().chain(&self.ongoing)
     }
 
-    /// Returns the agent's condition, or `None` while all affected targets are muted.
+    /// Returns `Trouble` if the agent has an open incident, and `Fine` otherwise. Returns `None` if
+    /// there is nothing new to report and all affected targets are muted.
     pub fn fact(&self, observer: &Observer<'_>) -> Option<TimedCondition> {
         let Some(since) = self.open().map(|incident| incident.since).min() else {
             let ended_at = self.ended.iter().map(|(_, at)| *at).max();

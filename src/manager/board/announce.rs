@@ -26,7 +26,7 @@ use crate::model::{Certificate, Wall};
 
 /// Maximum time for which an outage is held back because it may have another cause.
 const DOUBT_MAX: Duration = Duration::from_secs(60);
-/// Maximum time to wait for an agent's first report on a row.
+/// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
 
 /// The subject of an announcement, identified by index instead of by name as in [`Subject`].
@@ -70,7 +70,7 @@ pub(super) struct AnnouncedTarget {
     pub announced: Option<TimedCondition>,
     /// The last announced condition of its certificate.
     pub certificate: Option<TimedCondition>,
-    /// The last announced condition regarding a partial outage.
+    /// The last announcement on whether the target is down for only some of its agents.
     pub partial_outage: Option<TimedCondition>,
     /// When the target's agents started seeing different certificates.
     pub differs_since: Option<Wall>,
@@ -78,18 +78,19 @@ pub(super) struct AnnouncedTarget {
     /// disagreement between agents becomes a partial outage.
     pub timer_at: Option<Wall>,
     pub muted: Option<Cause>,
-    /// When the board started holding back the current outage.
+    /// When the announcement of the current outage was first delayed to wait for more evidence.
     pub held_since: Option<Wall>,
     /// The most recent finished outages, in order of discovery.
     pub finished_outages: Vec<FinishedOutage>,
     /// Whether the target has not been evaluated since the fleet was loaded.
     ///
-    /// Removing an agent drops its rows, and the remaining rows may then appear to show past
-    /// outages. Finished outages found in the first round therefore trigger no notification.
+    /// Removing an agent drops its results, and those of the remaining agents may then appear to
+    /// show past outages. Finished outages found in the first evaluation therefore trigger no
+    /// notification.
     pub is_new: bool,
-    /// When the target became stale or unknown, or `None` if it has a state.
+    /// When the target became stale or unknown, or `None` if it is currently neither.
     pub lost_at: Option<Wall>,
-    /// When the target last regained a state after being stale or unknown. Zero means never.
+    /// When the target last stopped being stale or unknown. Zero means never.
     pub visible_at: Wall,
     /// When the target was last unmuted. Zero means never.
     pub unmuted_at: Wall,
@@ -150,9 +151,12 @@ impl Board {
 
     /// Returns whether the announcement of a condition should be delayed.
     ///
-    /// Only a new outage is held back: while an agent has yet to send its first report on the
-    /// target, a parent or an anchor, and for up to [`DOUBT_MAX`] while it is uncertain that the
-    /// target itself is at fault.
+    /// Only new outages are delayed, in two cases:
+    ///
+    /// - An agent has yet to send its first report on the target, on a parent, or on an anchor (a
+    ///   target that tests the agent's uplink).
+    /// - It is uncertain that the target itself is at fault. This delay is limited to
+    ///   [`DOUBT_MAX`].
     pub(super) fn is_held(&self, target: TargetNo, fact: TimedCondition, now: Wall) -> bool {
         if fact.condition != Condition::Down || self.targets[target].announced_down().is_some() {
             return false;
@@ -162,8 +166,8 @@ impl Board {
             || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
     }
 
-    /// Returns whether a first report is still expected on the target, its parents or the anchors
-    /// of its agents.
+    /// Returns whether an agent has yet to send its first report on the target, on a parent target,
+    /// or on a target that tests the agent's uplink.
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
         let rows = self.plan.rows_of(target);
         let parents = self.plan.parents(target).flat_map(|parent| self.plan.rows_of(parent));
@@ -171,8 +175,8 @@ impl Board {
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns the target's state, ignoring down rows whose latest probe succeeded or whose
-    /// failures may have another cause.
+    /// Returns the target's state, ignoring any agent that sees it down but whose latest probe
+    /// succeeded or whose failures may have another cause.
     fn certain_state(&self, target: TargetNo) -> State {
         let states = self.plan.rows_of(target).map(|row| match self.verdicts.row(row).state() {
             State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
@@ -189,7 +193,8 @@ impl Board {
             && rows.any(|row| self.awaits_first_report(row, now))
     }
 
-    /// Returns whether a row is new and its agent is still expected to send a first report on it.
+    /// Returns whether the target in `row` was assigned to its agent so recently that the agent's
+    /// first report on it is still expected.
     fn awaits_first_report(&self, row: RowNo, now: Wall) -> bool {
         let announced = self.agents[self.plan.agents[row]].announced;
         let is_disconnected = announced.is_some_and(|fact| fact.condition == Condition::Away);
@@ -197,8 +202,8 @@ impl Board {
         !row.reported && !is_disconnected && now.since(row.created_at) < REPORTS_WITHIN
     }
 
-    /// Returns whether a row's failure may be due to an outage of its agent's uplink or of a parent
-    /// target.
+    /// Returns whether the failure that one agent sees may be due to an outage of its uplink or of
+    /// a parent target.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
         let since = self.verdicts.row(row).latest().map(|(_, since)| since);
         let anchors = self.anchors_for(row);
@@ -207,8 +212,8 @@ impl Board {
             || parents.any(|parent| self.may_be_down(self.plan.rows_of(parent), since))
     }
 
-    /// Returns the anchors whose failure would suppress the row's failures. The list is empty for a
-    /// heartbeat.
+    /// Returns the anchors (targets that test the agent's uplink) whose outage would explain
+    /// failures in `row`. The list is empty for a heartbeat.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
@@ -216,12 +221,12 @@ impl Board {
         &self.plan.anchors[self.plan.agents[row]]
     }
 
-    /// Returns whether at least one of `rows` is being probed, but none has succeeded since
-    /// `since`.
+    /// Returns whether at least one of these agent-target pairs is being probed, but none has had a
+    /// successful probe since `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
         let is_probed = rows.clone().any(|row| match self.verdicts.row(row).state() {
             State::Stale => false,
-            // The row may not have failed often enough yet to count as down.
+            // The agent may not have seen enough failures yet to count the target as down.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
         });
@@ -294,7 +299,7 @@ impl Board {
         }
     }
 
-    /// Returns the rows of a target whose own state is consistent with `condition`.
+    /// Returns the rows of the agents whose own view of the target is consistent with `condition`.
     pub(super) fn agreeing_rows(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
         let mut rows = Vec::new();
         for row in self.plan.rows_of(target) {

@@ -22,18 +22,21 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::Wall;
 use crate::model::maintenance::Pattern;
 
-/// The work that is pending for future rounds, and indexes of the targets that have problems.
+/// The work that is pending for future evaluation rounds, and indexes of the targets that have
+/// problems.
 #[derive(Debug, Default)]
 pub(super) struct DirtySet {
-    /// The rows that may have changed, without duplicates.
+    /// The agent-target pairs whose state may have changed, without duplicates.
     rows: Vec<RowNo>,
-    /// The targets that the next round must evaluate even if their rows are unchanged.
+    /// The targets that the next round must evaluate even if no agent's view of them has changed.
     targets: BTreeSet<TargetNo>,
-    /// Timers for the earliest time at which each row can go stale.
+    /// For each agent-target pair, a timer for the earliest time at which its last result can
+    /// become stale.
     stale: BTreeSet<(Wall, RowNo)>,
     /// Timers for each target's next certificate expiry threshold or partial outage deadline.
     steps: BTreeSet<(Wall, TargetNo)>,
-    /// The active mutes as of the last round, or `None` if they must be applied again.
+    /// The silences and maintenance windows that were active in the last round, or `None` if they
+    /// must be applied again.
     muted: Option<Vec<(Cause, Vec<Pattern>)>>,
     /// The targets that have an announced problem, including certificate problems and partial
     /// outages.
@@ -43,7 +46,8 @@ pub(super) struct DirtySet {
 }
 
 impl DirtySet {
-    /// Marks a row dirty after new input, if its timeline may have changed.
+    /// Queues one agent's view of a target for re-evaluation, if new input may have changed its
+    /// timeline.
     pub fn mark_dirty(&mut self, no: RowNo, row: &mut LiveRow) {
         let may_have_changed = row.current().changed || row.is_stale;
         if may_have_changed && !row.is_dirty {
@@ -73,7 +77,7 @@ impl Board {
         self.last_event() > before
     }
 
-    /// Marks all rows and targets dirty.
+    /// Queues every target, and every agent's view of it, for re-evaluation.
     pub(super) fn mark_all_dirty(&mut self) {
         let targets = TargetNo::all(&self.targets).collect();
         self.dirty = DirtySet { targets, ..DirtySet::default() };
@@ -83,13 +87,13 @@ impl Board {
         }
     }
 
-    /// Returns whether any rows are dirty.
+    /// Returns whether any agent's view of a target is waiting to be re-evaluated.
     pub fn has_changes(&self) -> bool {
         !self.dirty.rows.is_empty()
     }
 
-    /// Returns the earliest time at which a round can change anything without new input, or `None`
-    /// if the next round already may.
+    /// Returns the earliest time at which an evaluation round could find a change without new
+    /// input, or `None` if the very next round could.
     pub fn idle_until(&mut self) -> Option<Wall> {
         if !self.dirty.targets.is_empty() || self.has_changes() {
             return None;
@@ -102,7 +106,8 @@ impl Board {
             }
         }
 
-        // Most rows have had results since their stale timers were set. Postpone those timers.
+        // Most of these timers are outdated, because results have arrived since they were set.
+        // Postpone them.
         while let Some((at, row_no)) = self.dirty.stale.first().copied() {
             let row = &mut self.rows[row_no];
             row.stale_timer_at = Wall(0);
@@ -185,7 +190,8 @@ impl Board {
         }
     }
 
-    /// Recomputes the timelines of dirty and newly stale rows, and returns the targets to evaluate.
+    /// Recomputes each per-agent timeline that has new input or has just gone stale, and returns
+    /// the targets to evaluate.
     pub(super) fn update_timelines(&mut self, now: Wall) -> BTreeSet<TargetNo> {
         let mut targets = std::mem::take(&mut self.dirty.targets);
         let dirty = std::mem::take(&mut self.dirty.rows);

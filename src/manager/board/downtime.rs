@@ -13,11 +13,13 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
-/// Maximum number of gaps kept per target. The oldest are dropped first.
+/// Maximum number of periods per target that are remembered as not counting towards downtime. The
+/// oldest are dropped first.
 const GAPS_MAX: usize = 256;
 
 impl Board {
-    /// Updates the gaps in a target's outages from its timeline.
+    /// Updates the periods within a target's outages that don't count as downtime, based on its
+    /// timeline.
     pub(super) fn update_gaps(&mut self, target: TargetNo, now: Wall, muted: &Muted<'_>) {
         let timeline = self.verdicts.target(target);
         let known = &self.targets[target].gaps;
@@ -57,7 +59,8 @@ impl Board {
         Spans::new(self.targets[target].gaps.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// Excludes gaps from the duration of a change that ends a down or slow period.
+    /// If `change` ends a down or slow period, removes unmeasured time and excluded maintenance
+    /// from that period's duration.
     pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return change };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)

@@ -51,7 +51,7 @@ pub struct Event {
 pub struct SavedAnnouncements {
     /// The most recent events, oldest first.
     pub events: Vec<Arc<Event>>,
-    /// The announced conditions other than fine. Earlier versions also wrote fine ones.
+    /// The announced conditions that indicate a problem. Earlier versions also saved healthy ones.
     pub targets: Vec<TargetState>,
     /// The most recent finished outages of each target.
     pub outages: Vec<(Name, FinishedOutage)>,
@@ -59,7 +59,8 @@ pub struct SavedAnnouncements {
     pub ended: u64,
     /// The agents whose uplink is down, with the time it went down.
     pub uplink_down: Vec<(Name, Wall)>,
-    /// The version of the catalogue to which the saved target names refer.
+    /// The edit time of the fleet file that the saved target names come from. It is used to apply
+    /// later renames.
     pub named_at: Option<Wall>,
     /// The start and end of each period within an outage that reports don't count as downtime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
@@ -261,8 +262,11 @@ impl Board {
         !pending.is_empty()
     }
 
-    /// Returns whether a finished outage can be recorded now: outstanding records can't change it,
-    /// it was already announced, or it triggers no notification.
+    /// Returns whether a finished outage can be recorded now. It can if any of these holds:
+    ///
+    /// - No records that are still to arrive can change it.
+    /// - It was already announced.
+    /// - It triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, now: Wall) -> bool {
         // An outage at the very start of the timeline may have begun at any earlier time.
         let has_beginning = self.verdicts.target(target).changes[0].0 < outage.from;

@@ -13,17 +13,20 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::model::config::BUILT_IN;
 use crate::model::{Name, PathEvidence, Wall};
 
-/// The minimum number of targets that must have failed for both agents.
+/// The minimum number of targets that must fail for two agents at once to show that the targets are
+/// at fault, not an agent's line.
 const SHARED_MIN: usize = 2;
-/// Time between reviews of a guess that has not been overruled.
+/// How often to recheck an agent's guess that its internet connection is down, until the guess is
+/// overruled.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// How often an overruling is resent, because the agent applies it only for a limited time.
+/// How often to tell an agent again that its internet connection works, because it trusts that
+/// message only for a limited time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(4);
-/// How long the announcement of a guess is delayed to wait for results from agents at other
-/// locations.
+/// How long to wait for results from agents at other locations before announcing an agent's guess
+/// that its internet connection is down.
 const WITNESS_WITHIN: Duration = Duration::from_secs(10);
 
-/// An agent's guess that its line is down.
+/// An agent's unconfirmed guess that its internet connection (its line) is down.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess {
     /// When the line appeared to go down.
@@ -60,8 +63,8 @@ impl LiveAgent {
 }
 
 impl Board {
-    /// Returns the agents that must now be notified that their line is working. Call this in every
-    /// round.
+    /// Returns the agents that wrongly guess that their internet connection is down and must now be
+    /// told so. Call this in every evaluation round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         let mut overruled = Vec::new();
         for index in AgentNo::all(&self.agents) {
@@ -83,8 +86,8 @@ impl Board {
         overruled
     }
 
-    /// Returns an agent's current guess, or the guess that it would make again if it were no longer
-    /// overruled.
+    /// Returns an agent's current guess that its internet connection is down, or the guess that it
+    /// would make again if it were no longer overruled.
     fn current_guess(&self, index: AgentNo, now: Wall) -> Option<Guess> {
         let agent = &self.agents[index];
         let Some(since) = agent.guessed_since(now) else {

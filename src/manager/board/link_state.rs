@@ -42,17 +42,17 @@ pub struct LinkState {
     pub pending: bool,
     /// The reason why the agent rejected its configuration, if it did.
     pub rejected: Option<String>,
-    /// The targets that the agent can't check as configured. `None` while it is disconnected.
+    /// The targets that the agent can't check as configured. `None` while the agent is
+    /// disconnected.
     pub limitations: Option<Arc<Limitations>>,
     /// The error that the agent reports for its spool, or empty if there is none.
     pub spool_error: String,
     /// When the agent lost its network, as in [`crate::net::link::protocol::Status`].
     pub offline: Option<Wall>,
-    /// The state of the agent's LAN and line, with times by the agent's clock. Older agents do not
-    /// report it.
+    /// The state of the agent's LAN and internet connection, with times on the agent's clock. Older
+    /// agents do not report it.
     pub path: Option<PathState>,
-    /// The start time and cause of the failure, as text, if the manager can't store the agent's
-    /// results.
+    /// If the manager can't store the agent's results, a description of why and since when.
     pub unstored: Option<String>,
     /// The number of targets whose host names can't be resolved, including those in `stale`.
     pub unresolved: u64,

@@ -20,10 +20,12 @@ use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
 use crate::model::{Certificate, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis};
 
-/// Maximum number of state changes kept per row, enough for the outages in an overnight backlog.
+/// Maximum number of state changes kept per agent and target, enough for the outages in an
+/// overnight backlog.
 const CHANGES_MAX: usize = 60;
 
-/// The state of a row, saved with its agent's state so that it survives a restart.
+/// The state of a target as one agent sees it. It is saved with the agent's state so that it
+/// survives a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RowState {
     pub target: Name,
@@ -36,7 +38,7 @@ pub struct RowState {
 
 object_fields!(RowState: target, verdict, since, interval_ms);
 
-/// The parts of a probe result that a row displays.
+/// The fields of a probe result that are needed for display.
 #[derive(Debug, Clone)]
 pub(super) struct RowResult {
     /// When the probe started, on the agent's clock.
@@ -73,26 +75,27 @@ pub(super) struct LiveRow {
     pub certificate: Option<Certificate>,
     /// The scope of the address that the target's host name last resolved to.
     resolved_scope: Option<AddressScope>,
-    /// The agent's caveat about its successful results. It is untrusted text.
+    /// A warning that the agent attached to its successful results. It is untrusted text.
     pub note: Option<Box<str>>,
-    /// When a result last confirmed the row's state.
+    /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
     /// When a probe last succeeded.
     pub last_success_at: Option<Wall>,
-    /// When the row was created.
+    /// When the manager began tracking this pair of agent and target.
     pub created_at: Wall,
-    /// Whether the agent has reported on the row since it was created.
+    /// Whether the agent has reported on the target since `created_at`.
     pub reported: bool,
     pub is_stale: bool,
     /// When probing began with the current settings, as far as this process knows.
     pub started_at: Wall,
-    /// The start of the latest probe that gave a usable result.
+    /// The start of the latest probe that showed whether the target is up or down.
     pub usable_at: Wall,
     /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
-    /// Whether the row is queued for the next round.
+    /// Whether this entry is queued for the next evaluation round.
     pub is_dirty: bool,
-    /// When the row's stale timer fires, or zero if none is set.
+    /// When to check next whether the last result has become stale, or zero if no check is
+    /// scheduled.
     pub stale_timer_at: Wall,
     /// The most recent results, oldest first.
     pub recent: VecDeque<CompactLatency>,
@@ -106,7 +109,7 @@ impl LiveRow {
         LiveRow { agent, target, timeline, created_at: now, started_at: now, ..LiveRow::default() }
     }
 
-    /// Applies new settings from the fleet file, keeping the row's history.
+    /// Applies new settings from the fleet file, keeping the results so far.
     pub fn reconfigured(mut self, watched: MonitoredTarget) -> LiveRow {
         for timeline in self.timelines() {
             timeline.rules = watched.rules.clone();
@@ -122,7 +125,8 @@ impl LiveRow {
         (&self.target.name, &self.agent)
     }
 
-    /// Returns the provisional timeline if there is one, and the recorded timeline otherwise.
+    /// Returns the timeline to display: the provisional one while the agent is delivering a
+    /// backlog, and the recorded one otherwise.
     pub(super) fn current(&self) -> &RowTimeline {
         self.present.as_deref().unwrap_or(&self.timeline)
     }
@@ -186,9 +190,10 @@ impl LiveRow {
 
     /// Applies the latest result that an agent sent outside its record stream.
     ///
-    /// The outcome has been the same since `began`, so a failure counts once for each interval
-    /// since then that the row has not seen yet. `manager_time` converts the agent's timestamps. If
-    /// `is_behind` is set, the result is provisional until the agent's records have caught up.
+    /// The outcome has been the same since `began`, so a failure counts once for each probe
+    /// interval since then that has not been counted yet. `manager_time` converts the agent's
+    /// timestamps. If `is_behind` is set, the result is provisional until the agent's records have
+    /// caught up.
     pub fn apply_latest_result(
         &mut self,
         finding: RowResult,
@@ -244,7 +249,8 @@ impl LiveRow {
     fn set_last(&mut self, result: RowResult) {
         let was_waiting = self.is_waiting();
         self.last = Some(result);
-        // A waiting row is unknown, so its timeline need not change when the wait begins or ends.
+        // The state is unknown both with and without a wait for the first heartbeat, so the
+        // timeline may not reflect that the wait began or ended.
         if self.is_waiting() != was_waiting {
             self.mark_changed();
         }
@@ -288,7 +294,7 @@ impl LiveRow {
         why.is_some_and(|why| !why.is_agent_side())
     }
 
-    /// Returns the state to save across a restart, or `None` if the row has none yet.
+    /// Returns the state to save across a restart, or `None` if no state has been determined yet.
     pub fn saved_state(&self) -> Option<RowState> {
         let (verdict, since) = self.current().decided()?;
         let interval = self.timeline.interval;
@@ -317,16 +323,17 @@ impl LiveRow {
         self.stale_timer_at = Wall(0);
     }
 
-    /// Returns the time at which the row goes stale unless another result arrives.
+    /// Returns when the target becomes stale for this agent, unless another result arrives first.
     pub fn stale_at(&self) -> Wall {
         let interval = self.current().interval.max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
         self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
 
-    /// Sets the row's stale timer and returns its time, which the caller must schedule.
+    /// Sets a timer for when the last result becomes stale, and returns that time, which the caller
+    /// must schedule.
     ///
-    /// Returns `None` if the row is already stale or a pending timer will fire in time.
+    /// Returns `None` if the result is already stale or a pending timer will fire in time.
     pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
         let stale_at = self.stale_at();
         let has_timer = self.stale_timer_at > now && self.stale_timer_at <= stale_at;
@@ -337,15 +344,15 @@ impl LiveRow {
         Some(stale_at)
     }
 
-    /// Returns the row's timeline as of `now` if it may have changed since the last call, and
-    /// clears the change flag.
+    /// Returns the timeline as of `now` if it may have changed since the last call, and clears the
+    /// change flag.
     pub fn take_changed_timeline(&mut self, now: Wall) -> Option<Timeline> {
         let stale_at = self.stale_at();
         let is_stale = stale_at <= now;
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         let changed = std::mem::take(&mut timeline.changed);
         let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // A late result can move the point at which the row went stale.
+        // A late result can move the start of the stale period.
         if !changed && !was_stale && !is_stale {
             return None;
         }
@@ -356,7 +363,7 @@ impl LiveRow {
         Some(timeline.finish())
     }
 
-    /// Returns when `state` began or, for a stale row, when its last result arrived.
+    /// Returns when `state` began. For the stale state, returns when the last result arrived.
     pub fn since(&self, state: State, timeline: &Timeline) -> Option<Wall> {
         match state {
             State::Stale => self.last_seen,

@@ -75,10 +75,10 @@ use unassigned::UnassignedTarget;
 #[doc(hidden)]
 pub use crate::compat::in_manager_board::*;
 
-/// Maximum number of recent results that a row keeps for its statistics and sparkline.
+/// Maximum number of recent results kept per agent and target, for statistics and the sparkline.
 const RECENT_MAX: usize = 128;
 
-/// The state of an agent that is not specific to any of its rows.
+/// The state of an agent, apart from its results for individual targets.
 #[derive(Debug, Default)]
 struct LiveAgent {
     name: Name,
@@ -91,14 +91,15 @@ struct LiveAgent {
     announced: Option<TimedCondition>,
     /// Finds the target of each of the agent's records.
     matcher: Matcher,
-    /// Routes the agent's records to its rows.
+    /// Distributes the agent's records among its targets.
     records: RecordRouter,
     /// The epoch and sequence number of the most recently received record.
     newest: Option<(Epoch, u64)>,
-    /// The newest record at the time when the agent sent its latest results. Cleared once the
-    /// backlog up to that record has arrived.
+    /// The last record of the backlog that was outstanding when the agent sent its latest results.
+    /// Cleared once that record has arrived.
     awaited_record: Option<(Epoch, u64)>,
-    /// When the agent's uplink went down. Cleared as soon as an anchor is up again.
+    /// When the agent's uplink went down. Cleared as soon as one of the targets that test the
+    /// uplink is up again.
     uplink_down: Option<Wall>,
     /// Whether any probe outcome has arrived since the agent was last disconnected.
     has_delivered: bool,
@@ -110,17 +111,18 @@ struct LiveAgent {
     guess: Option<guesses::Guess>,
 }
 
-/// The current state of all targets, rows and agents, and the most recent events.
+/// The current state of all targets and agents, and the most recent events.
 #[derive(Debug, Default)]
 pub struct Board {
     /// The agents, in fleet file order.
     agents: Vec<LiveAgent>,
     agent_nos: HashMap<Name, AgentNo>,
-    /// The rows, sorted by target name and then by agent name.
+    /// One entry for each target and each agent that probes it, sorted by target name and then by
+    /// agent name.
     rows: Vec<LiveRow>,
     /// The announcement state of each target, sorted by name as in `plan`.
     targets: Vec<AnnouncedTarget>,
-    /// The targets that have no rows because no agent probes them, sorted by name.
+    /// The targets that no agent probes, sorted by name.
     unassigned: Vec<UnassignedTarget>,
     plan: FleetLayout,
     verdicts: FleetTimelines,
@@ -136,8 +138,8 @@ pub struct Board {
     /// Finished outages of removed targets, kept so that they are not announced again if the target
     /// is added back.
     removed_outages: Vec<(Name, FinishedOutage)>,
-    /// Whether histories are still being replayed. Rounds are skipped meanwhile, so that nothing is
-    /// decided from partial data.
+    /// Whether histories are still being replayed. Evaluation is paused meanwhile, so that nothing
+    /// is decided from partial data.
     pub is_loading_history: bool,
     /// The condition of each alert receiver and export, if known, and the reason if it is failing.
     pub receivers: BTreeMap<Subject, (Option<TimedCondition>, String)>,
@@ -158,7 +160,8 @@ pub struct Board {
     pub(crate) is_rehearsal: bool,
     /// The time before which the timelines are missing results.
     replayed_from: Wall,
-    /// Whether any outage's gaps have changed since [`Board::saved_announcements`] was last saved.
+    /// Whether the periods that don't count as downtime have changed since
+    /// [`Board::saved_announcements`] was last saved.
     pub(crate) has_unsaved_gaps: bool,
 }
 
@@ -246,10 +249,10 @@ impl Board {
         }
     }
 
-    /// Applies a record to the rows without treating it as live, as when reading a history.
+    /// Applies a record without treating it as live, as when reading a history.
     ///
-    /// If the record is a probe result, returns its row, unless the record is part of a backlog and
-    /// newer results are already known.
+    /// For a probe result, returns the index of its agent-target pair, unless the result is part of
+    /// a backlog and newer results are already known.
     pub fn replay_record(
         &mut self,
         name: &Name,
@@ -327,7 +330,8 @@ impl Board {
         self.update_rows_of(agent, |row| row.timeline.set_start(since));
     }
 
-    /// Applies `change` to each of an agent's rows and marks them dirty.
+    /// Applies `change` to the agent's state for each of its targets, and queues those for
+    /// re-evaluation.
     fn update_rows_of(&mut self, agent: &Name, change: impl Fn(&mut LiveRow)) {
         let rows = (0..).map(RowNo).zip(&mut self.rows).filter(|(_, row)| row.agent == *agent);
         for (no, row) in rows {
@@ -336,7 +340,7 @@ impl Board {
         }
     }
 
-    /// Restores the state of a row that was saved at `saved_at`, before a restart.
+    /// Restores an agent's view of one target, which was saved at `saved_at`, before a restart.
     pub fn restore_row(&mut self, agent: &Name, state: &RowState, saved_at: Wall) {
         if let Some(row) = self.row_of(agent, &self.catalogue.current_name(&state.target, saved_at))
         {
@@ -347,7 +351,8 @@ impl Board {
         }
     }
 
-    /// Returns the states of an agent's rows, to be saved for [`Board::restore_row`].
+    /// Returns the state of each target as this agent sees it, to be saved for
+    /// [`Board::restore_row`].
     pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
         self.rows
             .iter()

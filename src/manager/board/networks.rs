@@ -71,7 +71,7 @@ impl Board {
         found
     }
 
-    /// Returns whether the target was responding in the row's last known state.
+    /// Returns whether the target was responding when this agent last knew its state.
     fn last_reached(&self, row: RowNo) -> bool {
         let latest = self.verdicts.row(row).latest();
         latest.is_some_and(|(state, _)| state.is_responding() == Some(true))

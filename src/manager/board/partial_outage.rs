@@ -85,7 +85,8 @@ impl Board {
         )
     }
 
-    /// Returns the responding rows whose certificate differs from that of the first such row.
+    /// Returns the rows of the agents that see a different certificate than the first agent to
+    /// which the target responds.
     fn rows_with_other_certificate(&self, target: TargetNo) -> Vec<&LiveRow> {
         let rows = self.agreeing_rows(target, Condition::Fine).into_iter();
         let mut rows = rows.filter(|row| row.certificate.is_some());
@@ -94,7 +95,8 @@ impl Board {
     }
 }
 
-/// Returns whether a row without a current state may still be unable to reach its target.
+/// Returns whether an agent that has no current result for a target may still be unable to reach
+/// it.
 fn may_still_be_down(row: &Timeline) -> bool {
     match row.state() {
         // After a restart, the agents don't all report at once.
@@ -104,8 +106,8 @@ fn may_still_be_down(row: &Timeline) -> bool {
     }
 }
 
-/// Returns the expiry time and issuer, which identify a row's certificate. Older agents report no
-/// other identifying fields.
+/// Returns the expiry time and issuer, which identify the certificate that one agent sees. Older
+/// agents report no other identifying fields.
 fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
     row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }

@@ -15,17 +15,18 @@ use crate::model::Wall;
 #[doc(hidden)]
 pub use crate::compat::in_manager_board_rounds::*;
 
-/// Minimum time between rounds.
+/// Minimum time between evaluation rounds.
 pub const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(100);
-/// Maximum time between two rounds.
+/// Maximum time between evaluation rounds.
 pub const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(1);
-/// Minimum time between two rounds that indicates that the manager's host was asleep or paused.
+/// A gap of at least this length between evaluation rounds indicates that the manager's host was
+/// asleep or paused.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 
 /// Runs evaluation rounds and tracks when the next one is due.
 #[derive(Debug, Default)]
 pub struct Rounds {
-    /// When the receivers must next inspect the board, even without new events.
+    /// When the alert receivers must next check for changes, even without new events.
     observe_at: Wall,
     /// When the previous round took place.
     previous: Option<Wall>,
@@ -43,7 +44,8 @@ impl Rounds {
         observe: impl FnOnce(&BoardView<'_>) -> Option<Wall>,
     ) -> bool {
         let was_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
-        // A rehearsal skips the rounds in which nothing can happen.
+        // A replay of past results skips idle rounds, so a long gap there doesn't mean that the
+        // host was asleep.
         if was_paused && !board.is_rehearsal {
             board.wake(now);
         }

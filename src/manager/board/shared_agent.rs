@@ -14,7 +14,8 @@ use crate::model::{Name, Target};
 pub enum VisibleTrouble {
     /// The receiver covers all of the agent's targets, and gets the usual message.
     All,
-    /// The receiver gets this description instead of the usual one.
+    /// The receiver covers only some of the agent's targets, and gets this description, which omits
+    /// the others.
     Restricted(String),
     /// No problem affects the receiver's targets.
     Unaffected,

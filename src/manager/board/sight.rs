@@ -23,7 +23,7 @@ const UNRESOLVED_PREFIX: &str = "resolve";
 /// The prefix of an agent's error message when its network is down.
 const NO_NETWORK_PREFIX: &str = "no network";
 
-/// The reason why one agent provides no state for an unmuted target that is stale or unknown.
+/// The reason why one agent can't tell whether an unmuted target is up or down.
 #[derive(Debug, Clone, Copy)]
 pub struct BlindSpot<'a> {
     pub(crate) target: &'a Name,
@@ -31,21 +31,23 @@ pub struct BlindSpot<'a> {
     pub(crate) cause: Blindness,
     /// A description of the cause. It may contain untrusted text.
     pub(crate) reason: &'a str,
-    /// When the target lost its state.
+    /// When the target became stale or unknown.
     pub(crate) since: Wall,
-    /// When the grace period has expired for all of the target's agents.
+    /// When this may be reported: the time at which the grace period has expired for all of the
+    /// target's agents.
     pub(crate) due: Wall,
-    /// When the target last yielded a usable result, was added or was unmuted. Notifications sent
-    /// before this time can't have been about this blind spot.
+    /// When the target last yielded a usable result, was added or was unmuted. Earlier
+    /// notifications can't have been about the current failure to check it.
     pub(crate) fine_at: Wall,
-    /// Whether the agent's own condition (away, uplink down or trouble) explains the blind spot.
+    /// Whether a problem of the agent itself, such as a disconnection or an uplink outage, explains
+    /// why it can't check the target.
     pub(crate) is_explained: bool,
 }
 
-/// Whether a target has a state.
+/// Whether the manager can tell what state a target is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
-    /// The target has had a state since this time.
+    /// The target's state has been known since this time.
     Visible(Wall),
     /// The target is stale or unknown, or no agent has confirmed its state yet.
     Lost,
@@ -55,8 +57,8 @@ pub enum Visibility {
 }
 
 impl Board {
-    /// Returns the blind spots of all unmuted targets, including those still within their grace
-    /// period.
+    /// Returns why each unmuted stale or unknown target can't be checked, even if it is too early
+    /// to report that.
     pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
         for &target in &self.dirty.lost {
@@ -88,7 +90,8 @@ impl Board {
         spots
     }
 
-    /// Returns whether a cause found in a replayed history may have a harmless explanation.
+    /// Returns whether a failure to check a target, found in a replayed history, may have a
+    /// harmless explanation.
     fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
         // A target without any result may not have been in the fleet yet.
         cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
@@ -142,14 +145,15 @@ impl Board {
         }
     }
 
-    /// Returns whether a target is a heartbeat that has had neither a call nor a deadline yet.
+    /// Returns whether a target is a heartbeat that has not been called yet and has not missed a
+    /// deadline.
     pub(super) fn is_waiting(&self, target: TargetNo) -> bool {
         self.verdicts.target(target).state() == State::Unknown
             && self.plan.rows_of(target).any(|row| self.rows[row].is_waiting())
     }
 
-    /// Records when a target loses or regains its state. A heartbeat that is waiting for its first
-    /// call is treated as having a state.
+    /// Records when a target becomes, or stops being, stale or unknown. A heartbeat that is waiting
+    /// for its first call counts as neither.
     pub(super) fn update_visibility(&mut self, target: TargetNo, now: Wall) {
         let state = self.verdicts.target(target).state();
         let is_lost = matches!(state, State::Stale | State::Unknown) && !self.is_waiting(target);
@@ -233,7 +237,8 @@ impl Board {
         }
     }
 
-    /// Returns whether an agent has reconnected, but has stale rows and has delivered nothing yet.
+    /// Returns whether an agent has reconnected but has delivered nothing yet, although some of its
+    /// results are stale.
     fn awaits_results(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index];
         // A rejected configuration is the better explanation for missing results.
@@ -247,7 +252,7 @@ impl Board {
         rows.any(|(owner, row)| *owner == index && row.stale_at() <= now)
     }
 
-    /// Returns the unmuted targets of an agent that have no state.
+    /// Returns the agent's unmuted targets that are stale or unknown.
     pub(super) fn lost_targets_of(&self, agent: AgentNo) -> Vec<&str> {
         let name = &self.agents[agent].name;
         let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == name);

@@ -24,16 +24,16 @@ use crate::model::{Epoch, Name, PathEvidence, Wall};
 /// How long the announcement of a reconnection is delayed to wait for the backlog that explains the
 /// disconnection.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
-/// Maximum number of runs, faults and disconnections that are kept per site.
+/// Maximum number of agent runs, network faults and disconnections that are kept per site.
 const RECENT_MAX: usize = 16;
 
 /// The recent history of one agent's site.
 #[derive(Debug, Default)]
 pub(super) struct LiveSite {
     records: SiteRecords,
-    /// The disconnections that have been classified, oldest first.
+    /// The disconnections whose cause has been assessed, oldest first.
     absences: Vec<Absence>,
-    /// The time of the last contact before a disconnection that has not been classified yet.
+    /// The time of the last contact before a disconnection whose cause has not been assessed yet.
     pub lost_at: Option<Wall>,
     /// The latest unexplained disconnection, until the agent's link has saved it.
     unsaved: Option<Span>,
@@ -64,12 +64,14 @@ impl LiveAgent {
         let Some((epoch, seq)) = link.backlog_end else { return true };
         match self.newest {
             Some((current, newest)) if current == epoch => newest >= seq,
-            // After a rollback to a snapshot, the run continues under another epoch.
+            // After the agent's host is restored from a snapshot, its records continue under
+            // another epoch.
             _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
         }
     }
 
-    /// Describes the fault that the agent has measured in its LAN or line, if there is one.
+    /// Describes the fault that the agent has measured in its LAN or internet connection, if there
+    /// is one.
     pub(super) fn describe_path_fault(&self) -> Option<String> {
         let path = self.link.as_ref()?.path?;
         let (part, fault) = match (path.lan, path.line) {
@@ -105,7 +107,8 @@ impl Board {
             && now.since(link.since) < CAUSE_WITHIN
     }
 
-    /// Classifies an agent's latest disconnection, once it has ended and the backlog has arrived.
+    /// Determines the cause of an agent's latest disconnection, once the agent has reconnected and
+    /// delivered its backlog.
     pub(super) fn review_absence(&mut self, index: AgentNo, now: Wall) {
         let agent = &self.agents[index];
         let Some(from) = agent.site.lost_at else { return };
@@ -167,15 +170,15 @@ impl Board {
         })
     }
 
-    /// Returns whether there is evidence that an agent's line worked throughout `span`, given that
-    /// it has recorded no fault.
+    /// Returns whether there is evidence that an agent's internet connection worked throughout
+    /// `span`, given that the agent has recorded no fault.
     fn had_working_line(&self, index: AgentNo, span: Span) -> bool {
         let Some(link) = &self.agents[index].link else { return false };
         let mut public_rows = RowNo::all(&self.rows).filter(|row| {
             self.plan.agents[*row] == index && self.rows[*row].scope() == Some(AddressScope::Public)
         });
 
-        // An agent can measure its line only if it communicates with a public address.
+        // An agent can test its internet connection only if it communicates with a public address.
         let has_public_peer =
             public_rows.clone().next().is_some() || link.origin.is_some_and(Origin::is_outside);
         if has_public_peer && link.path.is_some_and(|path| !path.guessing) {

@@ -33,12 +33,12 @@ pub struct RowStatus {
     pub interval: Duration,
     /// The maximum time that a new target should take to produce its first result.
     pub first_within: Duration,
-    /// The row's state, which is unknown while the agent's uplink is down.
+    /// The target's state as this agent sees it. It is unknown while the agent's uplink is down.
     pub state: State,
-    /// When the state began or, for a stale row, when its last result arrived, on the manager's
-    /// clock.
+    /// When the state began, on the manager's clock. For the stale state, this is when the last
+    /// result arrived.
     pub since: Option<Wall>,
-    /// Whether the row is repeatedly going down and coming back up.
+    /// Whether this agent sees the target repeatedly going down and coming back up.
     pub flapping: bool,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
@@ -63,7 +63,7 @@ pub struct RowStatus {
 pub struct OverallStatus {
     pub state: State,
     /// When the state began. If the target's timeline doesn't show this, it is the latest time at
-    /// which one of its rows entered the state.
+    /// which one of its agents saw it enter the state.
     pub since: Option<Wall>,
     pub flapping: bool,
     pub muted: Option<Cause>,
@@ -91,19 +91,20 @@ pub struct AgentStatus {
     pub(crate) loss: Ratio,
     /// Descriptions of what the agent can't check and why. They may contain untrusted text.
     pub blindness: Vec<String>,
-    /// Whether the agent has neither anchors nor reference points with which to check its own
-    /// network.
+    /// Whether the agent can only guess the state of its own network, because it has no reliable
+    /// hosts (anchors or reference points) to test it against.
     pub is_guessing: bool,
 }
 
-/// A point-in-time copy of the board, with the number of targets in each state.
+/// A point-in-time copy of the state of targets and agents, with the number of targets in each
+/// state.
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     pub now: Wall,
     /// The time zone in which to display times. The board sets it to the fleet's.
     pub zone: Zone,
-    /// The rows, grouped by target. Targets are ordered by state (down, unreachable, slow or
-    /// flapping, stale, unknown, partly up, up) and then by name.
+    /// Each agent's view of each target, grouped by target. Targets are ordered by state (down,
+    /// unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
     /// The agents, in fleet file order.
     pub agents: Vec<AgentStatus>,
@@ -127,16 +128,17 @@ pub struct TargetStatus<'a> {
     pub name: &'a Name,
     pub address: &'a TargetAddress,
     pub overall: OverallStatus,
-    /// The duration of the latest probe among the rows that share the target's state.
+    /// The duration of the latest probe among the agents that agree with the target's overall
+    /// state.
     pub last_us: Option<u64>,
-    /// The kind of failure of that probe, or `None` if the target is responding.
+    /// The kind of failure of the probe in `last_us`, or `None` if the target is responding.
     pub why: Option<FailureKind>,
     pub text: &'a str,
     /// The target's certificate, or the worst one if its agents see several.
     pub certificate: Option<&'a Certificate>,
     /// Statistics over the recent results of all agents.
     pub latest: RecentStats,
-    /// The highest packet loss among the sites. An average would hide a single bad line.
+    /// The highest packet loss among the sites. An average would hide a single bad connection.
     pub loss: Ratio,
     pub rows: Vec<&'a RowStatus>,
 }
@@ -158,13 +160,13 @@ impl OverallStatus {
 }
 
 impl RowStatus {
-    /// Returns statistics over the row's recent results.
+    /// Returns statistics over this agent's recent results for the target.
     pub(crate) fn recent_stats(&self) -> RecentStats {
         recent_stats(&[self])
     }
 }
 
-/// Returns statistics over the recent results of a target's rows. A heartbeat has no latency.
+/// Returns statistics over a target's recent results from all agents. A heartbeat has no latency.
 fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
     let stats = RecentStats::from_results(rows.iter().flat_map(|row| &row.recent));
     if rows.iter().any(|row| row.address.kind.is_heartbeat()) {
@@ -174,7 +176,7 @@ fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
 }
 
 impl<'a> TargetStatus<'a> {
-    /// Combines the rows of one target, or returns `None` if there are none.
+    /// Combines the per-agent statuses of one target, or returns `None` if there are none.
     pub fn from_rows(rows: impl Iterator<Item = &'a RowStatus>) -> Option<TargetStatus<'a>> {
         let rows: Vec<&RowStatus> = rows.collect();
         let RowStatus { target, address, overall, .. } = rows.first()?;
@@ -197,12 +199,12 @@ impl<'a> TargetStatus<'a> {
 }
 
 impl Board {
-    /// Returns a snapshot with the rows of all targets.
+    /// Returns a snapshot with the details of all targets.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         self.snapshot_page(now, 0, usize::MAX)
     }
 
-    /// Returns a snapshot with the rows of at most `count` targets, starting at index `first` in
+    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
     /// display order. The totals still cover all targets.
     pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
         let mut targets: Vec<(TargetNo, OverallStatus)> = TargetNo::all(&self.targets)
@@ -282,8 +284,8 @@ impl Board {
         target.map_or(Vec::new(), |target| self.targets[target].finished_outages.clone())
     }
 
-    /// Returns the agent and its note for each row of `target` whose latest probe succeeded with a
-    /// caveat. The notes must be escaped for display.
+    /// Returns the name and note of each agent whose latest probe of `target` succeeded with a
+    /// warning. The notes must be escaped for display.
     pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
         let mut notes = Vec::new();
@@ -295,7 +297,7 @@ impl Board {
         notes
     }
 
-    /// Returns the rows of a target, each with `overall` attached. The result is empty for an
+    /// Returns each agent's view of a target, with `overall` attached. The result is empty for an
     /// unknown name.
     pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
         let rows = self.plan.target_index(target).map(|target| self.plan.rows_of(target));
@@ -415,13 +417,13 @@ impl AgentStatus {
 }
 
 impl Snapshot {
-    /// Returns the targets whose rows are in this snapshot, in display order.
+    /// Returns the targets whose details are in this snapshot, in display order.
     pub fn targets_by_severity(&self) -> Vec<TargetStatus<'_>> {
         let targets = self.rows.chunk_by(|a, b| a.target == b.target);
         targets.filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect()
     }
 
-    /// Returns the targets whose rows are in this snapshot, sorted by name.
+    /// Returns the targets whose details are in this snapshot, sorted by name.
     pub fn targets(&self) -> Vec<TargetStatus<'_>> {
         let mut targets = self.targets_by_severity();
         targets.sort_by_key(|target| target.name);

@@ -1,7 +1,7 @@
 //! Tracks the targets that no agent is assigned to.
 //!
-//! Such a target has no rows, so it never gets a state and can't go down. It is reported as a blind
-//! spot instead, like any other target that can't be checked.
+//! Such a target is never probed, so it never gets a state and can't go down. It is reported like
+//! any other target that can't be checked.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -35,7 +35,7 @@ pub(super) struct UnassignedTarget {
 }
 
 impl Board {
-    /// Finds the targets of `fleet` that have no rows. The rows must already be up to date.
+    /// Finds the targets of `fleet` that no agent probes. `self.rows` must already be up to date.
     pub(super) fn update_unassigned(&mut self, fleet: &Fleet, now: Wall) {
         let known: HashMap<Name, Wall> =
             self.unassigned.drain(..).map(|target| (target.name, target.since)).collect();
@@ -54,12 +54,12 @@ impl Board {
         }
     }
 
-    /// Returns a blind spot for each unassigned target that is not muted.
+    /// Returns a "can't be checked" entry for each unmuted target that has no agent.
     pub(super) fn unassigned_blind_spots(&self) -> impl Iterator<Item = BlindSpot<'_>> {
         self.unassigned.iter().filter(|target| !target.is_muted).map(UnassignedTarget::blind_spot)
     }
 
-    /// Returns the visibility of a target that has no rows.
+    /// Returns whether a target that no agent probes is unchecked, muted or no longer in the fleet.
     pub(super) fn unassigned_visibility(&self, name: &Name) -> Visibility {
         match self.unassigned.binary_search_by(|target| target.name.cmp(name)) {
             Ok(index) if self.unassigned[index].is_muted => Visibility::Muted,

@@ -27,7 +27,8 @@ use crate::sys::journal::{InFlight, compact};
 use crate::sys::log;
 use crate::sys::threads::lock;
 
-/// Approximate number of segments in an agent's share. Only whole segments can be deleted.
+/// Approximate number of segments in each agent's share of the history size limit. Only whole
+/// segments can be deleted.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
 /// Maximum number of isolated failures per target and half hour whose end time a summary preserves.
@@ -164,7 +165,8 @@ impl Shared {
         for cursors in exported(self.data())? {
             let Some(&cursor) = cursors.get(&(id, epoch)) else { continue };
             if sequence_range.contains(&cursor) {
-                // This export will resume inside the segment, so no summary may span its cursor.
+                // This export will resume inside the segment, so no summary may combine records
+                // from both sides of its position.
                 boundaries.push(InFlight { acknowledged: cursor, sent: segment.last });
             }
         }

@@ -23,7 +23,7 @@ use super::health::State;
 use crate::base::keyword::words;
 use crate::model::Wall;
 
-/// Minimum time that a target must be without a state before that is reported. The delay hides a
+/// Minimum time that a target must be stale or unknown before that is reported. The delay hides a
 /// single failed probe, and lets targets with the same cause share a message even if `group_wait`
 /// is zero.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const RESULT_GRACE: Duration = Duration::from_secs(50);
 const START_GRACE: Duration = Duration::from_secs(60);
 
 words! {
-    /// The reason why an agent provides no state for a target.
+    /// The reason why an agent can't tell whether a target is up or down.
     pub enum Blindness {
         Away = "away",
         NoResults = "no results",
@@ -80,7 +80,7 @@ pub(crate) enum LatestProbe {
     NoNetwork,
 }
 
-/// What the manager knows about one agent's view of a target that has no state.
+/// What the manager knows about one agent's view of a target that is stale or unknown.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Evidence {
     /// The target's state according to this agent alone.
@@ -88,7 +88,7 @@ pub(crate) struct Evidence {
     pub latest: LatestProbe,
     pub is_away: bool,
     pub is_uplink_down: bool,
-    /// When the target lost its state.
+    /// When the target became stale or unknown.
     pub lost_at: Wall,
     /// When the agent was asked to probe the target with its current settings.
     pub started_at: Wall,
@@ -109,11 +109,11 @@ pub(crate) struct Evidence {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub cause: Blindness,
-    /// When the grace period for the cause ends, unless results arrive first.
+    /// When the problem is due to be reported, unless results arrive first.
     pub due: Wall,
 }
 
-/// Returns why an agent provides no state for a target, or `None` if it does provide one.
+/// Returns why an agent can't tell whether a target is up or down, or `None` if it can.
 pub(crate) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let cause = cause(evidence)?;
     let due = excused_until(cause, evidence).max(evidence.lost_at.after(SETTLE_TIME));

@@ -1,12 +1,12 @@
-//! Estimates a row's packet loss from its recent probes.
+//! Estimates the packet loss between an agent and a target from recent probes.
 //!
 //! TCP retransmits a lost SYN after one second (RFC 6298), so a handshake that loses a packet takes
 //! about a second longer than normal. Loss later in a connection is not counted, because it can't
 //! be distinguished from a slow server.
 //!
-//! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at all,
-//! its requests count only once the target replies again without having been down, so that an outage
-//! is not reported as loss as well.
+//! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at
+//! all, its requests count only once the target replies again without having been down, so that an
+//! outage is not reported as loss as well.
 
 use crate::model::Sample;
 use crate::model::stats::Ratio;

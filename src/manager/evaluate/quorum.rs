@@ -1,4 +1,4 @@
-//! Combines the states of a target's rows into the state of the target.
+//! Combines a target's per-agent states (its *rows*) into its overall state.
 //!
 //! Agents can disagree, because a failure may lie on the path from one of them. Each row that is
 //! up, slow or down casts a vote; unknown, stale and unreachable rows abstain. The target's
@@ -17,7 +17,7 @@
 use super::health::State;
 use crate::model::DownWhen;
 
-/// Returns the state of a target whose rows are in `states`.
+/// Returns a target's overall state, given the `states` that its agents see.
 pub fn target_state(rule: DownWhen, states: impl Iterator<Item = State>) -> State {
     let mut counts = [0; State::ALL.len()];
     for state in states {

@@ -23,11 +23,11 @@ use crate::model::stats::Spans;
 use crate::model::{Mono, Name, Sample, Wall, Want};
 use crate::probe::schedule::host_no;
 
-/// The maximum number of summaries buffered per row.
+/// The maximum number of summaries buffered per target.
 const BUFFERED_SUMMARIES_MAX: usize = 16;
 
-/// A callback that receives a row, the time on the manager's clock, the row's record, and the full
-/// result if it is available.
+/// A callback that receives an agent-target pair, the time on the manager's clock, the record for
+/// that pair, and the full result if it is available.
 pub type Emit<'e, R> = dyn FnMut(R, Wall, RowRecord, Option<&Sample>) + 'e;
 
 /// Returns an identifier for the target's host at the time `at`, or 0 if the target's results
@@ -41,8 +41,8 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
 /// The buffers for routing one agent's records.
 #[derive(Debug, Default)]
 pub struct RecordRouter {
-    /// The periods in which the agent had anchors. During these, the anchors decide whether its
-    /// uplink was down, and the agent's own diagnosis is ignored.
+    /// The periods in which the agent had anchors (targets that test its uplink). During these, the
+    /// anchors decide whether the uplink was down, and the agent's own diagnosis is ignored.
     anchored: Spans,
     /// The results from summaries that have not been emitted yet, by target.
     summaries: HashMap<Name, VecDeque<Peekable<ReconstructedResults>>>,
@@ -51,7 +51,7 @@ pub struct RecordRouter {
 }
 
 impl RecordRouter {
-    /// Updates the agent's anchor periods.
+    /// Updates the periods in which the agent had targets that test its uplink.
     pub fn set_anchors(&mut self, catalogue: &Catalogue, agent: &Name) {
         let eras = catalogue.anchors(agent).into_iter().map(|(era, _)| era);
         self.anchored = Spans::new(eras.collect());
@@ -72,7 +72,7 @@ impl RecordRouter {
     ) -> bool {
         let at = manager_time(record.at);
         if let Body::Result(sample) = &record.body {
-            // Fast path: most records are results, so look up their row only once.
+            // Fast path: most records are results, so look up their target only once.
             let Some(row) = find(&sample.target, at) else { return false };
             self.catch_up(&sample.target, at, &mut by_name(&find, emit));
             let row_record = self.row_record(sample, at);
@@ -126,10 +126,10 @@ impl RecordRouter {
         self.catch_up_all(Wall(u64::MAX), &mut by_name(&find, emit));
     }
 
-    /// Converts a result into the record for its row.
+    /// Converts a probe result into the input for its target's timeline.
     fn row_record(&self, sample: &Sample, at: Wall) -> RowRecord {
-        // If the agent has anchors, a failure that it attributes to its network is recorded as a
-        // normal failure, and may be suppressed later.
+        // If the agent has anchors (targets that test its uplink), a failure that it attributes to
+        // its network is recorded as a normal failure. The anchors may excuse it later.
         let defers_to_anchors = sample.network == Some(false) && self.anchored.contains(at);
         if sample.is_unknown() && !defers_to_anchors {
             return RowRecord::Unknown;
@@ -186,7 +186,8 @@ impl RecordRouter {
         }
     }
 
-    /// Buffers the results of a summary. If the row has too many summaries, the oldest is emitted.
+    /// Buffers the results of a summary. If the target has too many buffered summaries, the oldest
+    /// is emitted.
     fn buffer_summary(
         &mut self,
         target: &Name,
@@ -203,7 +204,7 @@ impl RecordRouter {
         }
     }
 
-    /// Emits a row's buffered summary results from before `end`.
+    /// Emits a target's buffered summary results from before `end`.
     fn catch_up(&mut self, target: &Name, end: Wall, emit: &mut EmitByName<'_>) {
         let Some(waiting) = self.summaries.get_mut(target) else {
             return;
@@ -218,8 +219,8 @@ impl RecordRouter {
         self.summaries.remove(target);
     }
 
-    /// Emits the buffered summary results of all rows from before `end`, and all unanswered probes,
-    /// for which no more evidence will arrive.
+    /// Emits all targets' buffered summary results from before `end`. Also emits all unanswered
+    /// probes, because no more evidence about them will arrive.
     fn catch_up_all(&mut self, end: Wall, emit: &mut EmitByName<'_>) {
         self.release_unanswered(|_| false, Mono(0), emit);
         let targets: Vec<Name> = self.summaries.keys().cloned().collect();
@@ -229,11 +230,11 @@ impl RecordRouter {
     }
 }
 
-/// Like [`Emit`], but identifies the row by its target's name at the time of the record.
+/// Like [`Emit`], but identifies the target by its name at the time of the record.
 type EmitByName<'e> = dyn FnMut(&Name, Wall, RowRecord, Option<&Sample>) + 'e;
 
-/// Adapts `emit` to take target names. Buffered results look up their row only when they are
-/// emitted, because the target may have left the fleet in the meantime.
+/// Adapts `emit` to take target names. The target of a buffered result is looked up only when the
+/// result is emitted, because it may have left the fleet in the meantime.
 fn by_name<R>(
     find: &impl Fn(&Name, Wall) -> Option<R>,
     emit: &mut Emit<'_, R>,

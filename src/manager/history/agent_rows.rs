@@ -1,5 +1,5 @@
-//! Replays one agent's history into per-row state: the timeline, the causes of outages, the latest
-//! certificate and probe statistics.
+//! Replays one agent's history to compute, for each target, the timeline, the causes of outages,
+//! the latest certificate and probe statistics.
 
 use std::collections::hash_map::Entry;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
 
-/// The ratio between a row's limit on state changes and its limit on outage causes.
+/// How many state changes are kept for each outage cause that is kept, per agent and target.
 const CHANGES_PER_CAUSE: usize = 20;
 
 /// The state accumulated from one history for one target. `C` collects the probe statistics.
@@ -27,13 +27,13 @@ pub struct HistoricalRow<C> {
     timeline: RowTimeline,
     /// The periods in which the target was assigned to the agent.
     assigned: Spans,
-    /// The periods outside `assigned` that have results, either because a later assignment claimed
-    /// them or because they predate the catalogue.
+    /// The periods outside `assigned` that have results for the target, either because they were
+    /// matched to a later assignment or because they predate the recorded history of the fleet.
     claimed: Vec<Span>,
     /// Whether the last period in `claimed` can still grow.
     is_claiming: bool,
 
-    /// Whether the row was stale at the last call to [`HistoricalRow::take_changed`].
+    /// Whether the last result was stale at the last call to [`HistoricalRow::take_changed`].
     is_stale: bool,
     /// For each outage, its start and the failure that triggered it, followed by the first failure
     /// of each other kind during that outage.
@@ -44,7 +44,7 @@ pub struct HistoricalRow<C> {
     counts: Vec<(Option<Name>, C)>,
 }
 
-/// The replay state of one history: its rows, by target label.
+/// The per-target state that is accumulated while one agent's history is replayed.
 pub struct AgentReplay<C> {
     pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
@@ -117,7 +117,8 @@ fn find_target<'w>(
     Some((target, scope.targets.get(&target.label)?))
 }
 
-/// Returns a callback that applies a [`RowRecord`] to its row, creating the row if necessary.
+/// Returns a callback that applies a [`RowRecord`] to its target's state, creating that state if
+/// necessary.
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &'w mut ByName<Box<HistoricalRow<C>>>,
     site: &'w mut SiteRecords,
@@ -173,8 +174,8 @@ fn row_updater<'w, C: ResultAccumulator>(
 }
 
 impl<C: ResultAccumulator> HistoricalRow<C> {
-    /// Creates a row without results. Probing is scheduled from `from` onwards, within the periods
-    /// in which the target is `assigned` to the agent.
+    /// Creates the state of a target without results. Probing is scheduled from `from` onwards,
+    /// within the periods in which the target is `assigned` to the agent.
     pub(super) fn new(
         scope: &Scope,
         target: &CatalogueTarget,
@@ -185,7 +186,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         HistoricalRow { timeline, assigned, is_stale: true, ..HistoricalRow::default() }
     }
 
-    /// Iterates over the probe statistics for the parts of the target's history that are in `part`.
+    /// Iterates over the target's probe statistics for the time that it spent in the groups that
+    /// `part` selects.
     pub(super) fn counts<'r>(
         &'r self,
         target: &'r CatalogueTarget,
@@ -212,7 +214,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     fn track_claims(&mut self, at: Wall, record: RowRecord, is_migrated: bool) {
         let open = if self.is_claiming { self.claimed.last_mut() } else { None };
         if self.assigned.contains(at) {
-            // Close the gap between the last claimed result and the assignment.
+            // Extend the period of results that preceded the assignment, so that no gap remains
+            // between the two.
             if let Some(open) = open.filter(|open| at.since(open.until) < self.timeline.interval) {
                 open.until = open.until.max(at);
             }
@@ -221,7 +224,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
 
         self.is_claiming = record != RowRecord::Ended;
-        // Before the migration, only the records show when probing was scheduled.
+        // For the time before the manager kept a history of the fleet, only the records show when
+        // probing was scheduled.
         let from = if is_migrated { Wall(0) } else { at };
         let until = if self.is_claiming { self.timeline.valid_until() } else { at };
         match open {
@@ -231,8 +235,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.changed = true;
     }
 
-    /// Records the latest result's failure if the row is down and the current outage has not had
-    /// this kind of failure before. Only the newest `max_causes` entries are kept.
+    /// Records the latest result's failure if the agent sees the target down and the current outage
+    /// has not had this kind of failure before. Only the newest `max_causes` entries are kept.
     fn record_cause(&mut self, failure: &Failure, max_causes: usize) {
         let Some((State::Down, since)) = self.timeline.decided() else { return };
         let mut current = self.causes.iter().rev().take_while(|(at, _)| *at >= since).peekable();
@@ -263,7 +267,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         self.timeline.last
     }
 
-    /// Returns the row's timeline as of `now`.
+    /// Returns this agent's timeline for the target as of `now`.
     pub fn timeline(&self, now: Wall) -> Timeline {
         let mut timeline = self.timeline.clone();
         timeline.mark_stale_if_overdue(now);

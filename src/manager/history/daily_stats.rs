@@ -41,7 +41,7 @@ pub struct DailyStats {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct SavedTarget {
-    /// The target's label.
+    /// The name that identifies the target uniquely among all current and former targets.
     name: Name,
     /// The target's ID, which earlier releases did not save.
     id: Option<TargetId>,
@@ -55,15 +55,16 @@ object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    /// Loads the file from the data directory, and labels its targets as in `catalogue`. A missing or
-    /// corrupt file is treated as empty.
+    /// Loads the file from the data directory, and names its targets as `catalogue` does. A missing
+    /// or corrupt file is treated as empty.
     pub fn load(data: &Path, catalogue: &Catalogue) -> DailyStats {
         let saved: DailyStats =
             files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default();
         saved.with_current_labels(catalogue)
     }
 
-    /// Relabels the targets according to `catalogue`, and drops the data that has been forgotten.
+    /// Renames the targets according to `catalogue`, and drops the data that the user has chosen to
+    /// forget.
     pub fn with_current_labels(mut self, catalogue: &Catalogue) -> DailyStats {
         let until = self.until.unwrap_or_default();
         self.targets.retain_mut(|saved| {
@@ -198,7 +199,7 @@ impl SavedTarget {
         }
     }
 
-    /// Adds the statistics of another part of the same target's history.
+    /// Adds statistics of the same target that were saved in a separate entry.
     fn merge(&mut self, other: &SavedTarget) {
         let mut days = decode_days(&self.days);
         for (day, probes) in decode_days(&other.days) {

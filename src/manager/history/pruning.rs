@@ -1,4 +1,5 @@
-//! Drops the catalogue entries that are no longer referenced by any record or daily statistic.
+//! Drops the entries in the catalogue (the history of the fleet's configuration) that no record or
+//! daily statistic refers to any more.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use crate::model::Wall;
 /// it.
 const KEPT_FOR: Duration = Duration::from_secs(400 * 86_400);
 
-/// Prunes the catalogue of a running manager. On failure, logs the error and keeps all entries.
+/// Drops unused entries from a running manager's history of the fleet. On failure, logs the error
+/// and keeps all entries.
 pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     let horizon = core.now().before(KEPT_FOR);
     if core.fleet().catalogue.pruned(horizon, core.now()).is_none() {

@@ -18,11 +18,12 @@ pub struct Scope {
     /// The period for which records are read. It starts before `window`, so that the state at the
     /// start of the window is known.
     pub read: Span,
-    /// The maximum number of state changes kept per row.
+    /// The maximum number of state changes kept per agent and target.
     pub changes_max: usize,
     /// Whether segments that begin after `read` may be skipped.
     pub(crate) skips_later_records: bool,
-    /// The targets by label, including those that were removed after the start of `read`.
+    /// The targets by their unique names, including those that were removed after the start of
+    /// `read`.
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
 }
@@ -63,8 +64,8 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // For times that predate the catalogue, later records are needed to show that a target had
-        // not been added yet.
+        // For times before the manager kept a history of the fleet, later records are needed to
+        // show that a target had not been added yet.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }

@@ -39,8 +39,8 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
-/// The maximum number of state changes kept per row. Without a limit, an agent could exhaust
-/// memory.
+/// The maximum number of state changes kept per agent and target. Without a limit, an agent could
+/// exhaust memory.
 const CHANGES_MAX: usize = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
 const COUNTERS_FILE: &str = "counters.json";
@@ -82,7 +82,7 @@ pub struct TrendData {
 pub struct Counters {
     /// The last sequence number counted in each run.
     counted: Positions,
-    /// The counters of each row, keyed by agent and target.
+    /// The counters for each agent and target.
     pub rows: BTreeMap<(Name, Name), Arc<Tally>>,
 }
 

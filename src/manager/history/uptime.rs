@@ -37,7 +37,8 @@ pub struct Uptime {
 }
 
 impl Uptime {
-    /// Computes the uptime within `window` from the state changes of a target or a row.
+    /// Computes the uptime within `window` from a target's state changes, either overall or as one
+    /// agent saw them.
     pub fn new(window: Span, excluded: &Spans, changes: &[StateChange]) -> Uptime {
         let first = changes.partition_point(|(at, _)| *at <= window.from).saturating_sub(1);
         let changes = changes[first..].iter().take_while(|(at, _)| *at < window.until);

@@ -90,12 +90,12 @@ pub struct HistoryWindow<C> {
     /// For each agent with deleted records, the time of its oldest remaining record.
     certain_from: BTreeMap<Name, Wall>,
     /// The periods in which a name belonged to an agent that has since been renamed. Those agents'
-    /// results are in the rows of their new names.
+    /// results are listed under their new names.
     renamed_agents: HashMap<Name, Vec<Span>>,
-    /// All rows, sorted. `plan` and `verdicts` number the rows in this order.
+    /// All agent-target pairs, sorted. `plan` and `verdicts` number them in this order.
     rows: Vec<RowName>,
-    /// The number of rows in `walks` when `rows` was last rebuilt. Rows are never removed, so a
-    /// different count means that there are new rows.
+    /// The number of agent-target pairs in `walks` when `rows` was last rebuilt. Pairs are never
+    /// removed, so a different count means that there are new ones.
     listed_row_count: Option<usize>,
     plan: FleetLayout,
     verdicts: FleetTimelines,
@@ -158,7 +158,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Ok(past)
     }
 
-    /// Applies a record that was stored after [`HistoryWindow::read`], and returns its history's matcher.
+    /// Applies a record that was stored after [`HistoryWindow::read`], and returns the matcher that
+    /// maps that history's records to targets.
     pub(crate) fn apply(
         &mut self,
         (agent, id): (&Name, Id),
@@ -175,7 +176,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         &walk.matcher
     }
 
-    /// Brings all timelines up to `now`, recomputing only rows that have changed or gone stale.
+    /// Brings all timelines up to `now`, recomputing only those that have new results or have gone
+    /// stale.
     pub fn update_timelines(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
         let count =
@@ -183,7 +185,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         if self.listed_row_count != Some(count) {
             self.listed_row_count = Some(count);
             self.rebuild_rows();
-            // The verdicts were reset, so every row has to be set again.
+            // The evaluated timelines were reset, so every agent-target pair has to be set again.
             changed.clone_from(&self.rows);
         }
         // A last result that was still valid at the end of the window stays so, however long ago that is.
@@ -196,7 +198,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.verdicts.update(&self.plan, now);
     }
 
-    /// Returns the rows that have changed since the last call, and clears their dirty flags.
+    /// Returns the agent-target pairs that have changed since the last call, and clears their dirty
+    /// flags.
     fn take_changed_rows(&mut self, now: Wall) -> Vec<RowName> {
         let mut changed = Vec::new();
         for (agent, walks) in &mut self.walks {
@@ -209,7 +212,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         changed
     }
 
-    /// Rebuilds the list of rows that have records or are configured, and resets the verdicts.
+    /// Rebuilds the list of agent-target pairs that have records or are configured, and resets
+    /// their evaluated timelines.
     fn rebuild_rows(&mut self) {
         let recorded = self.walks.iter().flat_map(|(agent, walks)| {
             let targets = walks.values().flat_map(|walk| walk.rows.keys());
@@ -263,19 +267,21 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(periods)
     }
 
-    /// Returns the timeline of a row, merged from all histories with the agent's name.
+    /// Returns the timeline that `agent` measured for `target`, merged from all machines that have
+    /// used the agent's name.
     fn measured(&self, target: &Name, agent: &Name, now: Wall) -> Timeline {
         let timelines = self.rows_of(target, agent).map(|row| row.timeline(now));
         if let Some(timeline) = timelines.reduce(merge_timelines) {
             return timeline;
         }
-        // The row is configured but has no records.
+        // The target is assigned to the agent, but there are no records for it.
         let Some(target) = self.scope.catalogue.get(target) else { return Timeline::default() };
         let assigned = self.assigned(target, agent);
         HistoricalRow::<C>::new(&self.scope, target, assigned, self.scope.read.from).timeline(now)
     }
 
-    /// Returns the probe statistics of a row, from each history and each selected group.
+    /// Returns one agent's probe statistics for a target, from each of its histories and each
+    /// selected group.
     pub(crate) fn counts<'w>(
         &'w self,
         target: &'w Name,
@@ -288,12 +294,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         })
     }
 
-    /// Returns the parts of a target's history that are in `part`.
+    /// Returns the periods in which the target belonged to the selection `part`.
     pub(crate) fn selected_spans(&self, target: &Name, part: &Selection) -> Spans {
         self.scope.catalogue.get(target).map(|known| part.spans_of(known)).unwrap_or_default()
     }
 
-    /// Returns the target's row from each history with the agent's name.
+    /// Returns the target's replayed state from each machine that has used the agent's name.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
         let walks = self.walks.get(agent).into_iter().flat_map(BTreeMap::values);
         walks.filter_map(|walk| walk.rows.get(target).map(|row| &**row))
@@ -310,7 +316,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         rows.into_iter().flatten().map(|row| &self.rows[row].agent)
     }
 
-    /// Returns the state changes of a target, or of its row for `agent`, valid from `since`
+    /// Returns the state changes of a target, overall or as seen by `agent`, valid from `since`
     /// onwards.
     ///
     /// Once an agent's records have been deleted, the remaining agents alone could produce
@@ -356,7 +362,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
     }
 
-    /// Returns the outages of a target as `agent` measured them, including suppressed ones.
+    /// Returns the outages of a target as `agent` measured them, including those that an uplink or
+    /// dependency outage explains.
     pub fn measured_outages(&self, target: &Name, agent: &Name, part: &Selection) -> Vec<DownSpan> {
         let row = self.row_no(target, agent).map(|row| &*self.verdicts.measured[row].changes);
         let excluded = &self.scope.targets[target].excluded;
@@ -404,10 +411,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(scheduled).intersection(&self.selected_spans(target, part))
     }
 
-    /// Returns when the target existed within the window: while it was in the fleet, or had results.
+    /// Returns when the target existed within the window: while it was in the fleet, or had
+    /// results.
     ///
-    /// It is unknown when a target from before the migration was added, so such a target exists from
-    /// when it was first scheduled.
+    /// If the target predates the recorded history of the fleet, it is unknown when it was added,
+    /// so it exists from when it was first scheduled.
     pub(crate) fn existed(&self, target: &Name, part: &Selection) -> Spans {
         let catalogue = &self.scope.catalogue;
         let Some(known) = catalogue.get(target) else { return Spans::default() };
@@ -427,8 +435,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Spans::new(spans).intersection(&part.spans_of(known))
     }
 
-    /// Returns the outages within `window` of the targets in `part` whose labels `is_shown` accepts,
-    /// newest first, up to [`OUTAGES_MAX`].
+    /// Returns up to [`OUTAGES_MAX`] outages within `window`, newest first. Only targets that are
+    /// in the selection `part` and accepted by `is_shown` are included.
     pub fn outages(
         &self,
         window: Span,

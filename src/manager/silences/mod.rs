@@ -72,8 +72,8 @@ pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
-    /// The sources for queries about times other than `now`. If `None`, `active` applies at all
-    /// times.
+    /// The silences and the fleet, for queries about times other than `now`. If `None`, `active`
+    /// applies at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
 }
 
@@ -124,7 +124,8 @@ impl Muted<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
     silences: Vec<MutePeriod>,
-    /// The version of the catalogue to which the target names in the patterns refer.
+    /// The edit time of the fleet file that the target names in the patterns come from. It is used
+    /// to apply later renames.
     named_at: Option<Wall>,
 }
 
@@ -338,7 +339,8 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
 }
 
 impl MutePeriod {
-    /// Returns whether the silence is for a target or a group that has been forgotten.
+    /// Returns whether the silence is for a target or a group whose history the user has chosen to
+    /// forget.
     fn is_forgotten(&self, catalogue: &Catalogue) -> bool {
         self.targets.iter().any(|pattern| match pattern.as_str().strip_prefix(GROUP) {
             Some(group) => {

@@ -54,7 +54,7 @@ impl Disconnection {
     }
 }
 
-/// The setting of an agent's clock for a range of records. See [`super::clock_correction`].
+/// How an agent's clock was set while it wrote a range of records. See [`super::clock_correction`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClockSetting {
     pub epoch: Epoch,
@@ -82,7 +82,7 @@ pub struct AgentState {
     pub id: Option<Id>,
     pub saved: Wall,
     pub clock_offset_ms: Option<i64>,
-    /// The record ranges that the agent last announced, oldest epoch first.
+    /// The ranges of records that the agent last reported holding, oldest epoch first.
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
     /// The history of the agent's clock, oldest first.
@@ -100,7 +100,7 @@ pub struct AgentState {
 }
 
 impl AgentState {
-    /// Returns the number of records that the agent last announced.
+    /// Returns the number of records that the agent last reported holding.
     pub fn announced_count(&self) -> u64 {
         let ranges = self.announced_epochs.iter();
         ranges.map(|r| (r.last + 1).saturating_sub(r.first)).sum()

@@ -18,7 +18,8 @@ const FILE: &str = "heartbeats.json";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct HeartbeatSecrets {
-    /// The version of the catalogue to which the names in `secrets` refer.
+    /// The edit time of the fleet file that the target names in `secrets` come from. It is used to
+    /// apply later renames.
     named_at: Wall,
     secrets: BTreeMap<Name, String>,
 }
@@ -44,8 +45,8 @@ impl HeartbeatSecrets {
         let mut inherited = BTreeMap::new();
         for (name, secret) in &self.secrets {
             let current = fleet.catalogue.current_name(name, self.named_at);
-            // If `was` merges two targets, keep the earlier target's secret, because jobs already
-            // use its URL.
+            // If the `was` setting merges two targets, keep the earlier target's secret, because
+            // jobs already use its URL.
             if current != *name || !inherited.contains_key(&current) {
                 inherited.insert(current, secret);
             }

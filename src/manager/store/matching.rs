@@ -62,7 +62,8 @@ pub(crate) fn agent_names(dir: &Path, agent: &Name, catalogue: &Catalogue) -> Ag
     AgentNames::new(catalogue, read_former_names(dir), agent)
 }
 
-/// A backward search for `began` records, which reads each segment at most once.
+/// A backward search for `began` records, which mark the start of probing. It reads each segment at
+/// most once.
 struct EarlierRecords {
     /// The sequence number at which the search started.
     before: u64,
@@ -82,7 +83,8 @@ impl EarlierRecords {
         EarlierRecords { before, offset_ms, unread, found: HashMap::new() }
     }
 
-    /// Returns the latest `began` record for `name`, unless records were lost after it.
+    /// Returns the latest `began` record, which marks the start of probing, for the target `name`,
+    /// unless records were lost after it.
     fn find(&mut self, dir: &Path, name: &Name, catalogue: &Catalogue) -> Option<Probing> {
         while !self.found.contains_key(name) {
             let segment = self.unread.pop()?;

@@ -36,7 +36,7 @@ pub struct Mark {
 pub struct KnownRun {
     /// The run's epoch.
     pub run: Epoch,
-    /// The run's rank among the agent's runs, oldest first.
+    /// The run's position among the agent's runs, oldest first.
     pub order: u64,
     /// The last record that was ever durable in the history.
     pub end: Mark,
@@ -170,7 +170,7 @@ impl Runs {
         KnownRun { run: epoch, ..self.runs.get(&epoch).copied().unwrap_or_default() }
     }
 
-    /// Returns the rank for a new run.
+    /// Returns the `order` value for a new run, which sorts after all known runs.
     pub fn next_order(&self) -> u64 {
         self.runs.values().map(|run| run.order + 1).max().unwrap_or(1)
     }

@@ -68,7 +68,7 @@ pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
     Ok(places)
 }
 
-/// A record or a hole that a [`Tail`] has found.
+/// A record, or a range of missing records, that a [`Tail`] has found.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Appended<'a> {
     pub agent: &'a Name,
@@ -146,7 +146,8 @@ impl Tail {
                 }
             }
             for (epoch, span) in self.take_deleted(id, &seen)? {
-                // Ignore a request to stop, because only a few such entries are emitted.
+                // Ignore a request from the callback to stop, because there are only a few of these
+                // entries for missing records.
                 let _ = each(Appended { agent: &agent, id, epoch, span, line: None });
             }
         }
@@ -155,8 +156,8 @@ impl Tail {
         Ok(has_more)
     }
 
-    /// Forgets the positions of an agent's vanished epochs, and returns the ranges of them that
-    /// retention deleted before they were delivered.
+    /// Forgets the read positions of an agent's epochs that no longer exist, and returns the ranges
+    /// of their records that retention deleted before they were delivered.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
         let mut gone = self.positions.clone();
         gone.retain(|key, _| key.0 == id && !seen.contains(key));

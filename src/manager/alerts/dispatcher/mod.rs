@@ -93,7 +93,7 @@ impl Receivers {
         self.running().values().map(|running| lock(&running.receiver).clone()).collect()
     }
 
-    /// Returns the delivery status of each receiver, as [`Receiver::fact`] reports it.
+    /// Returns each receiver's health and last delivery error, as [`Receiver::fact`] reports them.
     pub fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         let all = self.running().into_iter();
         all.map(|(name, running)| (Subject::Receiver(name), lock(&running.receiver).fact()))
@@ -108,8 +108,8 @@ impl Receivers {
         }
     }
 
-    /// Compares every receiver with the current state. Returns when this must be called again even
-    /// if nothing changes.
+    /// Lets every receiver check for changes that it must be notified of. Returns when this must be
+    /// called again even if nothing changes.
     pub fn observe(&self, manager: &Name, look: &BoardView<'_>) -> Option<Wall> {
         let all = self.running();
         let next_at = all.values().filter_map(|running| {
@@ -164,8 +164,8 @@ impl Running {
         let mut receiver = lock(&self.receiver);
         if let Some(kept) = receiver.take_unsaved_state(now) {
             drop(receiver);
-            // Save the board first. If a restart forgot a past outage, its number would be reused
-            // and the receiver would be notified of the outage again.
+            // Save the list of past outages first. If a restart lost one, its sequence number would
+            // be reused and the receiver would be notified of the outage again.
             manager.save_announced();
             self.save(manager, &kept);
             return None;

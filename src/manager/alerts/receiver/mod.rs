@@ -67,7 +67,7 @@ pub struct ReceiverState {
     /// The problems that have been reported to the receiver.
     pub notified: BTreeMap<Subject, Notified>,
     pub in_flight: Option<Notification>,
-    /// The number of the last past outage that has been reported.
+    /// The sequence number of the last finished outage that was reported to the receiver.
     pub ended_notified: Option<u64>,
     /// The value of `ended_notified` once the message in flight is delivered.
     pub ended_in_flight: Option<u64>,
@@ -76,8 +76,8 @@ pub struct ReceiverState {
     pub failing: Option<(Wall, String)>,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
-    /// The version of the fleet, identified by its edit time, to which the target names in this
-    /// state refer.
+    /// The edit time of the fleet file that the target names in this state come from. It is used to
+    /// apply later renames.
     pub named_at: Option<Wall>,
     /// The last delivered condition of recently reported targets, oldest first.
     pub latest: Option<Vec<(Name, Notified)>>,
@@ -133,7 +133,7 @@ pub struct Receiver {
     /// When the receiver was last enabled, or last stopped failing.
     repaired_at: Wall,
     save_at: Option<Wall>,
-    /// When the next target that can't be checked is due to be reported.
+    /// When the receiver is next due to be notified that a target can't be checked.
     incident_at: Option<Wall>,
 }
 
@@ -232,7 +232,8 @@ impl Receiver {
         }
     }
 
-    /// Returns the blind spots among the receiver's targets that no other message explains.
+    /// Returns the receiver's targets that an agent can't check, except where another message
+    /// already explains why.
     fn blind_spots<'f>(
         &self,
         facts: &'f impl AlertSource,
@@ -263,7 +264,7 @@ impl Receiver {
         if is_wanted { facts.visibility(target) } else { Visibility::Removed }
     }
 
-    /// Returns each agent's change in coverage, with the text that describes it.
+    /// Returns, for each agent, any change in which targets it can check, with a description.
     fn coverage_changes(&self, review: &Review, observer: &Observer<'_>) -> Vec<(Change, String)> {
         let mut agents: BTreeSet<&Name> = review.agents.keys().collect();
         for subject in self.state.notified.keys() {
@@ -286,7 +287,8 @@ impl Receiver {
         changes
     }
 
-    /// Stores the results of a review that don't depend on a successful delivery.
+    /// Stores the updates to the receiver's incidents that apply whether or not a message is
+    /// delivered.
     fn keep_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
         self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
         self.incident_at = review.next_at;
@@ -474,7 +476,8 @@ impl Receiver {
         }
     }
 
-    /// Returns when the next reminder or report of an unchecked target is due, if nothing changes.
+    /// Returns when the next reminder is due, or the next notice that a target can't be checked,
+    /// assuming that nothing changes.
     pub fn reminds_at(&self) -> Option<Wall> {
         let oldest = self.state.notified.values().map(|known| known.at).min();
         let reminder = oldest.zip(self.rule.reminder()).map(|(at, repeat)| at.after(repeat));
@@ -641,7 +644,7 @@ impl Receiver {
         known.and_then(|known| known.thread).or(u64::from_str_radix(&message.id, 16).ok())
     }
 
-    /// Returns the last condition that was reported for `subject`.
+    /// Returns the condition of `subject` that was last reported to the receiver.
     fn known(&self, subject: &Subject) -> Condition {
         self.state.notified.get(subject).map_or(Condition::Fine, |known| known.condition)
     }
@@ -694,7 +697,8 @@ impl Receiver {
             self.concerns(subject) && !(fails && matches!(subject, Subject::Receiver(_)))
         });
         subjects.extend(self.state.notified.keys().cloned());
-        // Coverage differs between receivers, so `coverage_changes` handles it separately.
+        // Skip the subjects about targets that an agent can't check. They differ between receivers,
+        // so `coverage_changes` handles them separately.
         subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
         let mut changes = Vec::new();
         for subject in subjects {
@@ -719,7 +723,7 @@ impl Receiver {
         let knows_outage = known.condition == Condition::Down;
         let over = ended.filter(|outage| knows_outage && outage.is.since > known.since);
         let (was, is) = match over {
-            // Any later failure was too short to count, so report the end of this outage.
+            // Any later failure was too short to count as an outage, so report the end of this one.
             Some(outage) if is.is_fine() => (outage.was, outage.is),
             // The subject was last reported as down, but has recovered and failed again since then.
             Some(outage) if is.condition == Condition::Down => (outage.is, is),
@@ -730,17 +734,17 @@ impl Receiver {
         Some(Change::new(subject, was, is))
     }
 
-    /// Returns the condition of `subject` that has certainly reached the receiver. If the message
-    /// that reported the current condition `is` may have been lost, no problem is assumed to have
-    /// been reported.
+    /// Returns the condition of `subject` that the receiver is certain to have been sent. If the
+    /// message about the current condition, `is`, may have been lost, assumes that no problem was
+    /// reported.
     fn surely_known(&self, subject: &Subject, is: TimedCondition, now: Wall) -> Notified {
         let known = self.state.notified.get(subject).copied();
         let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
         known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
     }
 
-    /// Returns whether `is` needs a message: the condition has changed, a certificate has crossed a
-    /// warning threshold, or a reminder is due.
+    /// Returns whether the current condition, `is`, needs a message. It does if it has changed, if
+    /// a certificate has crossed a warning threshold, or if a reminder is due.
     fn is_news(&self, known: Notified, is: TimedCondition, now: Wall) -> bool {
         // The removal of a subject is only reported if it had an open problem.
         if known.fact().is_fine() && is.condition == Condition::Gone {

@@ -123,8 +123,8 @@ impl Receiver {
         log_lines
     }
 
-    /// Records the result of a test message, or of a retry for some recipients. Returns the lines
-    /// to log.
+    /// Records the result of sending a test message, or of resending a message to the recipients
+    /// that it didn't reach. Returns the lines to log.
     pub(crate) fn record_extra_attempt(
         &mut self,
         attempt: &Attempt,
@@ -157,8 +157,8 @@ impl Receiver {
         vec![log_line]
     }
 
-    /// Clears the failure after another message was delivered. A message that was waiting for the
-    /// hourly retry is sent now.
+    /// Marks the receiver as working again after a test message or a partial retry was delivered. A
+    /// message that was waiting for the hourly retry is sent now.
     fn resume(&mut self, now: Wall) -> Option<String> {
         if self.state.in_flight.is_none() {
             return self.clear_failure(now);
@@ -179,14 +179,15 @@ impl Receiver {
         Some(format!("alert {}: delivered after {}", self.rule.name, format_age(now.since(since))))
     }
 
-    /// Returns a retry for some recipients of an earlier message, if one is due. The caller must
-    /// report the result with [`Receiver::record_extra_attempt`].
+    /// Returns the next attempt to resend a message to the recipients that it didn't reach, if one
+    /// is due. The caller must report the result with [`Receiver::record_extra_attempt`].
     pub(crate) fn deferred_attempt(&self, now: Wall) -> Option<Attempt> {
         self.deferred_at()?;
         self.state.recipients.as_ref()?.due(now)
     }
 
-    /// Returns when the next retry for some recipients is due. A message in flight has priority.
+    /// Returns when a message is next due to be resent to the recipients that it didn't reach. A
+    /// message in flight has priority.
     pub(crate) fn deferred_at(&self) -> Option<Wall> {
         if self.disabled.is_some() || self.state.in_flight.is_some() {
             return None;

@@ -22,7 +22,7 @@ const DEFERRED_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The refused recipients of one receiver, and the messages that have not reached them yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Recipients {
-    /// The recipients whose latest message was refused.
+    /// The recipients for whom the mail server refused the latest message.
     pub(crate) refused: Vec<RefusedRecipient>,
     deferred: Vec<Deferred>,
 }

@@ -230,7 +230,8 @@ impl<'f> ReplayManager<'f> {
         by_receiver
     }
 
-    /// Brings the next round forward to `at`, as far as the minimum gap between rounds allows.
+    /// Schedules the next evaluation round for `at`, or as soon after it as the minimum gap between
+    /// rounds allows. The round is never postponed.
     fn request_round(&mut self, at: Wall) {
         let earliest = self.last_round_at.after(rounds::MIN_ROUND_INTERVAL).max(at);
         self.next_round_at = self.next_round_at.min(earliest);
@@ -279,8 +280,8 @@ impl<'f> ReplayManager<'f> {
         let Some(board_idle_until) = self.board.idle_until() else {
             return now.after(pause);
         };
-        // Don't skip rounds while a receiver is waiting, or has not observed this round's outcome
-        // yet, which a shorter pause indicates.
+        // Don't skip rounds while a receiver is waiting or has yet to see this round's outcome. A
+        // pause below the maximum indicates the latter.
         if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
             return now.after(pause);
         }

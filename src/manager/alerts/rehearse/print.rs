@@ -1,4 +1,5 @@
-//! Formats the outcome of a rehearsal as text or JSON.
+//! Formats the outcome of a rehearsal (a replay of past results against alert rules) as text or
+//! JSON.
 
 use std::cmp::Reverse;
 use std::fmt::Write;

@@ -16,13 +16,14 @@ use crate::model::{Name, Wall};
 
 /// The information that alert receivers need from the board. Tests provide a fake implementation.
 pub trait AlertSource {
-    /// Returns a subject's condition, or `None` while it is muted or unknown.
+    /// Returns the current condition of a subject, such as a target or an agent, or `None` while it
+    /// is muted or unknown.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has a target with this name.
     fn has_target(&self, name: &Name) -> bool;
-    /// Returns all subjects whose condition is not fine.
+    /// Returns all subjects, such as targets and agents, that currently have a problem.
     fn failing(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
     fn finished_outages_after(&self, no: u64) -> Vec<AlertEvent>;
@@ -32,10 +33,10 @@ pub trait AlertSource {
     fn catalogue(&self) -> &Catalogue;
     /// Builds the alert event for a change, with its description and each agent's view.
     fn event(&self, change: Change) -> AlertEvent;
-    /// Returns the reasons why unmuted targets have no state, including those still within their
-    /// grace period.
+    /// Returns why each unmuted stale or unknown target can't be checked, even if it is too early
+    /// to report that.
     fn blind_spots(&self) -> Vec<BlindSpot<'_>>;
-    /// Returns whether a target currently has a state.
+    /// Returns whether a target can currently be checked, and since when.
     fn visibility(&self, target: &Name) -> Visibility;
     /// Returns the details of an agent's problems that a receiver of the targets in `selection` may
     /// see.
@@ -44,7 +45,7 @@ pub trait AlertSource {
     }
 }
 
-/// A view of the board at time `now`, reflecting the last [`Board::settle`].
+/// A read-only view of the monitoring state at time `now`, as of the last [`Board::settle`].
 pub struct BoardView<'b> {
     pub board: &'b Board,
     pub now: Wall,
@@ -180,8 +181,8 @@ impl AlertSource for BoardView<'_> {
 }
 
 impl Board {
-    /// Records the arrival of a usable result. `row` is `None` if the result is part of a backlog
-    /// or belongs to no row.
+    /// Records the arrival of a result that shows whether a target is up or down. `row` is `None`
+    /// if the result is part of a backlog or matches none of the agent's targets.
     pub(super) fn record_usable_result(&mut self, row: Option<RowNo>, now: Wall) {
         let (_, mut shortest_interval) = self.last_usable_result;
         if let Some(row) = row {
@@ -248,8 +249,8 @@ impl Board {
 
     /// Returns an agent's last announced condition, or `None` if it is muted or can't be confirmed.
     ///
-    /// If the agent has anchors, its uplink state is unknown until it reports on one. An uplink
-    /// outage is also withheld while all anchors are muted.
+    /// If the agent has anchors (targets that test its uplink), the uplink's state is unknown until
+    /// the agent reports on one. An uplink outage is also withheld while all anchors are muted.
     fn fact_of_agent(&self, agent: AgentNo) -> Option<TimedCondition> {
         let announced = self.agents[agent].announced?;
         if self.agents[agent].muted.is_some() {

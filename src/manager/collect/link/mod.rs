@@ -47,7 +47,7 @@ const BACKLOG_SYNC_INTERVAL: Duration = Duration::from_millis(100);
 const ID_CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(300);
 /// How long a removed agent has to confirm its empty configuration before it is disconnected.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of runs for which the link remembers the board's cursor.
+/// Maximum number of agent runs for which the link remembers the last record that was evaluated.
 const BOARD_CURSORS_MAX: usize = 10_000;
 const NEVER: Mono = Mono(u64::MAX);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(IDLE_TIMEOUT_S);
@@ -64,7 +64,7 @@ struct Inner {
     capabilities: Capabilities,
     /// The capabilities in the agent's latest hello. Older agents list none.
     listed_capabilities: Option<Capabilities>,
-    /// The revision counter of the latest offer.
+    /// The revision counter of the configuration that was last sent to the agent.
     offered_counter: u64,
     /// The revision that is active on the agent.
     applied: Option<Revision>,
@@ -73,9 +73,9 @@ struct Inner {
     /// Whether the agent was removed from the fleet. The link then ends once the agent has stopped
     /// probing, or after a short timeout.
     is_leaving: bool,
-    /// When to offer the configuration next. It is normally offered once per session, or two
-    /// managers would replace each other's forever. A rejected offer is repeated, because the cause
-    /// may have been temporary, such as a full disk.
+    /// When to send the configuration next. It is normally sent once per session, or two managers
+    /// would replace each other's forever. A rejected configuration is sent again, because the
+    /// cause may have been temporary, such as a full disk.
     offer_at: Mono,
     outbox: VecDeque<Message>,
     /// For each run, the last sequence number passed to the board. The agent resends records that
@@ -90,8 +90,8 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether a disconnection has begun or been classified since the last save. Reports need this
-    /// information promptly.
+    /// Whether a disconnection has begun, or its cause has been determined, since the last save.
+    /// Reports need this information promptly.
     has_unsaved_absence: bool,
     /// The number of sessions so far, which identifies the current one.
     sessions: u64,
@@ -186,7 +186,7 @@ impl Link {
         self.notifier.notify();
     }
 
-    /// Notifies the agent that its line is working, which overrules its guess.
+    /// Tells an agent that has guessed its internet connection to be down that it is working.
     pub(crate) fn overrule_guess(&self) {
         let mut inner = lock(&self.inner);
         // An older agent would reject this message, and one may have connected since the guess was

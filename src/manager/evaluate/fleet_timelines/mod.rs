@@ -22,26 +22,27 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{DownWhen, Rules, Versioned, Wall};
 
-/// The timelines of the rows and targets of a [`FleetLayout`].
+/// The per-agent and overall timelines of the targets in a [`FleetLayout`].
 #[derive(Debug, Default)]
 pub struct FleetTimelines {
-    /// Each row's timeline as the agent measured it.
+    /// The timeline of each agent-target pair, as the agent measured it.
     pub measured: Vec<Timeline>,
-    /// Each row's timeline after suppression, if any applies. Boxed because that is rare.
+    /// The timeline of each agent-target pair without the failures that an uplink or dependency
+    /// outage explains, if there are any. Boxed because that is rare.
     suppressed: Vec<Option<Box<Timeline>>>,
     /// For each agent, the periods in which its uplink was down.
     uplinks: Vec<Vec<Suppression>>,
     targets: Vec<Timeline>,
     /// The agents whose uplink needs to be re-evaluated.
     dirty_uplinks: BTreeSet<AgentNo>,
-    /// The ranks of the targets that need to be re-evaluated.
+    /// The targets that need to be re-evaluated, identified by their position in dependency order.
     dirty_ranks: BTreeSet<usize>,
-    /// The times at which targets must be re-evaluated even if no row changes.
+    /// The times at which targets must be re-evaluated even if no results arrive.
     rechecks: BTreeSet<(Wall, TargetNo)>,
 }
 
 impl FleetTimelines {
-    /// Creates empty timelines for the rows and targets of `plan`.
+    /// Creates empty per-agent and overall timelines for the targets of `plan`.
     pub fn new(plan: &FleetLayout) -> FleetTimelines {
         FleetTimelines {
             measured: vec![Timeline::default(); plan.agents.len()],
@@ -52,8 +53,8 @@ impl FleetTimelines {
         }
     }
 
-    /// Replaces a row's measured timeline. The change takes effect at the next
-    /// [`FleetTimelines::update`].
+    /// Replaces the timeline that one agent measured for a target. The change takes effect at the
+    /// next [`FleetTimelines::update`].
     pub fn set_row(&mut self, plan: &FleetLayout, row: RowNo, timeline: Timeline) {
         self.measured[row] = timeline;
         let target = plan.target_of(row);
@@ -64,7 +65,8 @@ impl FleetTimelines {
         }
     }
 
-    /// Returns a row's timeline after suppression.
+    /// Returns one agent's timeline for a target, without the failures that an uplink or dependency
+    /// outage explains.
     pub fn row(&self, row: RowNo) -> &Timeline {
         self.suppressed[row].as_deref().unwrap_or(&self.measured[row])
     }
@@ -79,8 +81,8 @@ impl FleetTimelines {
         if last.span.until == Wall(u64::MAX) { Some(last.span.from) } else { None }
     }
 
-    /// Adds to a site's `context` the periods in which `agent` had anchors, and those in which all
-    /// of them were down.
+    /// Adds to a site's `context` the periods in which `agent` had anchors (targets that test its
+    /// uplink), and those in which all of them were down.
     pub(crate) fn add_anchors(
         &self,
         plan: &FleetLayout,
@@ -146,8 +148,8 @@ impl FleetTimelines {
         }
     }
 
-    /// Returns the periods in which an agent's uplink was down, according to the anchors that it
-    /// had at the time.
+    /// Returns the periods in which an agent's uplink was down, according to the targets that were
+    /// configured to test it at the time.
     fn uplink_outages(&self, plan: &FleetLayout, agent: AgentNo) -> Vec<Suppression> {
         let mut outages = Vec::new();
         for (era, anchors) in &plan.anchors_over_time[agent] {
@@ -168,8 +170,9 @@ impl FleetTimelines {
         all.into_iter().filter_map(|outage| outage.within(era)).collect()
     }
 
-    /// Recomputes a row's suppressed timeline from the outages of `agent`'s uplink and of the
-    /// target's `parents`. Returns the time at which to repeat this even if nothing changes.
+    /// Recomputes which of `agent`'s failures for a target are explained by outages of its uplink
+    /// or of the target's `parents`. Returns the time at which to repeat this even if nothing
+    /// changes.
     fn suppress(
         &mut self,
         row: RowNo,
@@ -209,9 +212,11 @@ pub fn take_due<N: Ord + Default>(
     std::mem::replace(queue, later).into_iter().map(|(_, value)| value)
 }
 
-/// Combines the timelines of a target's rows by quorum. A row counts only while it is scheduled.
+/// Combines a target's per-agent timelines by quorum. An agent counts only while it is scheduled to
+/// probe the target.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
-    // The target's state can change only when the rules, a row's state or a row's schedule change.
+    // The target's state can change only when the rules change, or when an agent's view or schedule
+    // does.
     let mut times: Vec<Wall> = Vec::new();
     for row in rows {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
@@ -234,8 +239,9 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
     Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
-/// Returns the timeline of an uplink, which is down only while all of its anchors are down. An
-/// anchor without results may still be reachable, so it does not count as down.
+/// Returns the timeline of an uplink, which is down only while all of its anchors (targets that
+/// should always respond) are down. An anchor without results may still be reachable, so it does
+/// not count as down.
 fn uplink_timeline(anchors: &[&Timeline]) -> Timeline {
     let down_when = DownWhen::AtLeast(anchors.len() as u32);
     combine_rows(&Versioned::new(Rules { down_when, ..Rules::default() }, Vec::new()), anchors)

@@ -1,4 +1,4 @@
-//! Debounces the results of a row into a state: up, slow or down.
+//! Debounces one agent's results for a target into a state: up, slow or down.
 //!
 //! A state holds until enough consecutive results contradict it. It takes `down_after` failures to
 //! go down, and `up_after` results to recover or to switch between up and slow. If there is no
@@ -13,7 +13,7 @@ use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::{RESULTS_MAX, Rules, Wall, micros};
 
 words! {
-    /// The state of a row or a target. The variants are in display order.
+    /// The state of a target, overall or as one agent sees it. The variants are in display order.
     pub enum State {
         Down = "down",
         /// Probes fail, but one of the target's dependencies is down too.
@@ -61,7 +61,7 @@ pub struct Streak {
     pub since: Wall,
 }
 
-/// The debounced state of a row, and the recent results that may change it.
+/// The debounced state of a target as one agent sees it, and the recent results that may change it.
 #[derive(Debug, Clone, Default)]
 pub struct Health {
     /// The current state (up, slow or down) and its start, or `None` if there are too few results.

@@ -1,5 +1,5 @@
-//! The structure of a fleet in indexed form: its rows and targets, each agent's anchors, and the
-//! dependency graph.
+//! The structure of a fleet in indexed form: its targets, its rows (agent-target pairs), each
+//! agent's anchors (targets that test its uplink), and the dependency graph.
 //!
 //! Agents, targets and rows each have their own index type, so that they can't be mixed up.
 
@@ -50,20 +50,21 @@ index_types! {
     AgentNo,
     /// The index of a target, in order of name.
     TargetNo,
-    /// The index of a row, ordered by target and then by agent.
+    /// The index of a row (an agent-target pair), ordered by target and then by agent.
     RowNo,
 }
 
-/// The rows and targets of a fleet and the relations between them.
+/// The targets of a fleet, the agents that probe them, and the dependencies between them.
 #[derive(Debug, Default)]
 pub struct FleetLayout {
-    /// The agent of each row, indexed by [`RowNo`].
+    /// The agent of each agent-target pair, indexed by [`RowNo`].
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
-    /// For each agent, the rows of its current anchors.
+    /// For each agent, the rows of its current anchors: the targets that test its uplink.
     pub anchors: Vec<Vec<RowNo>>,
-    /// For each agent, every period in which it had anchors, with their rows.
+    /// For each agent, every period in which it had targets that test its uplink, with the rows of
+    /// those targets.
     pub anchors_over_time: Vec<Vec<(Span, Vec<RowNo>)>>,
     /// The targets in topological order: each comes after those that it depends on.
     pub order: Vec<TargetNo>,
@@ -116,7 +117,7 @@ impl FleetLayout {
         plan
     }
 
-    /// Adds a row to `target`, which must be either the last target added or a new one. The
+    /// Adds an agent to `target`, which must be either the last target added or a new one. The
     /// target's group and host are taken as of time `at`.
     fn add_row(&mut self, target: &CatalogueTarget, at: Wall) {
         let row = self.agents.len();
@@ -212,7 +213,8 @@ impl FleetLayout {
         TargetNo(self.targets.partition_point(|target| target.rows.end <= row.0))
     }
 
-    /// Returns the row for `agent` and `target`, if there is one.
+    /// Returns the index of this agent-target pair, or `None` if the agent doesn't probe the
+    /// target.
     pub fn row(&self, agent: AgentNo, target: &Name) -> Option<RowNo> {
         self.rows_of(self.target_index(target)?).find(|row| self.agents[*row] == agent)
     }

@@ -22,16 +22,17 @@ use crate::manager::evaluate::packet_loss::Packets;
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// The number of intervals without a result after which a row is stale.
+/// The number of probe intervals without a result after which an agent's view of a target is stale.
 const STALE_INTERVALS: u32 = 3;
-/// The minimum time before a row is stale, so that rows with short intervals survive a reconnect.
+/// The minimum time without a result before a target is stale, so that targets with short intervals
+/// keep their state across a reconnect.
 const STALE_MIN: Duration = Duration::from_secs(2);
 
 /// If probing of a target restarts within this time after it stopped, the agent has only applied
 /// new settings.
 const REPLACED_WITHIN: Duration = Duration::from_secs(1);
 
-/// The information that a record carries for one row.
+/// The information that an agent's record carries about one target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowRecord {
     /// A probe result, with the latency (`None` for a failure) and the evidence about
@@ -46,7 +47,7 @@ pub enum RowRecord {
     Ended,
 }
 
-/// A row's timeline while it is being built.
+/// One agent's timeline for a target, while it is being built.
 #[derive(Debug, Clone, Default)]
 pub struct RowTimeline {
     /// The period that the timeline covers.
@@ -58,7 +59,7 @@ pub struct RowTimeline {
     /// The start time of the latest probe.
     pub last: Option<Wall>,
     /// The state changes, including the last one before the window. The list is shared
-    /// copy-on-write with the [`Timeline`]s built from this row.
+    /// copy-on-write with the [`Timeline`]s built from it.
     changes: Arc<Vec<StateChange>>,
     /// The start of the current scheduled period, or `None` if probing is not scheduled.
     scheduled_from: Option<Wall>,
@@ -68,7 +69,8 @@ pub struct RowTimeline {
     pub changed: bool,
 }
 
-/// Returns how long a row can go without a result before it is stale.
+/// Returns how long a target that is probed every `interval` can go without a result before it is
+/// stale.
 pub fn stale_after(interval: Duration) -> Duration {
     (interval * STALE_INTERVALS).max(STALE_MIN)
 }
@@ -206,7 +208,7 @@ impl RowTimeline {
         }
     }
 
-    /// Marks the row stale from `at`, or from one interval after the last result if that is
+    /// Marks the timeline as stale from `at`, or from one interval after the last result if that is
     /// earlier.
     pub fn mark_stale(&mut self, at: Wall) {
         if let Some(last) = self.last {
@@ -346,8 +348,8 @@ impl RowTimeline {
             changes.clear();
         }
         if changes.last().is_none_or(|(_, same)| *same != state) {
-            // Grow by a quarter instead of doubling, because there are many rows and they rarely
-            // change.
+            // Grow by a quarter instead of doubling, because there are many timelines and they
+            // rarely change.
             if changes.len() == changes.capacity() {
                 changes.reserve_exact(changes.len() / 4 + 1);
             }

@@ -56,7 +56,7 @@ pub(crate) struct SiteOutage {
     /// The end of the outage, or [`ONGOING`].
     pub until: Wall,
     pub cause: SiteCause,
-    /// How the agent determined that its LAN or line was down.
+    /// How the agent determined that its LAN or internet connection was down.
     pub evidence: Option<PathEvidence>,
 }
 
@@ -98,7 +98,7 @@ impl SiteOutage {
     }
 }
 
-/// Describes what an agent observed when it concluded that its LAN or line was down.
+/// Describes what an agent observed when it concluded that its LAN or internet connection was down.
 pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
     match evidence {
         PathEvidence::Gateway => "the router did not answer",
@@ -116,8 +116,8 @@ pub(crate) struct Absence {
     /// Whether the agent was connected before this period. If not, the period begins when the
     /// manager started.
     pub follows_contact: bool,
-    /// Whether the absence is attributed to the site by elimination: the manager was reachable, and
-    /// the agent's records show neither a cause nor a working line.
+    /// Whether the disconnection is attributed to the site by elimination: the manager was
+    /// reachable, and the agent's records show neither a cause nor a working internet connection.
     pub is_unexplained: bool,
 }
 
@@ -128,9 +128,9 @@ pub(crate) struct SiteContext {
     pub absences: Vec<Absence>,
     /// A recent time at which the agent was connected, or `None` if it is disconnected.
     pub connected_at: Option<Wall>,
-    /// The periods in which the agent had anchors.
+    /// The periods in which the agent had anchors: targets that test its uplink.
     pub anchored: Vec<Span>,
-    /// The periods in which all of its anchors were down.
+    /// The periods in which all targets that test the agent's uplink were down.
     pub anchors_down: Vec<Span>,
 }
 
@@ -159,7 +159,8 @@ impl SiteTimeline {
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
         let SiteTimeline { running, mut outages } = records::run_timeline(histories, context, now);
 
-        // Anchors override the outages that the agent inferred, but not those that it measured.
+        // While the agent has targets that test its uplink, they override the outages that it
+        // inferred, but not those that it measured.
         outages.retain(|outage| {
             let is_inferred =
                 matches!(outage.evidence, Some(PathEvidence::Guess | PathEvidence::Networks));
@@ -190,7 +191,7 @@ impl SiteTimeline {
         SiteTimeline { running, outages: absorb_short(resolve_overlaps(outages)) }
     }
 
-    /// Returns when the LAN or the line went down, or `None` if neither is down now.
+    /// Returns when the LAN or the internet connection went down, or `None` if neither is down now.
     pub fn offline_since(&self) -> Option<Wall> {
         let last = self.outages.last()?;
         let is_offline =

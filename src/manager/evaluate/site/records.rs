@@ -22,12 +22,13 @@ const BOOT_MAX: Duration = Duration::from_secs(300);
 /// an ongoing fault more often than this.
 const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
 
-/// The evidence from one history.
+/// The evidence about a site's availability that one agent's stored records provide.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SiteRecords {
     /// The runs, in the order in which their first records arrived.
     runs: Vec<Run>,
-    /// The finished faults of the LAN and the line, and the pauses within runs.
+    /// The finished outages of the LAN and the internet connection, and the periods in which the
+    /// running agent was paused.
     outages: Vec<SiteOutage>,
     /// The periods whose records were lost.
     lost: Vec<Span>,
@@ -82,8 +83,8 @@ impl SiteRecords {
     pub fn apply(&mut self, epoch: Epoch, record: &Record, at: Wall) {
         let index = self.runs.iter().rposition(|run| run.epoch == epoch);
         if let Body::Gap { .. } = record.body {
-            // A gap may be written long after the records that it replaces, so its timestamp is
-            // ignored.
+            // A marker for lost records may be written long after they were created, so its
+            // timestamp is ignored.
             if let Some(index) = index.or(self.runs.len().checked_sub(1)) {
                 let lost_count = &mut self.runs[index].lost_count;
                 *lost_count = lost_count.saturating_add(record.span().count());
@@ -147,7 +148,8 @@ impl SiteRecords {
         }
     }
 
-    /// Returns the periods in which failures were excused.
+    /// Returns the periods in which failures didn't count against their targets, because the
+    /// agent's network seemed to be down.
     pub(super) fn excused_periods(&self) -> impl Iterator<Item = Span> {
         let periods = self.excused.iter();
         periods.map(|period| Span { from: period.first, until: period.last.after(period.interval) })
@@ -201,8 +203,8 @@ impl Run {
         }
     }
 
-    /// Applies the state of the LAN and the line at `at`, and moves faults that have ended to
-    /// `finished`.
+    /// Applies the state of the LAN and the internet connection at `at`, and moves faults that have
+    /// ended to `finished`.
     fn apply_path(
         &mut self,
         path: &PathState,

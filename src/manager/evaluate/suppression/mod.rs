@@ -25,18 +25,19 @@ use super::timeline::{StateChange, Timeline};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
-/// One outage of a cause, during which failures are suppressed.
+/// An outage of an uplink or a dependency (the cause), during which failures of the targets behind
+/// it are not counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suppression {
-    /// The estimated time of the cause's last successful probe. Outages that start after this time
-    /// are attributed to the cause.
+    /// The estimated time of the last successful probe of the uplink or dependency. Outages that
+    /// start after this time are attributed to its failure.
     pub last_answer: Wall,
     pub span: Span,
 }
 
 impl Suppression {
-    /// Clips the suppression to `era`, the period in which the cause applied. Returns `None` if
-    /// they don't overlap.
+    /// Clips this outage to `era`, the period in which the target relied on the uplink or
+    /// dependency. Returns `None` if they don't overlap.
     pub fn within(self, era: Span) -> Option<Suppression> {
         let span = self.span.overlap(era)?;
         Some(Suppression { last_answer: self.last_answer.max(era.from), span })
@@ -94,16 +95,17 @@ pub fn suppressed(
             continue;
         }
 
-        // Failures between or after the causes must last this long to be an outage on their own.
+        // Between or after outages of the uplink or a dependency, failures must last this long to
+        // be an outage on their own.
         let Rules { interval, down_after, .. } = rules.at(period.from);
         let min_outage = interval.saturating_mul(*down_after);
 
-        // The end of the last cause that has been applied to this outage.
+        // The end of the last uplink or dependency outage that explains part of this outage.
         let mut cause_end: Option<Wall> = None;
         let first = causes.partition_point(|cause| cause.span.until <= period.from);
         for Suppression { last_answer, span } in &causes[first..] {
-            // If the outage started after the cause's last success, the cause was probably already
-            // down and merely detected later.
+            // If the outage started after the last successful probe of the uplink or dependency,
+            // that was probably already down and merely detected later.
             let started_with_cause = cause_end.is_none() && *last_answer < period.from;
             let from = if started_with_cause { period.from } else { span.from.max(period.from) };
             if from >= period.until || from > now {
@@ -119,7 +121,8 @@ pub fn suppressed(
             cause_end = Some(span.until);
         }
 
-        // Handle the part of the outage that outlasts its last cause.
+        // Handle the time for which the target stayed down after its uplink and dependencies
+        // recovered.
         let Some(end) = cause_end else { continue };
         if end >= period.until || end > now {
             continue;

@@ -23,7 +23,7 @@ pub type StateChange = (Wall, State);
 const FLAP_TRANSITIONS: usize = 6;
 const FLAP_WINDOW_MS: u64 = 600_000;
 
-/// The states of a row over time, or of a target over all its rows.
+/// The states of a target over time, either as one agent sees it or combined across all agents.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Timeline {
     /// The state changes. Nothing was measured before the first, and the last holds indefinitely.

@@ -37,7 +37,7 @@ struct Waiting<K, T> {
     /// Whether the network may have failed briefly, in which case the target's next result
     /// determines the cause.
     is_doubted: bool,
-    /// Whether this result directly follows one for which `is_doubted` is set.
+    /// Whether this is the target's next result after one for which `is_doubted` is set.
     is_next: bool,
 
     /// Whether the network worked, or `None` if that is not known yet.
@@ -52,10 +52,12 @@ impl<K, T> Waiting<K, T> {
     }
 }
 
-/// The known state of the network up to a certain distance.
+/// The known state of the network for addresses up to a certain distance (address scope) from the
+/// agent.
 #[derive(Debug, Clone, Copy, Default)]
 struct Route {
-    /// The start of the latest probe that was answered at this distance or beyond.
+    /// The start of the latest probe that was answered by a host in this address scope or a more
+    /// distant one.
     heard: Option<Mono>,
     /// When the network failed, if it is down.
     fails: Option<Mono>,
@@ -77,7 +79,7 @@ pub struct NetworkState {
 /// Infers the state of an agent's network from its results. `K` names a target, and `T` is a result.
 #[derive(Debug)]
 pub struct Network<K, T> {
-    /// The state of the network, indexed by distance.
+    /// The state of the network for each address scope, nearest first.
     ways: [Route; 3],
     /// The results that are held back, oldest first.
     waiting: Vec<Waiting<K, T>>,
@@ -95,7 +97,8 @@ impl<K, T> Default for Network<K, T> {
 }
 
 impl<K: Clone + Eq + Hash, T> Network<K, T> {
-    /// Records a response from this distance to a probe that started at `began`.
+    /// Records that a host in the address scope `distance` answered a probe that started at
+    /// `began`.
     pub fn answered(&mut self, distance: AddressScope, began: Mono, now: Mono) {
         let mut was_down = false;
         for way in &mut self.ways[..=distance as usize] {
@@ -116,7 +119,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
             waiting.worked = (!waiting.is_doubted).then_some(true);
         }
         if is_doubtful {
-            // The state of the network at greater distances is uncertain again too.
+            // The state of the network for more distant address scopes becomes uncertain too.
             for way in &mut self.ways {
                 (way.fails, way.doubted_until) = (None, now);
             }
@@ -148,8 +151,9 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
     }
 
-    /// Classifies the held results if no host is left that could respond. `may_answer` returns
-    /// whether such a host exists at a given distance or beyond.
+    /// Decides whether the network caused the held failures, if no host is left that could respond.
+    /// `may_answer` returns whether such a host exists in a given address scope or a more distant
+    /// one.
     pub fn settle(&mut self, may_answer: impl Fn(AddressScope) -> bool, now: Mono) {
         for distance in AddressScope::ALL {
             let waits = |w: &Waiting<K, T>| w.is_open() && w.silence.distance >= distance;
@@ -158,7 +162,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 return;
             };
             if self.ways[distance as usize].heard >= Some(first) {
-                // The network works up to this distance.
+                // The network works for this address scope and all nearer ones.
                 continue;
             }
             let is_late = now.since(first) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
@@ -169,7 +173,7 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 let all = self.waiting.iter_mut().filter(|waiting| waits(waiting));
                 all.for_each(|waiting| waiting.worked = Some(works));
             }
-            // Greater distances can only be classified after this distance has been.
+            // More distant address scopes can't be classified before this one is.
             return;
         }
     }

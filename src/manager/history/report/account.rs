@@ -55,8 +55,8 @@ pub(super) struct MaintenanceEntry {
     pub down_ms: u64,
 }
 
-/// Provides queries over the selected part of one history window. A target is identified by its
-/// label in the catalogue.
+/// Answers a report's queries about the selected targets within one period. A target is identified
+/// by its label, its unique name in the catalogue.
 pub(super) struct Accountant<'w> {
     past: &'w HistoryWindow<ProbeCounts>,
     part: &'w Selection,
@@ -79,7 +79,7 @@ impl<'w> Accountant<'w> {
         Accountant { past, part, sites }
     }
 
-    /// Classifies the time for which a target `existed`.
+    /// Classifies the time for which a target `existed` as up, down, excluded or unobserved.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
         Ledger::new(existed, excluded, &self.changes(target, None), &self.explanations(target))
@@ -163,7 +163,8 @@ impl<'w> Accountant<'w> {
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Pending, self.undelivered(target), None),
-            // An agent that kept recording inconclusive results during an outage blamed its network.
+            // If an agent kept recording inconclusive results during a site outage, it attributed
+            // the failures to its own network.
             explanation(
                 UnobservedCause::Line,
                 unknown.clone().without(&stopped),
@@ -227,7 +228,7 @@ impl<'w> Accountant<'w> {
         Spans::new(periods)
     }
 
-    /// Returns the time for which one of the target's agents has yet to deliver results.
+    /// Returns the period whose results one of the target's agents has yet to deliver.
     fn undelivered(&self, target: &Name) -> Spans {
         let pending = self.pending_agents(target);
         let from = pending.iter().map(|agent| agent.delivered_until.unwrap_or_default()).min();
@@ -377,7 +378,8 @@ pub(super) fn merge_maintenance(mut entries: Vec<MaintenanceEntry>) -> Vec<Maint
 }
 
 impl MaintenanceEntry {
-    /// Returns a key that is equal for all targets of one occurrence, and sorts by time.
+    /// Returns a key that identifies one occurrence of a maintenance window across all its targets,
+    /// and sorts by time.
     fn occurrence(&self) -> impl Ord {
         (self.span, self.exclude, self.entered_afterwards, &self.comment)
     }

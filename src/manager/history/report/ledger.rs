@@ -22,7 +22,7 @@ use crate::model::stats::Spans;
 words! {
     /// The reason why a target's state is unknown.
     pub enum UnobservedCause {
-        /// The line or the LAN of the agent's site was down.
+        /// The internet connection or the LAN of the agent's site was down.
         Line = "line",
         Host = "host",
         Agent = "agent",

@@ -43,18 +43,20 @@ pub(crate) use request::{Format, ReportRequest, UnobservedRule};
 /// The default length of a report's window.
 pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
-/// The statistics of one row, or the sum of several.
+/// The statistics of one target as seen by one agent, or the sum of several such statistics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReportStats {
     pub counted: ProbeCounts,
     pub uptime: Uptime,
     /// The time for which probing was scheduled.
     pub scheduled_ms: u64,
-    /// The use of the time for which the targets existed. It is empty for a single agent's row.
+    /// The time for which the targets existed, broken down into up, down, excluded and unobserved.
+    /// It is empty in per-agent statistics.
     pub(crate) time: TimeTotals,
-    /// The part of the excluded time whose maintenance window was entered afterwards.
+    /// The excluded time that is due to maintenance windows that were added retroactively.
     pub(crate) excluded_afterwards_ms: u64,
-    /// The most recently seen certificate. For several rows, this is the [`worst`] one.
+    /// The most recently seen certificate. In statistics that combine several agents or targets,
+    /// this is the [`worst`] one.
     pub certificate: Option<Certificate>,
 }
 
@@ -131,13 +133,13 @@ impl ReportStats {
 pub struct TargetReport {
     /// The name to display, which is unique within the report.
     pub name: Name,
-    /// The target's label in the catalogue.
+    /// The name that identifies the target uniquely among all current and former targets.
     pub(crate) label: Name,
     /// Whether the target has been removed from the fleet.
     pub(crate) removed: bool,
     /// When the target existed within the report's window and groups.
     pub(crate) existed: Spans,
-    /// The use of the time in `existed`.
+    /// The time in `existed`, classified as up, down, excluded or unobserved.
     ledger: Ledger,
     /// The last group that the target had within the report.
     pub group: Option<Name>,
@@ -172,7 +174,8 @@ pub struct Report {
     maintenance: Vec<MaintenanceEntry>,
     /// Whether any agent may still deliver results for the period.
     has_missing_results: bool,
-    /// Those of these agents that the reader may know about, sorted by name.
+    /// The agents that may still deliver results and that the report's reader may know about,
+    /// sorted by name.
     pending: Vec<PendingAgent>,
 }
 
@@ -246,7 +249,7 @@ pub(crate) fn build(
 }
 
 impl Report {
-    /// Returns the uptime of a row, a target or a total, under the report's rule for unobserved time.
+    /// Returns the uptime in `stats`, counting unobserved time as the report's rule specifies.
     fn uptime_of(&self, stats: &ReportStats) -> Ratio {
         let Ratio(up_ms, observed_ms) = stats.uptime.share();
         match self.request.unobserved {
@@ -295,7 +298,8 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-/// Returns the report of a target, or `None` if it did not exist within the window and `part`.
+/// Returns the report of a target, or `None` if it was not in the selection `part` at any time in
+/// the window.
 fn target_report(
     past: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
@@ -311,7 +315,7 @@ fn target_report(
     }
     let existed = past.existed(label, part);
     let is_migrated = catalogue.predates(window.from) && catalogue.was_migrated(target);
-    // A report until now includes the targets that no manager has loaded yet.
+    // A report that ends now includes newly added targets that no manager has loaded yet.
     let is_new = target.added() == window.until;
     if existed.is_empty() && !is_migrated && !is_new {
         return None;
@@ -380,7 +384,8 @@ fn availability(
     }
 }
 
-/// Adds a target to the totals of its groups. If it has moved, each group gets its own part.
+/// Adds a target to the totals of its groups. If it has moved between groups, each gets the time
+/// that the target spent in it.
 fn add_to_groups(
     totals: &mut BTreeMap<Name, ReportStats>,
     past: &HistoryWindow<ProbeCounts>,
@@ -411,14 +416,15 @@ fn add_to_groups(
     }
 }
 
-/// Adds a suffix to the names that several targets have had. The target that has such a name as its
-/// label keeps it.
+/// Adds a suffix to any name that several targets have had. The target whose label (its unique name
+/// in the catalogue) equals that name keeps it unchanged.
 fn make_names_unique(targets: &mut [TargetReport]) {
     let keeping = targets.iter().filter(|target| target.name == target.label);
     let mut taken: HashSet<Name> = keeping.map(|target| target.name.clone()).collect();
     for target in targets.iter_mut().rev().filter(|target| target.name != target.label) {
         if taken.contains(&target.name) {
-            // Prefer the label, which also selects this target on the command line.
+            // Prefer the target's unique label, because it also selects this target on the command
+            // line.
             let is_label_usable =
                 target.label.as_str().starts_with(&format!("{}.former", target.name))
                     && !taken.contains(&target.label);

@@ -204,8 +204,8 @@ impl Report {
         following_table(["SITE OUTAGE", "BEGAN", "LASTED", "WHY"], rows)
     }
 
-    /// Lists the connections that lost a packet. Each site has its own row, because an average over
-    /// all sites would hide a single bad line.
+    /// Lists the connections that lost a packet. Sites are listed separately, because an average
+    /// over all of them would hide a single bad internet connection.
     fn packet_loss_table(&self) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {

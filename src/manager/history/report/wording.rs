@@ -13,7 +13,7 @@ use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
-/// Maximum number of targets listed by name in one row.
+/// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of agents listed by name in the note on missing results.
 const AGENTS_LISTED_MAX: usize = 20;
@@ -124,7 +124,8 @@ impl Report {
         all
     }
 
-    /// Lists some of the report's targets, or says that they are all of the report or of a group.
+    /// Lists `names`, or describes them collectively if they are all the targets of the report or
+    /// of a group.
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
         let names: Vec<&str> = names.into_iter().collect();
         let count = format_count(names.len() as u64);

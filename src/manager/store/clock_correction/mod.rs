@@ -40,8 +40,8 @@ use crate::sys::files::{self, Stamp};
 
 /// Maximum number of [`ClockSetting`]s kept per agent. The oldest are dropped first.
 const CLOCK_SETS_MAX: usize = 4096;
-/// The `seq` of an entry for a boot that a keepalive has dated, but whose `clock` record has not
-/// arrived yet. This value is stored on disk.
+/// The placeholder `seq` for a boot whose time is known from a keepalive, but whose `clock` record
+/// has not arrived yet. This value is stored on disk.
 const AWAITED: u64 = u64::MAX;
 /// Clocks are assumed to drift by at most one part in this many. This bounds how far delayed
 /// keepalives can move a boot time.
@@ -60,7 +60,8 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot was placed directly before the next one for lack of better evidence.
+    /// Whether the boot time is a guess that places the boot's records directly before the next
+    /// boot, for lack of better evidence.
     is_estimate: bool,
 }
 
@@ -141,7 +142,8 @@ fn signed(ms: u64) -> i64 {
 }
 
 impl ClockSetting {
-    /// Returns the host's boot time on the manager's clock, if a keepalive has dated this entry.
+    /// Returns the host's boot time on the manager's clock, if a keepalive has measured this
+    /// entry's clock offset.
     fn booted_ms(&self) -> Option<i64> {
         if self.is_estimate.is_some() {
             return None;
@@ -256,8 +258,8 @@ impl AgentState {
         }
     }
 
-    /// Stores the measurement from a keepalive if it adds information. A changed boot time applies
-    /// from record `next_seq` on.
+    /// Stores the clock offset from a keepalive if it is the first for its boot, or implies a
+    /// different boot time. A changed boot time applies from record `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
         match self.clock_sets.iter_mut().rfind(|set| set.boot == measured.boot) {
@@ -294,7 +296,8 @@ impl AgentState {
             .find_map(ClockSetting::booted_ms)
     }
 
-    /// Creates the entries for a fork's epoch, unless it already has some.
+    /// Creates the clock entries for the new epoch that an agent starts after being restored from a
+    /// snapshot (a fork), unless it already has some.
     ///
     /// The fork continues with the clock setting that applied at the last common record. Later
     /// entries of the parent epoch don't apply, because the restore has undone them. The restore
@@ -356,9 +359,9 @@ impl AgentState {
         let seq = if record.seq <= 2 { 0 } else { record.seq };
         let base_ms = diff_ms(record.at, Wall(up_ms));
 
-        // The manager can't detect a fork while its disk is failing, so this record may already
-        // have arrived under the parent's epoch. Remove that entry, because it doesn't apply to the
-        // parent's stored records.
+        // While its disk is failing, the manager can't detect that an agent was restored from a
+        // snapshot, so this record may already have arrived under the previous epoch. Remove that
+        // entry, because it doesn't apply to that epoch's stored records.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
@@ -380,7 +383,7 @@ impl AgentState {
             }
         }
         if self.clock_sets.is_empty() {
-            // Earlier runs have no entry, so fix their offset to keep it from changing with the
+            // Earlier runs have no entry, so freeze their offset to keep it from changing with the
             // current one.
             self.otherwise_ms.get_or_insert(0);
         }
@@ -445,7 +448,8 @@ impl AgentState {
         Some(BootTime { ms, is_estimate: false })
     }
 
-    /// Computes the offsets of one boot's entries. An undated boot gets the latest known offset.
+    /// Computes the clock offsets of one boot's entries. If the boot time is unknown, the latest
+    /// known offset is used.
     fn offsets_in_boot(
         &self,
         boot: &[ClockSetting],

@@ -49,8 +49,8 @@ pub struct History {
     runs: Runs,
     /// The appender for the epoch that was written most recently.
     writer: Option<Appender>,
-    /// Whether any of the writer's records came from the agent, as opposed to gaps that the manager
-    /// wrote itself.
+    /// Whether any of the writer's records came from the agent, as opposed to markers for lost
+    /// records, which the manager writes itself.
     has_received: bool,
     /// The durable positions that have not been acknowledged yet.
     durable: Vec<(Epoch, u64)>,
@@ -191,7 +191,8 @@ impl History {
         self.index.locate(epoch, seq)?.checksum(seq).ok()?
     }
 
-    /// Records that `epoch` is a fork whose first record is `after + 1`.
+    /// Records that `epoch` branched off an earlier epoch after a restore from a snapshot, so that
+    /// its first record is `after + 1`.
     pub fn begin_after(&mut self, epoch: Epoch, after: u64) -> Result<()> {
         // If the epoch already has records, its start is known.
         if self.cursor(epoch) == 0 && after > 0 {
@@ -231,7 +232,7 @@ impl History {
         Ok(true)
     }
 
-    /// Appends a gap for the records up to `through` that are not stored and will never arrive.
+    /// Appends a gap record, which marks the missing records up to `through` as lost for good.
     pub fn append_gap(
         &mut self,
         epoch: Epoch,
@@ -242,7 +243,7 @@ impl History {
         if through <= self.cursor(epoch) {
             return Ok(());
         }
-        // The gap must not become durable before the records that precede it.
+        // The marker for lost records must not become durable before the records that precede it.
         let cursor = self.durable_cursor(epoch, SyncTrust::Lost)?;
         let span = SeqSpan { first: cursor + 1, seq: through };
         let body = Body::Gap { first: span.first, why };

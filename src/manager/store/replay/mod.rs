@@ -216,7 +216,7 @@ pub fn segment_start(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Opti
 /// Returns the corrected time of a segment's last record, or `None` if that is unknown.
 fn ends(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wall> {
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
-    // A gap may have been written long after the records that it replaces.
+    // A marker for lost records may have been written long after they were created.
     if matches!(record.body, Body::Gap { .. }) {
         return None;
     }

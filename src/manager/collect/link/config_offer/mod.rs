@@ -1,7 +1,8 @@
-//! Builds an agent's configuration, and offers it until the agent has applied it.
+//! Builds an agent's configuration, and sends it until the agent has applied it. Each transmission
+//! is an *offer*, which the agent may reject.
 //!
-//! An agent only accepts a revision whose counter is higher than that of its current one. Since
-//! the fleet may change again before the agent has answered, several offers can be in flight. Each
+//! An agent only accepts a revision whose counter is higher than that of its current one. Since the
+//! fleet may change again before the agent has answered, several offers can be in flight. Each
 //! offer therefore gets a counter above all earlier ones, and each answer updates what the agent is
 //! known to have, even if it refers to an offer that has been superseded.
 
@@ -15,7 +16,7 @@ use crate::net::link::protocol::{self, Message, Offer};
 use crate::sys::clock;
 use crate::sys::threads;
 
-/// The pause before a rejected configuration is offered again.
+/// The pause before a configuration that the agent rejected is sent again.
 const OFFER_AGAIN: Duration = Duration::from_secs(120);
 
 /// The configuration that an agent should have, adapted to its capabilities.
@@ -37,7 +38,8 @@ impl AgentConfig {
 }
 
 impl Link {
-    /// Sets the agent's targets. If they have changed, they are offered once the agent is connected.
+    /// Sets the agent's targets. If they have changed, they are sent to the agent once it is
+    /// connected.
     pub fn set_targets(&self, targets: Vec<Target>) {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Hashing a large configuration takes a while, so it is done without the lock.
@@ -107,7 +109,8 @@ impl Link {
         }
     }
 
-    /// Returns the lines to send now: queued messages, and a keepalive and an offer if they are due.
+    /// Returns the lines to send now: queued messages, plus a keepalive and the configuration if
+    /// they are due.
     pub(super) fn take_outgoing(&self, keepalive_at: &mut Mono) -> String {
         let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
         if clock::mono() >= *keepalive_at {
@@ -118,7 +121,8 @@ impl Link {
         messages.iter().map(Message::line).collect()
     }
 
-    /// Returns the messages of the offer that is due, if any, and marks it as sent.
+    /// Returns the messages that carry the agent's configuration if it is due to be sent, and marks
+    /// it as sent.
     fn take_due_offer(&self) -> Vec<Message> {
         let mut inner = lock(&self.inner);
         let Some(config) = &inner.wanted else { return Vec::new() };
@@ -161,12 +165,14 @@ impl Link {
         if has_left {
             self.end_after_leaving("it has stopped probing");
         }
-        // If an edit was undone while its offer was in flight, another offer is due now.
+        // If an edit was undone while it was on its way to the agent, the configuration must now be
+        // sent again.
         self.notifier.notify();
         self.publish();
     }
 
-    /// Handles the agent's rejection of the offer with this `hash`. The agent keeps `current`.
+    /// Handles the agent's rejection of the configuration with this `hash`. The agent keeps
+    /// `current`.
     pub(super) fn handle_rejected(
         &self,
         hash: ContentHash,
@@ -174,8 +180,8 @@ impl Link {
         current: Option<Revision>,
     ) {
         let mut inner = lock(&self.inner);
-        // An offer that this manager sent before a restart can arrive late and take the same
-        // counter value.
+        // A configuration that this manager sent before a restart can reach the agent late and use
+        // up the same revision counter.
         let was_overtaken = current.as_ref().is_some_and(|current| {
             current.owner == self.manager.identity.id
                 && (inner.offered_counter..protocol::COUNTER_MAX).contains(&current.counter)

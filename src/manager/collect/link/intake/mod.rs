@@ -25,8 +25,8 @@ use crate::sys::clock;
 /// whose disk fails intermittently sends a keepalive for each change, up to one every 50 ms.
 const CONTROL_MESSAGES_MAX: usize = 200;
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Maximum number of runs that an agent may list in one session, which is about as many as fit in
-/// its spool.
+/// Maximum number of runs (one per start of the agent) that an agent may list in one session, which
+/// is about as many as fit in its spool.
 const RUNS_MAX: usize = 16_384;
 /// Maximum size of a batch of records, in lines and in bytes.
 const BATCH_LINES: usize = 256;
@@ -195,7 +195,7 @@ impl Intake {
         });
         let now = self.link.manager.now();
         for record in &records {
-            // The board may already have seen a record that was resent.
+            // A resent record may already have been evaluated, and must not count twice.
             if !self.link.advance_board_cursor(epoch, record.seq) {
                 continue;
             }
@@ -263,8 +263,8 @@ impl Intake {
         let is_first = self.link.with(|inner| {
             let is_first = inner.apply_status(&status, is_replaced, now);
             if let Some(current) = status.epochs.last() {
-                // An agent that was restored from a snapshot may already have sent records beyond
-                // the last one that it now reports.
+                // An agent that was restored from a snapshot may report a last record that precedes
+                // the ones it has already sent.
                 let evaluated = inner.board_cursors.get(&current.epoch).copied().unwrap_or(0);
                 let current = EpochRange { last: current.last.max(evaluated), ..*current };
                 inner.state.compare_clocks((at, status.up.as_ref()), now, &current, is_first);
@@ -274,8 +274,8 @@ impl Intake {
             }
             is_first
         });
-        // Once the agent has received the resume point of its current run, no gap may be written
-        // for that run. The agent would be unaware of the gap, and would reuse its sequence
+        // Once the agent has been told where to resume its current run, no records of that run may
+        // be marked as lost. The agent would be unaware of that, and would reuse their sequence
         // numbers.
         let current = status.epochs.last().map(|range| range.epoch);
         let continuing = current.filter(|epoch| self.listed.contains(epoch));
@@ -334,7 +334,7 @@ impl Inner {
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
             self.state.record_reconnect(now);
         }
-        // Offer the configuration again if it was rejected, because the cause may be gone. If another
+        // Resend the configuration if it was rejected, because the cause may be gone. If another
         // manager has replaced it, the resulting rejection will name that manager.
         let may_try = self.shown.rejected.is_some() || is_replaced;
         if may_try && self.applied != status.revision {

@@ -239,8 +239,8 @@ impl Store {
         self.link.notifier.notify();
     }
 
-    /// Stores the remaining records and the run's last sequence number at the end of the session,
-    /// since the agent may never reconnect.
+    /// Stores the remaining records and their last sequence number when the session ends, since the
+    /// agent may never reconnect.
     pub fn finish(&self) -> Result<()> {
         if self.retry_at().is_none() {
             // This also collects the result of a running fsync, which may have failed.
@@ -252,8 +252,9 @@ impl Store {
         Ok(())
     }
 
-    /// Compares the agent's spool with the history, and sends resume points for the `new` runs,
-    /// which the agent has just listed for the first time or has asked about.
+    /// Compares the agent's spool with the stored history, and tells the agent where to resume
+    /// sending each of the `new` runs. These are the runs that it has just listed for the first
+    /// time or has asked about.
     pub fn compare(
         &self,
         status: &Status,

@@ -9,14 +9,14 @@ use crate::model::record::GapReason;
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
 use crate::sys::journal::SyncTrust;
 
-/// Maximum number of runs to remember beyond those that fit into the last keepalive.
+/// Maximum number of an agent's runs to remember in addition to those listed in its last keepalive.
 pub const UNLISTED_MAX: usize = 4 * protocol::EPOCHS_MAX;
 
 impl Store {
-    /// Writes a gap for records that the agent announced earlier but no longer has, unless they are
-    /// already stored.
+    /// Marks records as lost in the history if the agent announced them earlier but no longer has
+    /// them, and they were never stored.
     ///
-    /// No gap is written for `continuing`, because the agent may still use those sequence numbers.
+    /// The run `continuing` is exempt, because the agent may still use those sequence numbers.
     pub(super) fn account_for(
         &self,
         status: &Status,
@@ -29,7 +29,8 @@ impl Store {
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
             for fork in status.forks.iter().filter(|fork| fork.after < history.cursor(fork.of)) {
-                // The agent now holds the records after the fork under the new epoch.
+                // The agent was restored from a snapshot, and has moved the records after the fork
+                // point to a new epoch.
                 for before in announced.iter_mut().filter(|before| before.epoch == fork.of) {
                     before.last = before.last.min(fork.after);
                 }
@@ -67,7 +68,7 @@ impl Store {
     /// Sends the agent the last stored sequence number of each run in `new`.
     pub(super) fn resume(&self, status: &Status, new: &[EpochRange]) {
         let announced = self.link.state().announced_epochs;
-        // The flag stays set unless the cursors are read successfully.
+        // Leave `distrusts_disk` set unless the resume positions are read successfully.
         let distrusts = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if distrusts { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {

@@ -1,7 +1,7 @@
 //! Formats a report as one self-contained HTML document that prints well on A4 and Letter.
 //!
-//! The document has a summary, a table with a day-by-day strip for each target, and then the lists.
-//! It contains no script and loads nothing.
+//! The document has a summary, a table with daily uptime bars for each target, and then lists of
+//! details, such as outages. It contains no script and loads nothing.
 
 mod lists;
 mod strip;

@@ -1,4 +1,5 @@
-//! The day-by-day strips of the HTML report, in the colours and bar heights of the status page.
+//! The charts of daily uptime bars in the HTML report. They use the colours and bar heights of the
+//! status page.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +9,19 @@ use crate::manager::history::report::ledger::{Ledger, TimeTotals};
 use crate::manager::history::report::{Report, UnobservedRule};
 use crate::model::maintenance::Span;
 
-/// Maximum number of days in a strip. If the period is longer, only its last days are drawn.
+/// Maximum number of days in a chart of uptime bars. If the period is longer, only its last days
+/// are drawn.
 const DAYS_MAX: usize = 366;
-/// Minimum number of positions in a strip, so that a short period doesn't get huge bars.
+/// Minimum number of days that a chart has room for, so that a short period doesn't get huge bars.
 const POSITIONS_MIN: usize = 14;
-/// Maximum number of dates above the strips.
+/// Maximum number of date labels above the uptime bars.
 const LABELS_MAX: usize = 5;
 /// The horizontal distance between two bars, in the units of the drawing.
 const PITCH: usize = 4;
-/// Minimum unobserved time per day that is shown in a strip. This hides ordinary restarts.
+/// Minimum unobserved time in a day for its uptime bar to show it. This hides ordinary restarts.
 const UNOBSERVED_MIN_MS: u64 = 30_000;
 
-/// The appearance of one day.
+/// The appearance of one day's uptime bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Bar {
     Up,
@@ -81,7 +83,7 @@ impl Bar {
     }
 }
 
-/// The local days that the strips of a report show.
+/// The local days for which a report shows uptime bars.
 pub(super) struct Calendar {
     days: Vec<(Date, Span)>,
     rule: UnobservedRule,
@@ -116,7 +118,7 @@ impl Calendar {
         self.days.len().max(POSITIONS_MIN)
     }
 
-    /// Draws the date labels above the strips, a whole number of weeks apart.
+    /// Draws the date labels above the uptime bars, a whole number of weeks apart.
     pub fn axis(&self) -> String {
         let step = self.positions().div_ceil(7 * LABELS_MAX) * 7;
         let mut labels = String::new();
@@ -130,7 +132,7 @@ impl Calendar {
         format!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{labels}</svg>")
     }
 
-    /// Draws a target's strip, with one dashed path for each kind of bar.
+    /// Draws a target's daily uptime bars, with one dashed SVG path for each kind of bar.
     pub fn strip(&self, ledger: &Ledger) -> String {
         let mut paths = BTreeMap::<Bar, String>::new();
         let mut failed_days = 0;
