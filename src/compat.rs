@@ -52,7 +52,7 @@ pub(crate) mod in_root {
     }
 
     pub mod config {
-        pub use crate::model::config::Catalogue as Edits;
+        pub use crate::model::config::{Catalogue as Edits, Catalogue as NameHistory};
         pub use crate::model::config::*;
         pub use crate::model::config::{
             RawStep as Draft, Selection as Part, SkipReason as Lack,
