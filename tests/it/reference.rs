@@ -111,6 +111,7 @@ fn keys(name: &str, file: &str, path: &str, usual: &[Setting], but: &[Setting]) 
                     let most = expected(file, path, key, &many).unwrap();
                     format!("list, {}", most.trim_end_matches(" entries"))
                 }
+                "an object" => "object".to_string(),
                 _ => takes.replace(" in quotes", ""),
             };
             let takes = takes.trim_start_matches("a ").trim_start_matches("an ");
