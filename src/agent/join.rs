@@ -19,6 +19,7 @@ use crate::net::resolve::Resolver;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files;
+use crate::sys::log;
 
 const KEY_FILE: &str = "manager.key";
 const ADDRESS_FILE: &str = "manager.address";
@@ -52,6 +53,7 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         let Invitation { agent, manager, .. } = &invitation;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
         if !args.flag("--no-run") {
+            log::line("the agent runs until you stop it; to start it again, run it without join");
             run(&dir)?;
         }
         Ok(ExitCode::SUCCESS)

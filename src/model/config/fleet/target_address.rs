@@ -12,6 +12,8 @@ use crate::model::{CheckKind, TargetAddress};
 /// The error for a line that is not recognizable as a target.
 pub const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
 
+const UNENCODED_PASSWORD: &str = "expected %2F, %3F and %23 for /, ? and # in a password";
+
 /// A URL scheme with a well-known port.
 struct Scheme {
     name: &'static str,
@@ -155,6 +157,11 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     let authority_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (authority, path) = rest.split_at(authority_end);
     let (user_info, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    // If a password contains both `@` and a delimiter, part of it would be taken for the host.
+    let is_password_cut = user_info.contains(':') && !path.starts_with('/') && path.contains('@');
+    if is_password_cut {
+        return Err(UNENCODED_PASSWORD.to_string());
+    }
     let path = path.split('#').next().unwrap_or_default();
     let defaults = scheme_defaults(scheme);
 
@@ -169,7 +176,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     };
     let address = match host_and_port.parse() {
         Err(_) if user_info.is_empty() && rest.contains('@') => {
-            return Err("expected %2F, %3F and %23 for /, ? and # in a password".to_string());
+            return Err(UNENCODED_PASSWORD.to_string());
         }
         parsed => parsed?,
     };
@@ -314,6 +321,8 @@ mod tests {
             ("dns://ns:53", "ns-53 ns:53"),
             ("dns://ns:53/", "ns-53 ns:53"),
             ("https://me:a/b@h", "expected %2F, %3F and %23 for /, ? and # in a password"),
+            ("a=http://me:p@ss#1@h/", UNENCODED_PASSWORD),
+            ("a=http://me:p@ss@h/@user", "a h:80"),
             ("gopher://h", "expected a port: gopher://h:PORT"),
             ("bücher=https://bücher.example/", NAME),
             ("b=https://bücher.example/", "b xn--bcher-kva.example:443"),
