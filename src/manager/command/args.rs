@@ -106,7 +106,12 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 /// another user's directory, the path is therefore checked with [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
-    let stored = READ.run(&fleet_file::last_path_file(&data), b"").ok()??;
+    let file = fleet_file::last_path_file(&data);
+    // Opening a named pipe would block. For another user's directory, `READ` makes this check.
+    if Owner::controlling(&data).is_none() && !file.is_file() {
+        return None;
+    }
+    let stored = READ.run(&file, b"").ok()??;
     let path = PathBuf::from(String::from_utf8(stored).ok()?);
     match Owner::controlling(&data) {
         Some(owner) if !is_safe_for_root(&path, &owner) => None,
