@@ -52,8 +52,8 @@ pub(crate) mod in_root {
     }
 
     pub mod config {
-        pub use crate::model::config::{Catalogue as Edits, Catalogue as NameHistory};
         pub use crate::model::config::*;
+        pub use crate::model::config::{Catalogue as Edits, Catalogue as NameHistory};
         pub use crate::model::config::{
             RawStep as Draft, Selection as Part, SkipReason as Lack,
             default_target_name as name_of, locate_problems as problems_at,

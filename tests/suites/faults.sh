@@ -130,7 +130,7 @@ for n in 1 2 3; do
 done
 mkdir "$dir/crowded"
 chown 65533:65533 "$dir/crowded"
-run crowded $user prlimit --nproc=11 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
+run crowded $user prlimit --nproc=12 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
 wait_for 10 "the agent" is_listening crowded
 rm -rf "$dir/manager"
 fleet "$(listening crowded)" "$(listening server)" 50

@@ -502,7 +502,9 @@ fn new_target(
         if let Some(target) = look_up(fleet, index, &key).next() {
             let name = &target.name;
             let address = target.full_address();
-            let message = format!("target {name} already exists, with the address {address}; to replace it, remove it first");
+            let message = format!(
+                "target {name} already exists, with the address {address}; to replace it, remove it first"
+            );
             return Err(SkipReason::Unparsable(message));
         }
     }

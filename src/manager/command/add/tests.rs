@@ -157,10 +157,20 @@ fn typed_names_are_kept_or_refused() {
         ("nas=h:1", Ok("nas")),
         ("copy=h:1", Ok("copy")),
         ("nas h:1", Ok("")),
-        ("nas h 2", Err("\"nas h 2\": target nas already exists, with the address h:1; to replace it, remove it first")),
+        (
+            "nas h 2",
+            Err(
+                "\"nas h 2\": target nas already exists, with the address h:1; to replace it, remove it first",
+            ),
+        ),
         ("nas | h | 2", Ok("nas-2")),
         ("web=https://h https://i", Ok("web, i-443")),
-        ("web=ssh://h", Err("\"web=ssh://h\": target web already exists, with the address h:443; to replace it, remove it first")),
+        (
+            "web=ssh://h",
+            Err(
+                "\"web=ssh://h\": target web already exists, with the address h:443; to replace it, remove it first",
+            ),
+        ),
         ("time=udp://h:123", Err("time is UDP")),
     ] {
         let words: Vec<String> = typed.split(' ').map(str::to_string).collect();
