@@ -42,6 +42,8 @@ impl HttpUrl {
         let end = rest.iter().position(|byte| b"/?".contains(byte)).unwrap_or(rest.len());
         let authority = String::from_utf8_lossy(&rest[..end]);
         let host = authority.rsplit('@').next().unwrap_or_default();
+        // An empty port stands for the default one (section 3.2.3).
+        let host = host.strip_suffix(':').unwrap_or(host);
         let origin = format!("{}://{host}", if is_secure { "https" } else { "http" });
         let root: HttpUrl = origin.parse().map_err(|_| JoinError::InvalidHost)?;
         Ok(HttpUrl { target: root.merge(&encode_non_ascii(&rest[end..])).into(), ..root })
@@ -103,6 +105,7 @@ mod tests {
             (b"./g/", Ok("http://a/b/c/g/")),
             (b"/g?y/../x#s", Ok("http://a/g?y/../x")),
             (b"//g", Ok("http://g/")),
+            (b"https://g:/x", Ok("https://g/x")),
             (b"?y", Ok("http://a/b/c/d;p?y")),
             (b"#s", Ok("http://a/b/c/d;p?q")),
             (b".", Ok("http://a/b/c/")),

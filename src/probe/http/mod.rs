@@ -156,7 +156,9 @@ impl Chain<'_> {
             Ok(()) | Err(MessageError::Truncated) => {}
             Err(error) => return self.fail(self.read_failure(error, "headers")),
         }
-        if let Some(location) = response.headers.get("location").filter(|_| may_follow) {
+        // Browsers and curl ignore an empty `Location`.
+        let location = response.headers.get("location").filter(|location| !location.is_empty());
+        if let Some(location) = location.filter(|_| may_follow) {
             return self.navigation.redirect(status, location, &response.headers, clock::wall());
         }
         if !needs_body {
@@ -193,9 +195,13 @@ impl Chain<'_> {
             open.connection.certificate = certificate;
         }
 
-        let Some(failure) = sample.failure else {
+        let Some(mut failure) = sample.failure else {
             return Ok(None);
         };
+        if hop.address.host != target.address.host {
+            // The server chose this host name, so it may repeat a secret.
+            failure.text = redact(self.check, &failure.text);
+        }
         let verdict = match failure.why {
             FailureKind::Unsupported => self.navigation.stop_at(Obstacle::UnsupportedTls, failure),
             FailureKind::Local if self.is_forbidden(&hop.address) => {
@@ -232,6 +238,10 @@ impl Chain<'_> {
     /// Ends the probe with a failure of the current connection.
     fn fail(&self, failure: Failure) -> Next {
         let failure = with_address(&self.navigation.endpoint(), failure);
+        // In TLS 1.3, a server demands a client certificate only after the client's handshake is done.
+        if failure.why == FailureKind::Unsupported && self.navigation.is_redirected() {
+            return Next::Finish(self.navigation.stop_at(Obstacle::UnsupportedTls, failure));
+        }
         Next::Finish(Err(self.navigation.explain(failure)))
     }
 

@@ -48,7 +48,7 @@ fn site(mut stream: TcpStream) {
     let moved = |to: &str| format!("HTTP/1.1 302 Found\r\nLocation: {to}\r\n\r\n");
     let response = match request.path.as_str() {
         "/go" => moved(request.query("to").unwrap()),
-        "/self" => moved(""),
+        "/self" => moved("/self"),
         "/gate" if request.header("cookie") == Some("seen=1") => "HTTP/1.0 200\n\nhello".into(),
         "/gate" => moved("/gate\r\nSet-Cookie: seen=1"),
         "/echo" => moved(&format!("/500/{}", request.header("x-key").unwrap())),
@@ -137,6 +137,12 @@ fn each_response_has_its_verdict_and_reason() {
             "dns: resolve gone.test: the name has no address after a redirect to http://gone.test/",
         ),
         ("/self", "", "mismatch: redirect loop at /self"),
+        ("/go?to=", "", "up"),
+        (
+            "/go?to=//hunter2.test/",
+            r#", "redirects": "any", "headers": {"X-Key": "${TOKEN}"}"#,
+            "dns: resolve ***.test: the name has no address after a redirect to http://***.test/",
+        ),
         ("/gate", hello, "up"),
         (
             "/echo",
@@ -232,4 +238,39 @@ fn unsupported_tls_is_unknown_unless_a_plain_check_was_redirected_to_it() {
     let plain = describe(probe(&target(&address, "", &path)));
     assert!(plain.starts_with("up: ") && plain.ends_with("that server's TLS"), "{plain}");
     assert!(probe(&target(&address, "", &(path + r#", "status": 200"#))).sample.is_unknown());
+}
+
+#[test]
+fn a_late_demand_for_a_client_certificate_counts_as_unsupported_tls() {
+    for (options, is_up) in [("", true), (r#""status": 200"#, false)] {
+        let target = target("h:80", "", options);
+        let check = check_of(&target);
+        let mut navigation = Navigation::new(&target, check);
+        navigation.redirect(302, b"https://h/", &Default::default(), clock::wall());
+        let request = ProbeRequest {
+            resolver: &Resolver::with(|_| Ok(Vec::new())),
+            heartbeats: &crate::probe::heartbeat::Inbox::new("".as_ref()),
+            reach: &AddressFilter::parse([].into_iter(), [].into_iter()).unwrap(),
+            target: &target,
+            retries: 0,
+            due: clock::mono(),
+            is_first: false,
+        };
+        let chain = Chain { request, check, deadline: clock::mono(), navigation };
+        let next = chain.fail(Failure { why: FailureKind::Unsupported, text: String::new() });
+        assert_eq!(matches!(next, Next::Finish(Ok(Some(_)))), is_up, "{next:?}");
+    }
+}
+
+#[test]
+fn secrets_are_redacted_in_any_case_and_encoding() {
+    let target = target("h:80", "", r#""headers": {"A": "Ab/c+d==", "B": "id:${TOKEN}"}"#);
+    for (text, expected) in [
+        ("/x/Ab/c%2Bd%3D%3D", "/x/***"),
+        ("ab%2fc%2bd%3d%3d!", "***!"),
+        ("é HUNTER2 and hunter2", "é *** and ***"),
+        ("/a%20b", "/a%20b"),
+    ] {
+        assert_eq!(redact(check_of(&target), text), expected);
+    }
 }

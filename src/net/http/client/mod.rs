@@ -128,8 +128,14 @@ impl Post<'_> {
     ) -> Result<(), DeliveryError> {
         let host = self.url.authority();
         let body = Some(self.body);
-        let request =
-            ClientRequest { method: self.method, target, host: &host, headers: self.headers, body };
+        let request = ClientRequest {
+            method: self.method,
+            target,
+            host: &host,
+            headers: self.headers,
+            cookies: b"",
+            body,
+        };
         let response = connection
             .and_then(|connection| deliver(connection, self.url, request, self.timeout))
             .context(|| operation.to_string())?;

@@ -25,6 +25,8 @@ pub(crate) struct ClientRequest<'a> {
     pub(crate) host: &'a str,
     /// Additional headers. A `Host`, `User-Agent` or `Connection` header replaces the default one.
     pub(crate) headers: &'a [(&'a str, &'a str)],
+    /// The value of the `Cookie` header, which is omitted if it is empty. Cookies need not be UTF-8.
+    pub(crate) cookies: &'a [u8],
     /// The request body. If it is `None`, no `Content-Length` header is sent.
     pub(crate) body: Option<&'a [u8]>,
 }
@@ -53,9 +55,15 @@ impl ClientRequest<'_> {
                 head.extend([name, ": ", value, "\r\n"]);
             }
         }
-        head += "\r\n";
 
         let mut bytes = head.into_bytes();
+        if !self.cookies.is_empty() {
+            bytes.extend_from_slice(b"Cookie: ");
+            bytes.extend_from_slice(self.cookies);
+            bytes.extend_from_slice(b"\r\n");
+        }
+        bytes.extend_from_slice(b"\r\n");
+
         bytes.extend_from_slice(body);
         bytes
     }

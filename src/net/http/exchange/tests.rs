@@ -5,8 +5,14 @@ use super::*;
 #[test]
 fn a_custom_header_replaces_the_default_of_the_same_name() {
     let headers = [("X-Key", "1"), ("host", "shop"), ("USER-AGENT", "me")];
-    let request =
-        ClientRequest { method: "PUT", target: "/a", host: "h", headers: &headers, body: None };
+    let request = ClientRequest {
+        method: "PUT",
+        target: "/a",
+        host: "h",
+        headers: &headers,
+        cookies: b"",
+        body: None,
+    };
     let head = "PUT /a HTTP/1.1\r\nHost: shop\r\nUser-Agent: me\r\nConnection: close\r\n";
     assert_eq!(request.to_bytes(), format!("{head}X-Key: 1\r\n\r\n").as_bytes());
     let with_body = ClientRequest { body: Some(b"ok"), ..request }.to_bytes();

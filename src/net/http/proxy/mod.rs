@@ -61,6 +61,7 @@ impl Proxy {
             target: &server,
             host: &server,
             headers: &headers,
+            cookies: b"",
             body: None,
         };
         let status = request_tunnel(&mut connection, request)

@@ -8,6 +8,8 @@ use crate::model::Wall;
 const COOKIES_MAX: usize = 50;
 const COOKIE_BYTES_MAX: usize = 4096;
 
+/// A cookie. Each character of its text stands for one byte, because a server must get the same bytes
+/// back, whatever their encoding.
 struct Cookie {
     name: String,
     value: String,
@@ -23,18 +25,19 @@ pub(super) struct CookieJar(Vec<Cookie>);
 
 impl CookieJar {
     /// Applies a `Set-Cookie` header from the response to `url`. An invalid header is ignored.
-    pub(super) fn store(&mut self, header: &str, url: &HttpUrl, now: Wall) {
-        let Some(cookie) = parse_cookie(header, url) else { return };
+    pub(super) fn store(&mut self, header: &[u8], url: &HttpUrl, now: Wall) {
+        let header: String = header.iter().copied().map(char::from).collect();
+        let Some(cookie) = parse_cookie(&header, url) else { return };
         self.0.retain(|old| {
             old.name != cookie.name || old.domain != cookie.domain || old.path != cookie.path
         });
-        if self.0.len() < COOKIES_MAX && !has_expired(header, now) {
+        if self.0.len() < COOKIES_MAX && !has_expired(&header, now) {
             self.0.push(cookie);
         }
     }
 
     /// Returns the `name=value` pairs to send to `url`.
-    pub(super) fn pairs_for(&self, url: &HttpUrl) -> Vec<String> {
+    pub(super) fn pairs_for(&self, url: &HttpUrl) -> Vec<Vec<u8>> {
         let mut pairs = Vec::new();
         for cookie in &self.0 {
             let host = host_of(url);
@@ -42,7 +45,8 @@ impl CookieJar {
                 || (cookie.includes_subdomains && is_subdomain(&host, &cookie.domain));
             let is_protected = url.is_secure || !cookie.is_secure;
             if has_domain && is_protected && is_below(url.path(), &cookie.path) {
-                pairs.push(format!("{}={}", cookie.name, cookie.value));
+                let pair = format!("{}={}", cookie.name, cookie.value);
+                pairs.push(pair.chars().map(|character| character as u8).collect());
             }
         }
         pairs
@@ -67,8 +71,8 @@ fn parse_cookie(header: &str, url: &HttpUrl) -> Option<Cookie> {
     let directory = url.path().rsplit_once('/').map_or("", |(directory, _)| directory);
     let path = attribute(header, "path").filter(|path| path.starts_with('/')).unwrap_or(directory);
     Some(Cookie {
-        name: name.trim().to_string(),
-        value: value.trim().to_string(),
+        name: name.trim_ascii().to_string(),
+        value: value.trim_ascii().to_string(),
         includes_subdomains: !domain.is_empty(),
         domain: if domain.is_empty() { host } else { domain },
         path: if path.is_empty() { "/" } else { path }.to_string(),

@@ -6,13 +6,13 @@ fn jar(headers: &[&str]) -> CookieJar {
     let mut jar = CookieJar::default();
     let url = "https://www.shop.example/app/login?next=/a/b".parse().unwrap();
     for header in headers {
-        jar.store(header, &url, Wall(1_700_000_000_000));
+        jar.store(header.as_bytes(), &url, Wall(1_700_000_000_000));
     }
     jar
 }
 
 fn sent(jar: &CookieJar, url: &str) -> String {
-    jar.pairs_for(&url.parse().unwrap()).join("; ")
+    String::from_utf8(jar.pairs_for(&url.parse().unwrap()).join(&b"; "[..])).unwrap()
 }
 
 #[test]
@@ -42,6 +42,7 @@ fn a_later_header_replaces_or_deletes_a_cookie() {
         ("a=2", "a=2"),
         ("b=2=3", "a=1; b=2=3"),
         ("nonsense", "a=1"),
+        ("a=voilà", "a=voilà"),
         ("a=; Max-Age=0", ""),
         ("a=x; expires=Thu, 01-Jan-1970 00:00:01 GMT", ""),
         ("a=2; Max-Age=5; Expires=Thu, 01 Jan 1970 00:00:01 GMT", "a=2"),

@@ -7,7 +7,7 @@
 
 use super::cookies::CookieJar;
 use super::redaction::redact;
-use crate::base::text::http::decode_header_value;
+
 use crate::base::text::truncate;
 use crate::base::units::{Host, HostPort, HttpUrl, JoinError};
 use crate::model::http::{HttpCheck, Redirects, StatusPattern};
@@ -61,7 +61,7 @@ impl Obstacle {
 struct SentRequest {
     url: HttpUrl,
     is_rewritten: bool,
-    cookies: Vec<String>,
+    cookies: Vec<Vec<u8>>,
 }
 
 /// The position of a probe in a chain of redirects.
@@ -114,6 +114,14 @@ impl<'a> Navigation<'a> {
     pub(super) fn endpoint(&self) -> HostPort {
         let own = &self.target.address;
         let url = self.url();
+        // A server builds its redirects from the `Host` header, whose port may not be the server's own.
+        let is_announced = self
+            .check
+            .header("host")
+            .is_some_and(|announced| announced.eq_ignore_ascii_case(&url.authority()));
+        if is_announced && url.is_secure == self.start.is_secure {
+            return own.clone();
+        }
         let host = &url.address.host;
         let mut aliases =
             self.own_names().into_iter().filter(|name| !is_same_host(name, &own.host));
@@ -159,7 +167,7 @@ impl<'a> Navigation<'a> {
     /// Builds the current request and passes it to `send`.
     pub(super) fn with_request<T>(&self, send: impl FnOnce(ClientRequest<'_>) -> T) -> T {
         let url = self.url();
-        let mut headers = Vec::with_capacity(self.check.headers.len() + DEFAULT_HEADERS.len() + 1);
+        let mut headers = Vec::with_capacity(self.check.headers.len() + DEFAULT_HEADERS.len());
         let mut cookies = self.cookies.pairs_for(url);
         let custom = if self.may_send_secrets() { &self.check.headers[..] } else { &[] };
         for header in custom {
@@ -168,7 +176,7 @@ impl<'a> Navigation<'a> {
                 && url.address != self.start.address)
                 || (name.eq_ignore_ascii_case("content-type") && self.is_rewritten);
             if name.eq_ignore_ascii_case("cookie") {
-                cookies.insert(0, header.value.expose().to_string());
+                cookies.insert(0, header.value.expose().as_bytes().to_vec());
             } else if !is_outdated {
                 headers.push((name, header.value.expose()));
             }
@@ -178,10 +186,7 @@ impl<'a> Navigation<'a> {
                 headers.push((name, value));
             }
         }
-        let cookies = cookies.join("; ");
-        if !cookies.is_empty() {
-            headers.push(("Cookie", &cookies));
-        }
+        let cookies = cookies.join(&b"; "[..]);
 
         let method = self.method();
         let body = match &self.check.request_body {
@@ -191,7 +196,14 @@ impl<'a> Navigation<'a> {
             _ => None,
         };
         let host = url.authority();
-        send(ClientRequest { method, target: &url.target, host: &host, headers: &headers, body })
+        send(ClientRequest {
+            method,
+            target: &url.target,
+            host: &host,
+            headers: &headers,
+            cookies: &cookies,
+            body,
+        })
     }
 
     fn method(&self) -> &str {
@@ -228,7 +240,7 @@ impl<'a> Navigation<'a> {
         let from = self.url().clone();
         self.history.push(self.sent_request());
         for header in headers.values("set-cookie") {
-            self.cookies.store(&decode_header_value(header), &from, now);
+            self.cookies.store(header, &from, now);
         }
 
         let url = match from.join(location) {
@@ -277,6 +289,11 @@ impl<'a> Navigation<'a> {
             return Err(mismatch(format!("{}: {text}", describe_status(status))));
         }
         Ok(Some(text))
+    }
+
+    /// Returns whether the current request is the result of a redirect.
+    pub(super) fn is_redirected(&self) -> bool {
+        self.redirected.is_some()
     }
 
     /// Returns the verdict if this agent can't connect to the current URL, because of `failure`.

@@ -133,3 +133,23 @@ fn a_chain_has_at_most_ten_redirects() {
     let too_many = mismatch("more than 10 redirects at /end".to_string());
     assert_eq!(redirect(&mut navigation, 302, "end"), Next::Finish(Err(too_many)));
 }
+
+#[test]
+fn a_redirect_to_the_port_in_the_host_header_stays_on_the_targets_own_port() {
+    let target = target("10.0.0.5:8080", "", r#""headers": {"Host": "shop.example:9000"}"#);
+    let mut navigation = Navigation::new(&target, check_of(&target));
+    assert_eq!(redirect(&mut navigation, 301, "http://shop.example:9000/a"), Next::Follow);
+    assert_eq!(navigation.endpoint().to_string(), "10.0.0.5:8080");
+    assert!(request_text(&navigation).contains("\nHost: shop.example:9000\r"));
+}
+
+#[test]
+fn a_latin1_cookie_is_returned_unchanged() {
+    let target = target("h:80", "", "");
+    let mut navigation = Navigation::new(&target, check_of(&target));
+    let mut headers = Headers::default();
+    headers.read_from(&mut &b"Set-Cookie: town=K\xf6ln\r\n\r\n"[..], 100).unwrap();
+    assert_eq!(navigation.redirect(302, b"/", &headers, Wall(0)), Next::Follow);
+    let request = navigation.with_request(|request| request.to_bytes());
+    assert!(request.ends_with(b"\r\nCookie: town=K\xf6ln\r\n\r\n"));
+}
