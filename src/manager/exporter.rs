@@ -51,7 +51,7 @@ const REFUSALS: PermanentStatuses = PermanentStatuses { content: &[400, 422], ev
 /// The persistent state of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The last exported record of each run, or `None` before the first poll.
+    /// The position of the last exported record in each agent run, or `None` before the first poll.
     places: Option<Positions>,
     /// The number of results that the receiver has accepted.
     pub delivered: u64,
@@ -77,7 +77,8 @@ fn progress_path(data: &Path, name: &Name) -> PathBuf {
 #[derive(Debug, Default)]
 pub struct Exports {
     running: Mutex<BTreeMap<Name, Arc<Export>>>,
-    /// Whether each export is enabled. This has its own lock, which is never held during disk I/O.
+    /// Each export's health, and the reason if it is disabled. This has its own lock, which is
+    /// never held during disk I/O.
     facts: Mutex<BTreeMap<Subject, (Option<TimedCondition>, String)>>,
 }
 
@@ -137,7 +138,7 @@ impl Exports {
         }
     }
 
-    /// Returns the condition of each export for alert receivers, and the reason if it is disabled.
+    /// Returns each export's health, for use in alerts, and the reason if it is disabled.
     pub(crate) fn facts(&self) -> BTreeMap<Subject, (Option<TimedCondition>, String)> {
         lock(&self.facts).clone()
     }
@@ -156,14 +157,15 @@ struct Outbox {
     tail: Tail,
     names: NameInterner,
     clocks: ClocksCache,
-    /// The matcher for each history.
+    /// For each agent's history, the state needed to map its records to targets.
     matchers: HashMap<Id, HistoryMatcher>,
 
     /// The unsent part of the batch, in InfluxDB line protocol.
     text: String,
     /// The number of results in the batch.
     results: u64,
-    /// The number of records that were missed while the batch was collected.
+    /// The number of records that turned out to be deleted or unreadable while the batch was
+    /// collected.
     missed: u64,
     /// The maximum request size. It is halved whenever the receiver rejects a request as too large.
     part_bytes: usize,
@@ -411,7 +413,8 @@ fn whole_lines(text: &str, bytes_max: usize) -> &str {
     last.map_or(text, |end| &text[..=end])
 }
 
-/// Returns the name and group under which a result is exported, or `None` if it was forgotten.
+/// Returns the target name and group under which a result is exported, or `None` if the target was
+/// removed with its data.
 fn exported_name(matcher: &Matcher, name: &Name, at: Wall) -> Option<(Name, Option<Name>)> {
     match matcher.find(name, at) {
         Match::Target(target) => Some((target.label.clone(), target.group_at(at).cloned())),

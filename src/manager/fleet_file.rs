@@ -1,7 +1,8 @@
 //! Reads, validates and updates the fleet file, and checks the key files that it refers to.
 //!
 //! The data directory holds a copy of the last fleet file that was applied, so that a manager can
-//! still start if the file has become invalid. It also holds the fleet's catalogue.
+//! still start if the file has become invalid. It also holds the catalogue, which is the history of
+//! all changes to the fleet.
 
 use std::path::{Path, PathBuf, absolute};
 use std::slice::from_mut;
@@ -72,9 +73,9 @@ fn refuse_secret_in_public_service_file(path: &Path) -> Result<()> {
 /// The path suffix of the directory that holds the installed service's fleet file.
 const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 
-/// The file in the data directory that holds the catalogue.
+/// The file in the data directory that holds the catalogue (the history of changes to the fleet).
 const CATALOGUE_FILE: &str = "fleet.catalogue";
-/// The size limit of the catalogue, which is enough for about four million changes.
+/// Maximum size of the catalogue file, which is enough for about four million changes to the fleet.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
 /// The file in which earlier releases stored the fleet's edits. It is read once and never modified.
 const EDITS_FILE: &str = "fleet.edits";
@@ -179,12 +180,12 @@ pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet>
     Ok(fleet)
 }
 
-/// Where a catalogue came from.
+/// How the catalogue (the history of changes to the fleet) was obtained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CatalogueSource {
-    /// The catalogue's file, which is intact.
+    /// The catalogue was read from its file, which is intact.
     File,
-    /// The catalogue's file, in which this many lines are damaged.
+    /// The catalogue was read from its file, in which this many lines are damaged.
     DamagedFile(usize),
     /// The catalogue is new, or was migrated from the data of an earlier release.
     Created,

@@ -1,7 +1,7 @@
 //! The `tcpmon-manager` program: it connects to the agents, stores their records, decides which
 //! targets are up or down, and sends alerts.
 //!
-//! The submodules are declared in groups from the bottom up, and none uses a later group.
+//! The submodules are declared in layers, lowest first. No module depends on a higher layer.
 
 pub mod evaluate;
 pub mod fleet_file;

@@ -15,7 +15,7 @@ use crate::sys::files;
 
 const FILE: &str = "pinned.json";
 
-/// Restricts the targets at an address to some agents.
+/// A rule that allows only certain agents to probe the targets at an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pin {
     /// The address as written in the fleet file. Unlike a name, it survives a rename.
@@ -31,14 +31,14 @@ impl Pin {
     }
 }
 
-/// Applies `pins` to the targets that have neither their own agents nor a site. Returns the names
-/// of those targets.
+/// Applies `pins` to the targets for which neither the target nor its group lists any agents.
+/// Returns the names of those targets.
 pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     let mut pinned = Vec::new();
     for target in fleet.targets.iter_mut().filter(|target| target.probers().is_none()) {
         let address = target.full_address().to_string();
         let Some(pin) = pins.iter().find(|pin| pin.address == address) else { continue };
-        // An agent must keep probing its anchors.
+        // An agent must keep probing its anchors, the targets that show whether its uplink works.
         let agents = fleet.agents.iter().filter(|agent| {
             pin.agents.contains(&agent.name) || agent.anchors.contains(&target.name)
         });
@@ -54,7 +54,7 @@ pub(crate) fn apply(pins: &[Pin], fleet: &mut Fleet) -> Vec<Name> {
     pinned
 }
 
-/// Adds `pins` to those in the data directory.
+/// Adds `pins` to the target-to-agent restrictions that are saved in the data directory.
 pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
     let mut all = pins.to_vec();
     let earlier = load(data).into_iter();
@@ -63,7 +63,7 @@ pub(crate) fn save(data: &Path, pins: &[Pin]) -> Result<()> {
     files::save_json(&data.join(FILE), &all)
 }
 
-/// Returns whether the data directory holds any pins.
+/// Returns whether the data directory holds any pins (restrictions of targets to certain agents).
 pub(crate) fn are_saved(data: &Path) -> bool {
     files::exists(&data.join(FILE))
 }
@@ -72,10 +72,10 @@ fn load(data: &Path) -> Vec<Pin> {
     files::load_json(&data.join(FILE)).ok().flatten().unwrap_or_default()
 }
 
-/// The content of a fleet file with the pins from the data directory.
+/// The content of a fleet file after the saved pins have restricted its targets to certain agents.
 pub(crate) struct Pinned {
     pub bytes: Vec<u8>,
-    /// The targets that those pins affect.
+    /// The targets that the saved pins restrict to certain agents.
     pub targets: Vec<Name>,
 }
 

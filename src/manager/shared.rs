@@ -57,13 +57,13 @@ const EVENTS: &str = "events.json";
 pub struct ManagerOptions {
     pub data: PathBuf,
     pub name: Name,
-    /// Whether to replace configurations that belong to other managers.
+    /// Whether to reconfigure agents that another manager has configured.
     pub take_over: bool,
     /// Maximum time before results are fsynced. Agents keep their copies until then.
     pub flush: Duration,
     /// Maximum total size of all histories, in bytes.
     pub history_limit: u64,
-    /// Whether links that leave this machine must have keys.
+    /// Whether connections to other hosts must use a key.
     pub key_rule: KeyRule,
     pub listen: Option<SocketAddr>,
 }
@@ -79,7 +79,7 @@ pub struct Shared {
     pub resolver: Resolver,
     pub time: Mutex<SteadyClock>,
     board: Mutex<Board>,
-    /// Notified whenever the board changes.
+    /// Notified whenever the in-memory state of targets or agents changes.
     pub notifier: Notifier,
     fleet: Mutex<Arc<Fleet>>,
     /// The value of [`Board::last_sequence_numbers`] when the events were last saved.
@@ -104,7 +104,7 @@ pub struct Shared {
     pub listens_on: OnceLock<SocketAddr>,
     /// The value of `--http` and, once the listener is bound, its actual address.
     http_address: Mutex<Option<SocketAddr>>,
-    /// Counts the clock corrections that changed the times of records that were already stored.
+    /// The number of clock corrections that have shifted the times of records already on disk.
     pub retroactive_corrections: AtomicUsize,
     /// The embedded agent, which is started on first use.
     built_in: Mutex<Option<EmbeddedAgent>>,
@@ -173,8 +173,8 @@ impl Shared {
         let wire = match &*built_in {
             Some(agent) => agent.connect()?,
             None => {
-                // The embedded agent can fsync rarely, because its records reach the disk sooner
-                // through the history.
+                // The embedded agent rarely needs to fsync, because the manager writes the same
+                // records to its history sooner.
                 let sync_plain_every = self.options.flush * 4;
                 let dir = self.data().join(name.as_str());
                 let serves_http = self.http_address().is_some();
@@ -185,7 +185,8 @@ impl Shared {
         channel::initiate_handshake(TimedStream::new(wire, clock::mono()), &self.me(), None)
     }
 
-    /// Returns the route for the embedded agent's heartbeats, or `None` if that agent is not running.
+    /// Returns the HTTP handler for the embedded agent's heartbeats, or `None` if that agent is not
+    /// running.
     pub(crate) fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
         self.built_in
             .lock()
@@ -351,7 +352,8 @@ impl Shared {
         failed.is_none_or(|(_, last)| clock::mono().since(last) >= STORES_AFTER)
     }
 
-    /// Forgets the failures whose text starts with `prefix`, so that the next one is logged again.
+    /// Clears the remembered failures whose text starts with `prefix`, so that the next one is
+    /// logged again.
     pub fn clear_failures(&self, prefix: &str) {
         self.failing.lock().expect("failing").retain(|text, _| !text.starts_with(prefix));
     }
@@ -372,8 +374,8 @@ impl Shared {
         Ok(notices)
     }
 
-    /// Saves the announced events if any are new. They are durable on return, unless the write
-    /// failed, in which case the error is logged.
+    /// Saves the events that have been announced, if any are new. They are on disk when this
+    /// returns, unless the write failed, in which case the error is logged.
     pub fn save_announced(&self) {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();

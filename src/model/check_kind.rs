@@ -21,7 +21,7 @@ pub enum CheckKind {
     Dns(Box<DnsCheck>),
     /// Connects like `Tcp`, and then sends an HTTP request and follows its redirects.
     Http(Arc<HttpCheck>),
-    /// Waits for a request from a job. The target's address is a placeholder.
+    /// Waits for an external job to send an HTTP request. The target's address is a placeholder.
     Heartbeat(Heartbeat),
 }
 

@@ -91,7 +91,8 @@ impl DnsCheck {
         Err(format!("expected {expected}"))
     }
 
-    /// Returns whether `record` is the expected answer. Any record is, if none is configured.
+    /// Returns whether `record` is the expected answer. If none is configured, every record is
+    /// accepted.
     ///
     /// `record` is the record's data as in a zone file, with names in lower case and without final
     /// dots.

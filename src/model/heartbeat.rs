@@ -23,16 +23,17 @@ pub(crate) const RECORD_INTERVAL: Duration = Duration::from_secs(10);
 /// The start of the path of every heartbeat URL. The secret follows.
 pub(crate) const PATH_PREFIX: &str = "/beat/";
 
-/// The text of the result that an agent records until the first call or the first deadline.
-/// Managers recognise the result by this text, so it must never change.
+/// The text of the result that an agent records until a heartbeat first arrives or first becomes
+/// overdue. Managers recognise the result by this text, so it must never change.
 pub(crate) const WAITING: &str = "waiting for the first heartbeat";
 
-/// When a job is expected to call, and how its calls are recognised.
+/// How often a monitored job is expected to request its heartbeat URL, and how its requests are
+/// recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Heartbeat {
-    /// The expected time between two calls.
+    /// The expected time between two heartbeat requests.
     pub(crate) period: Duration,
-    /// How late a call may be, or `None` for the default.
+    /// How late a heartbeat request may be, or `None` for the default.
     pub(crate) grace: Option<Duration>,
     /// The hash of the URL's secret. It is only set in the configuration that a manager sends to an
     /// agent.
@@ -44,14 +45,14 @@ impl Heartbeat {
         Heartbeat { period, grace: None, secret_hash: None }
     }
 
-    /// Returns the configured grace, or else a tenth of the period in whole seconds, but at least
-    /// ten seconds.
+    /// Returns how late a heartbeat may be: the configured value, or else a tenth of the period in
+    /// whole seconds, but at least ten seconds.
     pub(crate) fn effective_grace(&self) -> Duration {
         let tenth = Duration::from_secs(self.period.as_secs() / 10);
         self.grace.unwrap_or(tenth.max(DEFAULT_GRACE_MIN))
     }
 
-    /// Returns the time after a call at which the next one counts as missed.
+    /// Returns how long after one heartbeat request the next one counts as missed.
     pub(crate) fn time_limit(&self) -> Duration {
         self.period + self.effective_grace()
     }
@@ -65,7 +66,8 @@ impl Heartbeat {
     }
 }
 
-/// Returns whether a failed result only means that a heartbeat is waiting for its first call.
+/// Returns whether a failed result only means that a heartbeat has not received its first request
+/// yet.
 pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
     why == FailureKind::Local && text == WAITING
 }

@@ -1,4 +1,5 @@
-//! The state of an agent's own path to the internet: whether its LAN or its line is down.
+//! The state of an agent's own path to the internet: whether its LAN or its line (its connection to
+//! the ISP) is down.
 //!
 //! The agent writes a [`PathState`] into a record whenever the state changes, and includes the
 //! current one in every keepalive. At the start of each run, both are considered up.
@@ -8,21 +9,22 @@ use crate::base::json::object_fields;
 use crate::base::keyword::words;
 
 words! {
-    /// The evidence on which an agent concluded that its LAN or its line is down.
+    /// The evidence from which an agent concluded that its LAN or its internet connection is down.
     pub enum PathEvidence {
         /// The gateway does not respond. If other hosts on the LAN still respond, the fault is
-        /// attributed to the line.
+        /// attributed to the internet connection.
         Gateway = "gateway",
-        /// The provider's first router does not respond, and neither does any public address.
+        /// The ISP's first router does not respond, and neither does any public address.
         Provider = "provider",
-        /// The provider's first router responds, but addresses in three different networks do not.
+        /// The ISP's first router responds, but addresses in three different networks do not.
         Networks = "networks",
-        /// The agent has no reference points, and three addresses stopped responding together.
+        /// Three addresses stopped responding together, and the agent has no gateway or ISP router
+        /// that it can ping to confirm the cause.
         Guess = "guess",
     }
 }
 
-/// An ongoing failure of the LAN or the line.
+/// An ongoing failure of the agent's LAN or internet connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PathFault {
     /// When the first unanswered probe or ping started, by the agent's clock.
@@ -32,16 +34,17 @@ pub struct PathFault {
 
 object_fields!(PathFault: since, evidence);
 
-/// The state of an agent's LAN and line. The two fail and recover independently, so both can be
-/// down at once.
+/// The state of an agent's LAN and of its internet connection (`line`). The two fail and recover
+/// independently, so both can be down at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PathState {
     pub lan: Option<PathFault>,
     pub line: Option<PathFault>,
-    /// Whether the agent has no reference points, and would have to guess the cause if its targets
-    /// stopped responding.
+    /// Whether the agent has no gateway or ISP router that it can ping, and so would have to guess
+    /// the cause if its targets stopped responding.
     pub guessing: bool,
-    /// Set in the one record that withdraws a guess about the line, because a manager overruled it.
+    /// Whether this record withdraws the agent's guess that its internet connection was down,
+    /// because a manager overruled the guess.
     pub overruled: bool,
 }
 

@@ -92,7 +92,7 @@ impl Sample {
         self.failure.as_ref().is_some_and(|failure| failure.why.is_agent_side())
     }
 
-    /// Returns whether the target is a heartbeat that is waiting for its first call.
+    /// Returns whether the target is a heartbeat that has not received its first request yet.
     pub(crate) fn is_waiting(&self) -> bool {
         self.failure
             .as_ref()
@@ -129,8 +129,8 @@ impl Sample {
         self.phases.connect.is_some_and(|us| us >= 1_000_000)
     }
 
-    /// Returns how many ping or DNS requests were lost before one was answered, or `None` if this is
-    /// not the result of such a reply.
+    /// For a successful ping or DNS probe, returns how many requests were lost before one was
+    /// answered. Returns `None` for any other result.
     pub(crate) fn lost_datagrams(&self) -> Option<u32> {
         if self.phases.connect.is_some() || self.phases.first_byte.is_none() {
             return None;

@@ -84,9 +84,10 @@ impl Target {
 /// Faster probing after a target's result changes, to confirm the change sooner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Recheck {
-    /// Time between rechecks. Zero, or the target's normal interval, disables them.
+    /// Time between the extra probes. Setting it to zero, or to the target's normal interval,
+    /// disables them.
     pub after: Duration,
-    /// Number of rechecks after a result that differs from the previous one.
+    /// Number of extra probes to run after a result that differs from the previous one.
     pub times: u32,
 }
 

@@ -20,10 +20,10 @@ use crate::sys::files::{self, Owner};
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_args::*;
 
-/// `--config` for commands that start a manager.
+/// The help text of `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
      directory, or the file used last)";
-/// `--config` for commands that work alongside a running manager.
+/// The help text of `--config` for commands that work alongside a running manager.
 pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the running manager's, \
      then fleet.json in the current directory, then the file used last)";
 pub const DATA: &str = "--data DIR  the data directory, which holds the history (default: the \
@@ -52,7 +52,8 @@ pub const SINCE: &str = "--since WHEN  start of the period, as an age or a time:
      '2026-12-01 22:00', or in UTC 2026-12-01T22:00Z (default: 24h)";
 pub const UNTIL: &str = "--until WHEN  end of the period, in the format of --since (default: now)";
 
-/// Returns whether links beyond loopback require a key, according to `--insecure`.
+/// Returns whether connections to other hosts require a key, which they do unless `--insecure` is
+/// given.
 pub fn key_rule(args: &Args) -> KeyRule {
     if args.flag("--insecure") { KeyRule::Waived } else { KeyRule::Required }
 }
@@ -70,7 +71,8 @@ pub fn selected_fleet_part(args: &Args) -> Result<(Fleet, Selection), EarlyExit>
     });
     let mut fleet = loaded.unwrap_or_default();
     if fleet.catalogue.is_empty() {
-        // Forgotten data must stay hidden even without a fleet file.
+        // Data that was removed with `remove --with-data` must stay hidden even without a fleet
+        // file.
         fleet_file::attach_catalogue(&mut fleet, &data, now)?;
     }
     let part = silences::select_past(args.positionals(), &fleet)?;
@@ -179,7 +181,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         return Ok(path);
     }
 
-    // If the user probably meant the service, the hint to use `sudo` is the better error.
+    // If the user probably meant the installed service, fail with the more helpful hint to use
+    // `sudo`.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \

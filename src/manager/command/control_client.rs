@@ -22,13 +22,14 @@ pub const LOAD: &str = "load";
 pub const FRAME: &str = "frame";
 /// Request for the fleet file's path and the numbers of agents and targets by state.
 pub const SUMMARY: &str = "summary";
-/// Request to look for an unmanaged agent at an address. The response is the menu command that adds
-/// the agent, or empty if there is none.
+/// Request to check whether an agent that no manager uses is listening at an address. The response
+/// is the menu command that adds the agent, or empty if there is no such agent.
 pub const FREE_AGENT: &str = "free agent";
-/// Request to list those of the given patterns that match a removed target or a group with history.
+/// Request to find out which of the given patterns match a removed target, or a group that has
+/// recorded history.
 pub(crate) const HAS_DATA: &str = "has data";
-/// Request to forget the data of targets, groups, agents and receivers that have been removed from
-/// the fleet.
+/// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
+/// been removed from the fleet.
 pub const FORGET: &str = "forget data";
 /// Request for the URLs of the named heartbeats, one per line.
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";

@@ -47,7 +47,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(String::new())
 }
 
-/// Writes the records that fall within `window` and belong to `part`. Unparsable records are skipped.
+/// Writes the records that fall within `window` and belong to the selected targets (`part`).
+/// Unparsable records are skipped.
 fn write_records(
     data: &Path,
     fleet: &Fleet,
@@ -104,7 +105,7 @@ fn write_records(
     Ok(())
 }
 
-/// Returns whether a record with this target name and time belongs to `part`.
+/// Returns whether the selection `part` includes a record with this target name and time.
 fn is_selected(matcher: &Matcher, part: &Selection, name: &Name, at: Wall) -> bool {
     match matcher.find(name, at) {
         Match::Target(target) => part.has_part(target, target.group_at(at)),

@@ -92,7 +92,8 @@ pub fn add_invited_agent(
     Ok(out)
 }
 
-/// Returns a hint if the invitation names an address that other networks can't reach.
+/// Returns a hint for the user if the manager's address in the invitation is unreachable from other
+/// networks.
 fn public_address_hint(invitation: &str) -> Option<String> {
     let Invitation { manager, agent, .. } = invitation.parse().ok()?;
     let ip = manager.literal()?.ip();

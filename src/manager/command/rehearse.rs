@@ -40,7 +40,8 @@ pub const PROGRAM: Program = Program {
     free_max: 1,
 };
 
-/// Runs a rehearsal as the owner of the data directory. The input is a serialized request.
+/// Replays past results against the alert rules, running as the owner of the data directory. The
+/// input is a serialized request.
 pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
     let value = json::parse(input).map_err(|error| Error::new(error.to_string()))?;
     let request = RehearsalRequest::read(&value).map_err(Error::new)?;
@@ -50,7 +51,7 @@ pub const REHEARSE: FileOperation = FileOperation("@rehearse", |data, input| {
 /// Length of the period that the menu's `rehearse` command replays.
 const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 
-/// The parameters of a rehearsal.
+/// The parameters of a rehearsal, which replays past results against alert rules.
 ///
 /// Alternative fleet files are passed by content, because the owner of the data directory may not
 /// be allowed to read root's files.
@@ -93,7 +94,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(request.execute_as_owner(&data_dir(args)?)?)
 }
 
-/// Rehearses the past week with the fleet file at `path`, comparing it with `before` if given.
+/// Shows which alerts the fleet file at `path` would have sent in the past week, and compares them
+/// with those of `before` if it is given.
 pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Result<String> {
     let until = clock::wall();
     let request = RehearsalRequest {
@@ -126,7 +128,7 @@ impl RehearsalRequest {
         if baseline.alerts.is_empty() && candidate.alerts.is_empty() {
             return Err(Error::new("nobody gets alerts: the fleet file has no \"alerts\""));
         }
-        // Each set of rules applies to the whole period.
+        // Treat each fleet's current rules as if they had been in effect for the whole period.
         for fleet in [&mut baseline, &mut candidate] {
             fleet.catalogue = Arc::new(current.catalogue.updated(fleet, now).with_current_rules());
         }

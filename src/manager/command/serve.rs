@@ -152,7 +152,8 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
         let generation = core.notifier.generation();
         let events = core.board().events_after(last_logged);
         for event in events {
-            // The board keeps a limited number of events, so a burst can overflow it.
+            // Only a limited number of events is kept in memory, so some of a burst may already
+            // have been dropped.
             let skipped = event.no.saturating_sub(last_logged + 1);
             if skipped > 0 {
                 log::line(format_args!("{skipped} events were skipped: too many at once"));
@@ -168,7 +169,8 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
     }
 }
 
-/// Logs how to probe from this host if all agents are gone, and returns whether it did.
+/// If all agents are disconnected, logs a hint on how to probe from this host instead. Returns
+/// whether it logged the hint.
 fn log_local_probing_hint(core: &Core) -> bool {
     if core.fleet().agents.iter().any(FleetAgent::is_built_in) {
         return false;

@@ -85,7 +85,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(full);
     }
     request.insert(1, "--short");
-    // Older managers don't support the short form.
+    // Older managers don't support the short form of the status output.
     Ok(control_client::send_request_or_fail(&data, &request).unwrap_or(full))
 }
 
@@ -168,7 +168,8 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     Ok(out + &tables(&snapshot, &receivers, &exports, columns))
 }
 
-/// If the fleet has targets and all of its `agents` are gone, explains how to probe from this host.
+/// If the fleet has targets but all of its `agents` are disconnected, returns a hint on how to
+/// probe from this host instead.
 pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<String> {
     let fleet = core.fleet();
     let is_gone = |agent: &AgentStatus| agent.is_lost && !agent.is_connected();

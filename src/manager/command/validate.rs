@@ -50,7 +50,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(out)
 }
 
-/// Warns about receivers and exports that a manager with this command's environment would disable.
+/// Warns about receivers and exports that a manager would disable if it ran with this process's
+/// environment variables.
 fn environment_warnings(fleet: &Fleet) -> Vec<String> {
     let effect = "is disabled if the manager has the same environment as this command";
     let mut warnings = Vec::new();
@@ -82,8 +83,8 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
     })
 }
 
-/// Warns about misspelled URL schemes in the targets of a fleet file. The parsed fleet no longer
-/// has the schemes.
+/// Warns about misspelled URL schemes in the targets of a fleet file. This needs the raw file,
+/// because parsing discards the schemes.
 fn scheme_warnings(file: &[u8]) -> Vec<String> {
     let file = encoding::normalize(file);
     let targets = json::parse(&file).ok().and_then(|fleet| fleet.get("targets")?.array());

@@ -39,8 +39,8 @@ pub(super) fn requested_zone(args: &Args) -> Result<Option<Zone>, String> {
     })
 }
 
-/// Returns the zone for a command whose positional arguments select a part of `fleet`: that of
-/// `--zone`, of the selected group, or of the fleet.
+/// Returns a command's time zone: the one given by `--zone`, or else that of the group that its
+/// arguments select, or else that of `fleet`.
 pub(super) fn command_zone(args: &Args, fleet: &Fleet) -> Result<Zone, String> {
     if let Some(zone) = requested_zone(args)? {
         return Ok(zone);

@@ -19,8 +19,8 @@ use crate::sys::files::{self, KeyFile, KeyHolder};
 type Links = BTreeMap<Name, Arc<Link>>;
 
 impl Core {
-    /// Applies `fleet` to the board, the links and the agents' configurations. The caller must hold
-    /// the lock on [`Core::file`].
+    /// Applies `fleet` to the in-memory target states, the agent connections and the agents'
+    /// configurations. The caller must hold the lock on [`Core::file`].
     pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
         fleet.update_catalogue(self.now());
@@ -42,7 +42,7 @@ impl Core {
         for (name, link) in &links {
             link.set_targets(self.configuration_of(&fleet, name));
         }
-        // Start the exports first, because a receiver would treat an export that is not yet known
+        // Start the exports before the alert receivers, which would otherwise report a new export
         // as removed.
         let exports = self.exports.set_rules(self, &fleet.export);
         let alerts = self.receivers.set_rules(self, &fleet);
@@ -53,7 +53,7 @@ impl Core {
             }
         }
 
-        // Evaluate now, so that the next query sees states instead of unevaluated targets.
+        // Evaluate the targets now, so that the next query already sees their states.
         let now = self.now();
         self.board().settle(now, &silences.muted(&fleet, now));
         self.notifier.notify();
@@ -69,8 +69,8 @@ impl Core {
         Ok(result)
     }
 
-    /// Returns a link for each agent in the fleet, reusing existing ones. A new link is idle until
-    /// its agent's configuration is set.
+    /// Returns a link (connection handler) for each agent in the fleet, reusing existing ones. A
+    /// new link is idle until its agent's configuration is set.
     fn links_for(self: &Arc<Core>, fleet: &Fleet) -> Result<Links> {
         let known = lock(&self.links).clone();
         let mut links = Links::new();
@@ -136,7 +136,8 @@ impl Core {
         }
     }
 
-    /// Replays an agent's recent history onto the board, and then restores its last saved states.
+    /// Rebuilds an agent's in-memory target states from its recent history, and then restores its
+    /// last saved states.
     fn replay_history(
         &self,
         fleet: &Fleet,
@@ -151,7 +152,7 @@ impl Core {
         self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
             let clocks = Clocks::new(&state, *id);
-            // Lock the board per record, because this may read an hour of history.
+            // Take the lock separately for each record, because this may read an hour of history.
             replay::replay(dir, &clocks, since, |epoch, record| {
                 self.board().replay_record(
                     agent,
@@ -170,7 +171,7 @@ impl Core {
         Ok(())
     }
 
-    /// Drops the catalogue's entries that only describe times before `horizon`.
+    /// Drops the recorded fleet changes that only affect times before `horizon`.
     pub(crate) fn prune_catalogue(self: &Arc<Core>, horizon: Wall) -> Result<()> {
         let _file = lock(&self.file);
         let fleet = self.fleet();
@@ -219,7 +220,8 @@ impl Core {
             return;
         };
         let stamp = files::stamp(&path);
-        // If the clock was set across an edit, reload so that the edit gets the right date.
+        // If the system clock has been set to the other side of a recorded edit's time, reload so
+        // that the edit's date is corrected.
         let is_misdated = self.fleet().catalogue.is_misdated(self.now());
         if stamp == before && error.is_none() && !is_misdated {
             return;

@@ -1,4 +1,5 @@
-//! Forgets the data of removed targets, groups and agents, for `remove --with-data`.
+//! Permanently hides ("forgets") the data of removed targets, groups and agents, for
+//! `remove --with-data`.
 
 use std::slice::from_ref;
 use std::sync::Arc;
@@ -22,13 +23,13 @@ impl Core {
             || (pattern.is_group() && catalogue.matches_any(from_ref(pattern)))
     }
 
-    /// Forgets the removed targets that `patterns` match, and the time that any target spent in a
-    /// group that they match. `names` are those of the agents, groups and receivers that were
-    /// removed along with them.
+    /// Permanently hides the data of the removed targets that `patterns` match, and all data that
+    /// was recorded while a target was in a matching group. `names` lists the agents, groups and
+    /// receivers that were removed along with them.
     ///
     /// # Errors
     ///
-    /// Fails without forgetting anything if the catalogue can't be saved.
+    /// Fails without hiding anything if the catalogue can't be saved.
     pub fn forget(self: &Arc<Core>, patterns: &[Pattern], names: &[Name]) -> Result<()> {
         let mut file = lock(&self.file);
         let mut fleet = Fleet::clone(&self.fleet());
@@ -41,7 +42,7 @@ impl Core {
     }
 
     /// Deletes the keys of the agents in `names` that have left the fleet. Also deletes their
-    /// histories, unless these hold results of targets that have not been forgotten.
+    /// histories, unless these contain results of targets whose data must be kept.
     fn delete_agents(&self, names: &[Name]) -> Result<()> {
         let data = self.data();
         let catalogue = &self.fleet().catalogue;

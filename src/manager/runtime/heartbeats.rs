@@ -1,5 +1,5 @@
-//! The manager's part in heartbeats: it issues their URLs, and passes the calls that arrive on its
-//! own `--http` to its built-in agent.
+//! The manager's handling of heartbeats: it issues their URLs, and forwards the requests that
+//! arrive at its `--http` address to its built-in agent.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -22,7 +22,7 @@ use crate::sys::environment;
 /// configuration.
 const CONFIGURED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The secrets of the current fleet's heartbeats.
+/// The secrets in the URLs of the current fleet's heartbeat targets.
 pub(super) struct CurrentSecrets {
     secrets: HeartbeatSecrets,
     is_saved: bool,
@@ -72,10 +72,10 @@ impl Core {
         targets
     }
 
-    /// Answers a request on the heartbeat route.
+    /// Handles an HTTP request to a heartbeat URL.
     pub(crate) fn answer_heartbeat(&self, request: &Request) -> Reply {
-        // A job may call right after a start or an `add`, before the agent has received the
-        // heartbeat's secret.
+        // A job may send its heartbeat right after the manager starts or the target is added,
+        // before the agent has received the heartbeat's secret.
         if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
             link.wait_until_configured(clock::mono().after(CONFIGURED_WITHIN));
         }

@@ -35,8 +35,9 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// Number of housekeeping rounds between two retention passes. Agent state is saved at the same
-/// interval, because saving it more often would account for half of all disk writes.
+/// Number of housekeeping rounds between two runs of the cleanup that deletes old history. Agent
+/// state is saved at the same interval, because saving it more often would account for half of all
+/// disk writes.
 const RETAIN_ROUNDS: u64 = 60;
 
 /// The state of the file from which the current fleet was loaded.
@@ -46,9 +47,9 @@ struct FleetFile {
     stamp: Option<Stamp>,
     /// The error from the last attempt to load the file. Loading is retried while this is set.
     error: Option<Error>,
-    /// The loaded contents, until a copy has been saved for the next start.
+    /// The contents of the loaded file. Cleared once a copy has been saved for the next start.
     unsaved: Option<Vec<u8>>,
-    /// The catalogue that is in the data directory.
+    /// The version of the catalogue that was last saved to the data directory.
     saved_catalogue: Option<Arc<Catalogue>>,
 }
 
@@ -154,7 +155,8 @@ impl Core {
         Ok(())
     }
 
-    /// Attaches the catalogue from the data directory to the first fleet.
+    /// Loads the catalogue (the history of fleet changes) from the data directory, and attaches it
+    /// to the first fleet that is loaded.
     fn load_catalogue(&self, fleet: &mut Fleet, file: &mut FleetFile) -> Result<()> {
         match fleet_file::attach_catalogue(fleet, self.data(), self.now())? {
             CatalogueSource::File => file.saved_catalogue = Some(Arc::clone(&fleet.catalogue)),
@@ -181,8 +183,8 @@ impl Core {
 
     fn save_unsaved(&self, file: &mut FleetFile) -> Result<()> {
         let Some(path) = &file.path else { return Ok(()) };
-        // Save the catalogue first, because a migration needs the previous fleet copy until the
-        // catalogue is saved.
+        // Save the catalogue first. Until then, migrating from an earlier release still depends on
+        // the previous copy of the fleet file.
         let catalogue = &self.fleet().catalogue;
         if !file.saved_catalogue.as_ref().is_some_and(|saved| Arc::ptr_eq(saved, catalogue)) {
             fleet_file::save_catalogue(self.data(), catalogue)?;
@@ -266,7 +268,8 @@ impl Core {
         lock(&self.file).error.clone()
     }
 
-    /// Returns a snapshot of the board, including invited agents that haven't joined yet.
+    /// Returns a snapshot of the state of all targets and agents, including invited agents that
+    /// haven't joined yet.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         let mut snapshot = self.board().snapshot(now);
         snapshot.invited = self

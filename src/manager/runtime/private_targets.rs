@@ -69,8 +69,9 @@ impl Core {
         Ok(())
     }
 
-    /// Returns a line for each private address that is probed from different networks, and one for
-    /// the pins that are missing from the fleet file.
+    /// Returns a warning for each private address that is probed from different networks, and
+    /// another if some targets are restricted to agents only in the data directory and not in the
+    /// fleet file.
     pub(crate) fn private_address_warnings(&self) -> Vec<String> {
         let fleet = self.fleet();
         let ambiguous = self.board().ambiguous_targets();

@@ -39,8 +39,8 @@ struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// Trims `range` to the completed buckets of the history, which starts at `since`. If there are
-    /// none yet, the axis covers the current bucket.
+    /// Limits `range` to the completed time buckets after `since`, the start of the history. If
+    /// there are none yet, the axis covers the current bucket.
     fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
         let (bucket_ms, bucket_count) = range.size();
         let completed = bucket_count as u64 - 1;
@@ -101,7 +101,7 @@ pub fn render(
         // Draw only completed buckets, so that the chart changes at most once per bucket.
         line.pop();
         line.drain(..line.len().min(time_axis.skipped));
-        // The history of a new target lags behind its latest results.
+        // The stored history of a new target lags behind, so fall back to its latest results.
         if time_axis.width <= 2 && line.iter().all(|us| *us == 0) {
             line = vec![0; time_axis.width as usize - 1];
             line.push(RecentStats::from_results(&row.recent).p50_us.unwrap_or_default());
@@ -139,8 +139,8 @@ pub fn render(
     )
 }
 
-/// Returns the median latency of each bucket in microseconds, or 0 if no probe succeeded. If the
-/// history has several rows for this target and agent, the highest latency is used.
+/// Returns the median latency of each time bucket in microseconds, or 0 if no probe succeeded. If
+/// the history has several series for this target and agent, the highest latency is used.
 fn latencies(view: &View, target: &Name, agent: &Name, range: Series) -> Vec<u64> {
     let sums = view.trends.lock_data();
     let mut rows = sums

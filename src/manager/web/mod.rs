@@ -58,7 +58,7 @@ struct Web {
     views: Mutex<Vec<Arc<View>>>,
     /// Serializes requests that read much of the history.
     reading: Mutex<()>,
-    /// Serializes requests that copy every row of the board.
+    /// Serializes requests that copy every agent's state of every target.
     copying: Mutex<()>,
     names: Mutex<NameCache>,
 }
@@ -71,8 +71,8 @@ struct NameCache {
     by_group: HashMap<Option<Name>, Arc<DisplayNames>>,
 }
 
-/// A snapshot of what one access level may see. A group's token gives the same level of detail as
-/// public access, restricted to the group's targets.
+/// A snapshot of the data that clients with one access level may see. A group's token gives the
+/// same level of detail as public access, restricted to the group's targets.
 struct View {
     created: Mono,
     now: Wall,
@@ -206,7 +206,7 @@ impl Web {
         }
         let mut targets = Vec::new();
         for (&position, state) in positions.iter().zip(states) {
-            // A target can be missing from the board while the fleet is being replaced.
+            // A target can briefly have no state while a new fleet is being applied.
             if let Some(overall) = state {
                 targets.push(ListedTarget { position, overall });
             }
@@ -227,7 +227,8 @@ impl Web {
         }
     }
 
-    /// Returns the per-agent rows of `targets`, with the view's states and display names.
+    /// Returns each agent's status for each of `targets`, using the states and display names of
+    /// `view`.
     fn agent_rows(&self, view: &View, targets: &[&ListedTarget]) -> Vec<Vec<RowStatus>> {
         let board = self.core.board();
         let mut rows_by_target = Vec::new();
@@ -241,8 +242,8 @@ impl Web {
         rows_by_target
     }
 
-    /// Returns the named target's rows and configuration. Clients with full access may also use its
-    /// public name.
+    /// Returns the named target's per-agent statuses and its configuration. Clients with full
+    /// access may also use its public name.
     fn find_target<'v>(
         &self,
         view: &'v View,
@@ -254,8 +255,8 @@ impl Web {
         Ok((rows, view.config(target)))
     }
 
-    /// Returns a snapshot of the whole board. Cached views are dropped, so that no later response
-    /// shows older data.
+    /// Returns a snapshot of all targets and agents. Cached views are dropped, so that no later
+    /// response shows older data.
     fn full_snapshot(&self, view: &View) -> Snapshot {
         let snapshot = self.core.snapshot(view.now);
         self.views.lock().expect("the view cache is not poisoned").clear();

@@ -46,7 +46,7 @@ pub fn hash_source(text: &str) -> String {
 #[derive(Debug, Default)]
 pub struct Page {
     title: String,
-    /// The class of the page's verdict, which sets the icon's colour.
+    /// The overall status that the page reports, which sets the icon's colour.
     class: Option<StateClass>,
     pub html: String,
     cells: Cells,
@@ -57,8 +57,8 @@ pub struct Page {
 type Cells = BTreeMap<(String, u64), String>;
 
 impl Page {
-    /// Adds the verdict banner. `beside` is the tag and content of the element next to the heading.
-    /// The heading, without markup, also becomes the page title.
+    /// Adds the banner with the overall status. `beside` is the tag and content of the element next
+    /// to the heading. The heading, without markup, also becomes the page title.
     pub fn add_verdict(
         &mut self,
         class: StateClass,
@@ -190,8 +190,8 @@ pub fn with_policy(reply: Reply, policy: &str) -> Reply {
     reply.with_header("Content-Security-Policy", policy).with_header("X-Frame-Options", "DENY")
 }
 
-/// Streams the changed cells as JSON once a second. The first event contains every cell, because
-/// the client's page may be out of date.
+/// Streams the changed page fragments as JSON once a second. The first event contains every
+/// fragment, because the client's page may be out of date.
 pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     let web = Arc::clone(web);
     Answer::Events(Box::new(move |events| {
@@ -207,7 +207,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, query: Query) -> Answer {
     }))
 }
 
-/// Returns the cells that differ from `sent`, plus a reload prompt if the set of cells has changed.
+/// Returns the page fragments that differ from `sent`, plus a prompt to reload if fragments were
+/// added or removed.
 fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
     let mut changes = Cells::new();
     for (key, content) in cells {

@@ -22,7 +22,8 @@ use crate::model::maintenance::any_matches;
 pub struct Position {
     /// The index in [`Fleet::targets`].
     pub index: usize,
-    /// The rank of the target's group by name. Ungrouped targets rank last.
+    /// The position of the target's group when groups are sorted by name. Ungrouped targets come
+    /// last.
     pub group_rank: usize,
 }
 
@@ -30,7 +31,7 @@ pub struct Position {
 #[derive(Default)]
 pub struct DisplayNames {
     pub fleet: Arc<Fleet>,
-    /// The part of each target's history that may be shown.
+    /// Selects the periods of each target's history that may be shown.
     pub part: Selection,
 
     /// All targets, sorted by name.
@@ -76,7 +77,8 @@ impl DisplayNames {
         DisplayNames { part: Selection::of_group(group), ..names }
     }
 
-    /// Builds the names. A target is private if the page hides it or `public_name` returns `None`.
+    /// Builds the display names. A target is private if the page settings hide it or `public_name`
+    /// returns `None`.
     fn build(
         fleet: Arc<Fleet>,
         public_name: impl Fn(&FleetTarget) -> Option<Name>,

@@ -14,9 +14,9 @@ pub struct Query {
     pub range: Option<Series>,
     /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
-    /// Show only the targets in this class.
+    /// Show only the targets whose state is in this category.
     pub state: Option<StateClass>,
-    /// The time that one bar of a strip represents.
+    /// The period that one uptime bar represents.
     pub by: Series,
     /// The page number, starting at 1.
     pub page: usize,
@@ -39,7 +39,8 @@ impl Query {
         }
     }
 
-    /// Returns a link with the same filters, but the given page and bar resolution.
+    /// Returns a link with the same filters, but with the given page number and period per uptime
+    /// bar.
     pub fn link(&self, page: usize, by: Series, text: &str) -> String {
         let is_current = page == self.page && by == self.by;
         let current = if is_current { " aria-current=\"true\"" } else { "" };

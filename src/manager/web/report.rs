@@ -66,7 +66,8 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     Ok(Reply::new(JSON, build(web, request, period, &patterns, &part)?.json()))
 }
 
-/// Builds the report for `period` on the `part` of the fleet that `patterns` select.
+/// Builds the report for `period` on the targets that `patterns` select, which are passed as
+/// `part`.
 fn build(
     web: &Web,
     request: &Request,

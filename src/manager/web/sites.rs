@@ -74,7 +74,8 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> String {
     list_item(class, &name, &time_element(outage.from, view.now, &view.zone), &text)
 }
 
-/// Returns whether `change` ends a problem of an agent that is already listed as a site outage.
+/// Returns whether `change` is the end of an agent's problem that is already listed as a site
+/// outage.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = Span { from: change.was.since, until: change.is.since };

@@ -1,4 +1,4 @@
-//! The status page: the overall verdict and current problems, then the targets by group (worst
+//! The status page: the overall status and current problems, then the targets by group (worst
 //! first), the agents and recent events.
 
 use std::cmp::Reverse;
@@ -29,8 +29,8 @@ use crate::model::{Name, Wall};
 
 /// Normal number of rows per page.
 const ROWS_MAX: usize = 200;
-/// Maximum number of rows per page when pages are enlarged so that all targets that need attention
-/// fit on the first page.
+/// Upper limit on the rows per page. Pages grow up to this size so that all targets that need
+/// attention fit on the first one.
 const ENLARGED_ROWS_MAX: usize = 1_000;
 /// Groups are never collapsed in a fleet with at most this many targets.
 const EXPANDED_MAX: usize = 12;
@@ -129,7 +129,7 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
     targets
 }
 
-/// Returns the label for a class, given the targets that are in it.
+/// Returns the label for a category of states, given the targets in that category.
 fn class_label<'t>(
     class: StateClass,
     targets: impl Iterator<Item = &'t ListedTarget>,
@@ -153,8 +153,8 @@ fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTar
     view.targets.iter().filter(move |target| target.class() == class)
 }
 
-/// Adds the verdict: the number of targets in each state, worst first, or the reason why results
-/// are missing. `details` is shown below it.
+/// Adds the status banner, which shows the number of targets in each state, worst first, or the
+/// reason why results are missing. `details` is shown below it.
 fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
@@ -182,7 +182,8 @@ fn add_verdict(page: &mut Page, view: &View, query: &Query, details: String) {
     page.add_verdict(colour, &heading, ("nav aria-label=\"Show only\"", links), details);
 }
 
-/// Returns the verdict's colour and heading if `count` targets are in the class `worst`.
+/// Returns the status banner's colour and heading, given that `count` targets are in the worst
+/// category, `worst`.
 fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, String) {
     let is_partial =
         !view.is_public() && targets_in(view, worst).any(|target| target.overall.is_partly_down);
@@ -215,7 +216,8 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: &str) ->
     element(&tag, text)
 }
 
-/// Explains missing results if the targets' agents are the cause: `attic has lost its network`.
+/// Explains why results are missing if the agents are the cause, as in
+/// `attic has lost its network`.
 fn missing_results_cause(view: &View) -> Option<String> {
     if view.is_public() {
         return None;
@@ -382,7 +384,7 @@ fn add_targets(page: &mut Page, web: &Web, table: &Table<'_>, query: &Query) {
 /// Formats the search form, the column headings and a description of any active filter.
 fn filter_bar(query: &Query, table: &Table<'_>, match_count: usize) -> String {
     let search = escape_html(&query.search);
-    // The script can filter only the rows that are on the page.
+    // The page's JavaScript can only filter the rows that are on the current page.
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = format!(
         "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{search}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
@@ -466,8 +468,8 @@ fn add_table<'r>(
     page.html += "</table>";
 }
 
-/// Returns the common class of a group with several targets if they are all down or all
-/// unreachable.
+/// If a group has several targets and they are all down or all unreachable, returns that state's
+/// category.
 fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
     // The members are sorted by class, so it is enough to compare the first and the last.
     let [first, .., last] = members else {
@@ -680,7 +682,7 @@ fn describe_recovery(change: &Change) -> Option<String> {
     match change.on {
         EventKind::Up if duration.is_zero() => Some("up".to_string()),
         EventKind::Up => Some(format!("up after {}", format_elapsed(duration))),
-        // A shorter absence is probably just a restart.
+        // A shorter disconnection is probably just a restart of the agent.
         EventKind::Agent if duration >= MIN_DISCONNECTED_TIME => {
             let event = match change.was.condition {
                 Condition::UplinkDown => "network restored",

@@ -223,7 +223,7 @@ fn add_agent_table(
     page.html += "</table></div>";
 }
 
-/// Returns the target's status according to the agent of `row` only.
+/// Returns the target's status as seen by a single agent, the one that `row` belongs to.
 fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> TargetStatus<'s> {
     TargetStatus {
         overall: OverallStatus {

@@ -25,7 +25,8 @@ const HEARTBEAT_EXPECTED: &str =
 
 /// An endpoint together with the kind of check that its address selects.
 ///
-/// Configurations and everything that users see have this form. Records have only the endpoint.
+/// Configurations and all user-facing output use this form. Stored records contain only the
+/// endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TargetAddress {
     /// The host and port that are contacted.
@@ -36,7 +37,8 @@ pub struct TargetAddress {
 text_fields!(TargetAddress);
 
 impl TargetAddress {
-    /// Returns the address of a target, leaving out the settings of `kind` that have their own keys.
+    /// Returns the address of a target. Settings of `kind` that have their own configuration keys
+    /// are not part of the address.
     pub(crate) fn new(endpoint: &HostPort, kind: &CheckKind) -> TargetAddress {
         let mut kind = if kind.uses_tcp() { CheckKind::Tcp } else { kind.clone() };
         match &mut kind {

@@ -11,7 +11,8 @@ words! {
         Down = "down",
         /// An agent or a manager cannot be reached.
         Away = "away",
-        /// All of an agent's anchors are down.
+        /// The agent's uplink is down, because none of its anchors (targets that should always
+        /// respond) is up.
         UplinkDown = "uplink down",
         /// An agent cannot store results or check targets, or has refused its configuration.
         Trouble = "trouble",
@@ -22,7 +23,7 @@ words! {
         Partly = "partly up",
         /// A manager is receiving, evaluating and storing results.
         Alive = "alive",
-        /// Up, or connected.
+        /// The target is up, or the agent is connected.
         Fine = "fine",
         /// The subject was removed from the fleet file.
         Gone = "gone",
@@ -81,8 +82,8 @@ impl TimedCondition {
         self.condition == Condition::Fine
     }
 
-    /// Returns whether the condition has changed, or a certificate has crossed its next expiry
-    /// warning threshold.
+    /// Returns whether the condition differs from `was`, or a certificate has since crossed another
+    /// threshold for expiry warnings.
     pub fn differs_from(self, was: TimedCondition) -> bool {
         let is_nearer = self.condition == Condition::Certificate && self.since > was.since;
         self.condition != was.condition || is_nearer

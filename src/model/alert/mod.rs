@@ -47,7 +47,8 @@ words! {
         Agent = "agent",
         /// A target is up, but not from all locations.
         Partly = "partly",
-        /// The manager's periodic watchdog message, or an agent's report that its manager is gone.
+        /// The manager's periodic message that it is still running, or an agent's report that its
+        /// manager is unreachable.
         Alive = "alive",
     }
 }
@@ -241,7 +242,7 @@ impl AlertRule {
         matches!(self.form(), Some(PayloadFormat::PagerDuty | PayloadFormat::Alertmanager))
     }
 
-    /// Returns how long a recovery keeps being resent. After a restart, Alertmanager forgets its
+    /// Returns for how long a recovery message is resent. After a restart, Alertmanager forgets its
     /// alerts but remembers whom it has notified, so a single recovery message could be lost.
     pub fn ends_repeated_for(&self) -> Duration {
         let is_alertmanager = self.form() == Some(&PayloadFormat::Alertmanager);
@@ -259,7 +260,7 @@ impl AlertRule {
     }
 }
 
-/// The thing that an event is about.
+/// The target, agent or other entity that an alert event is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     Target(Name),
@@ -272,7 +273,7 @@ pub enum Subject {
     Receiver(Name),
     /// Whether an export is disabled by a missing variable.
     Export(Name),
-    /// Whether an agent is able to check the targets for which no other agent provides a state.
+    /// Whether an agent can check the targets that no other agent reports on.
     Coverage(Name),
 }
 
@@ -318,8 +319,8 @@ pub struct Change {
     /// The condition that was last reported. In a reminder, it is the same as the current one.
     pub was: TimedCondition,
     pub is: TimedCondition,
-    /// How much of the previous condition's duration was unmeasured or is excluded from reports, in
-    /// milliseconds.
+    /// The number of milliseconds of the previous condition that were not measured or are excluded
+    /// from reports.
     pub uncounted_ms: u64,
 }
 
@@ -381,7 +382,8 @@ impl Change {
         Some(self.counted())
     }
 
-    /// Returns the time between the two conditions, without the periods that reports don't count.
+    /// Returns how long the previous condition lasted, excluding the periods that reports don't
+    /// count.
     pub(crate) fn counted(&self) -> Duration {
         let elapsed = self.is.since.since(self.was.since);
         elapsed.saturating_sub(Duration::from_millis(self.uncounted_ms))

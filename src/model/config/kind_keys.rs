@@ -46,7 +46,7 @@ pub(super) fn answer_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
     }
 }
 
-/// Reports the keys that a target of this kind would ignore.
+/// Reports configuration keys that have no effect on this kind of target.
 pub(super) fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
     if kind.uses_tcp() {
         return;

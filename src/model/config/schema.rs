@@ -22,8 +22,8 @@ use crate::model::alert::{ServerUrl, UrlTemplate};
 
 /// A configuration struct that maps to a JSON object.
 ///
-/// The `Default` value has placeholders for required keys. Parsing never returns them, because it
-/// fails if a required key is missing.
+/// The `Default` value has placeholders for required keys. Parsing never returns these
+/// placeholders, because it fails if a required key is missing.
 pub trait Entry: Clone + Default {
     /// Visits each key once, in the order in which keys are serialized.
     fn keys(&mut self, keys: &mut Keys<'_, '_>);
@@ -537,8 +537,8 @@ pub fn with_setting<T: Entry>(item: &T, key: &str, value: &str) -> Result<T, Str
         }
     }
 
-    // Skip the error for raw JSON, which is usually a syntax error. Among the others, a violated
-    // rule is more informative than a type mismatch ("expected ...").
+    // Skip the error from parsing the input as raw JSON, which is usually a syntax error. Among the
+    // other errors, a violated rule is more informative than a type mismatch ("expected ...").
     let errors = &errors[1..];
     let violation = errors.iter().find(|error| !error.starts_with("expected"));
     Err(violation.unwrap_or(&errors[0]).clone())

@@ -121,7 +121,8 @@ impl Exchange {
         Some(self.http_preset()?.to_http_check(self.server_name.clone(), environment))
     }
 
-    /// Sets the script in `settings` for a target at `address`, and the kind if it is HTTP.
+    /// Sets the script in `settings` for a target at `address`. For an HTTP preset, also sets the
+    /// kind of check.
     pub(crate) fn apply_to(
         &self,
         settings: &mut ProbeSettings,
@@ -141,7 +142,8 @@ impl Exchange {
     fn start_tls(&self, address: &HostPort) -> StartTls {
         let host = match &self.server_name {
             Some(name) => name.clone(),
-            // Certificates rarely list IP addresses, so the name is not checked for a literal one.
+            // Certificates rarely list IP addresses, so don't check the certificate's name if the
+            // host is an IP address.
             None if address.literal().is_some() => String::new(),
             None => address.host.to_string(),
         };

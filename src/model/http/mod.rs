@@ -90,7 +90,8 @@ pub struct HttpOptions {
     pub(crate) redirects: Redirects,
 }
 
-/// Returns whether a header grants access, so that only selected agents may receive it.
+/// Returns whether a header contains a credential, in which case only explicitly listed agents may
+/// receive it.
 pub(crate) fn is_credential(header: &HeaderTemplate) -> bool {
     header.value.has_variables()
         || CREDENTIAL_HEADERS.iter().any(|name| header.name.eq_ignore_ascii_case(name))

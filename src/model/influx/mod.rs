@@ -62,7 +62,8 @@ impl ExportRule {
         };
         let mut count = 0;
         match &record.body {
-            // A job that is not due yet has neither succeeded nor failed.
+            // A heartbeat that is still waiting for its first request has neither succeeded nor
+            // failed.
             Body::Result(sample) if sample.is_waiting() => {}
             Body::Result(sample) => {
                 let Some(tags) = tags(&sample.target, record.at) else { return 0 };

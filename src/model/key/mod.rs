@@ -107,7 +107,7 @@ fn derive_secret(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
 
 /// A program's long-term X25519 private key, and the ID derived from it.
 ///
-/// No other program can prove that ID, whichever pre-shared keys it has.
+/// No other program can authenticate with that ID, even if it has the same pre-shared keys.
 #[derive(Clone)]
 pub struct Identity {
     secret: [u8; SECRET_LEN],

@@ -1,4 +1,4 @@
-//! Cumulative counters for the results of a row, and their Prometheus metrics.
+//! Cumulative counters for one agent's probes of one target, and their Prometheus metrics.
 
 use super::{Exposition, Metric, one, seconds};
 use crate::base::json::object_fields;
@@ -15,7 +15,8 @@ const BOUNDS_US: [u64; 14] = [
 /// The values of the `phase` label.
 pub const PHASES: [&str; 6] = ["resolve", "connect", "tls", "first_byte", "match", "close"];
 
-/// The counters of one row. There may be 100,000 rows, so this must stay small.
+/// The counters for one agent's probes of one target. There may be 100,000 of these, so the struct
+/// must stay small.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Successful probes per latency bucket. The last bucket has no upper bound.
@@ -104,10 +105,10 @@ impl Tally {
     }
 }
 
-/// The labels and counters of a row.
+/// The Prometheus labels and the counters for one pair of target and agent.
 pub type LabelledTally<'a> = ([(&'static str, &'a str); 2], &'a Tally);
 
-/// Writes the probe metrics of all rows.
+/// Writes the probe metrics for every pair of target and agent.
 pub fn write_rows(out: &mut Exposition, rows: &[LabelledTally<'_>]) {
     out.family("tcpmon_probe_duration_seconds histogram Duration of successful probes.");
     for (labels, tally) in rows {

@@ -1,4 +1,5 @@
-//! Prometheus metrics: a writer for text format 0.0.4, and the counters kept for each row.
+//! Prometheus metrics: a writer for text format 0.0.4, and the counters kept for each pair of
+//! target and agent.
 //!
 //! Each metric family is written once, with all its samples together. Names follow
 //! <https://prometheus.io/docs/practices/naming/>: they use base units, and counters end in

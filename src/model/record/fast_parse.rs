@@ -27,7 +27,7 @@ pub(super) fn read(line: &[u8], names: &mut NameParser<'_>) -> Option<Record> {
         Some(addr) => Some(Box::new(addr.parse().ok()?)),
         None => None,
     };
-    // The family is implied by the address, so skip it.
+    // Skip the IP version, because the address implies it.
     number(rest, br#""family":"#, 6);
     if rest.len() != CHECKSUM_LEN {
         return None;

@@ -26,7 +26,8 @@ use crate::model::{
 pub use limits::*;
 pub use summary::{ReconstructedResults, TargetSummary};
 
-/// Maximum length in bytes of a record, message or base line, including the newline.
+/// Maximum length in bytes of a record, a protocol message or a segment's header line, including
+/// the newline.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// Minimum lateness of a probe, in microseconds, that is worth recording.
 pub const LATE_US_MIN: u64 = 100_000;
@@ -37,7 +38,7 @@ const CHECKSUM_LEN: usize = 15;
 /// One line of an agent's journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// The sequence number. Numbers start at 1 and are contiguous within an epoch.
+    /// The sequence number. Numbers start at 1 and are contiguous within one run of an agent.
     pub seq: u64,
     /// When the record was written or, for a result, when the probe started.
     pub at: Wall,
@@ -54,8 +55,8 @@ pub enum Body {
     /// Relates the wall clock to the host's uptime. Written at startup and whenever the clock is
     /// set.
     Clock { boot: String, up_ms: u64 },
-    /// The state of the agent's LAN or line changed. Older managers reject unknown events, so this
-    /// is written as a `clock` event with an additional key.
+    /// The state of the agent's LAN or internet connection changed. Older managers reject unknown
+    /// events, so this is written as a `clock` event with an additional key.
     Path { boot: String, up_ms: u64, path: PathState },
     /// A caveat about a target's successful results, such as a redirect that was not followed. It
     /// holds until the target's next note or `Began` record, and empty text withdraws it. Like `Path`,
@@ -80,9 +81,9 @@ pub enum Body {
     Skip { target: Name, count: u64, why: SkipReason },
     /// Replaces records `first..=seq`, which no longer exist.
     Gap { first: u64, why: GapReason },
-    /// Replaces the plain results `first..=seq` with statistics, to save space. If a period needs
-    /// several summaries, the first ones hold the statistics for all, and `of` is empty in the
-    /// rest.
+    /// Replaces the ordinary successful results `first..=seq` with statistics, to save space. If a
+    /// period needs several summary records, the first ones hold all of its statistics, and `of` is
+    /// empty in the rest.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
 
@@ -103,8 +104,8 @@ words! {
 words! {
     /// The reason why a range of records no longer exists.
     pub enum GapReason {
-        /// The spool was full, or every manager known to the agent had already received the
-        /// records.
+        /// The agent deleted the records, because its on-disk queue was full or every manager it
+        /// knows had already received them.
         Deleted = "deleted",
         /// The bytes on disk no longer match their checksum.
         Damaged = "damaged",
@@ -112,7 +113,7 @@ words! {
         Disk = "disk",
         /// The records were replaced by a summary.
         Summarised = "summarised",
-        /// The agent lost the records after offering them to a manager.
+        /// The agent lost the records after telling a manager that it had them.
         Vanished = "vanished",
     }
 }

@@ -12,7 +12,7 @@ use super::{Expect, StartTls, Step};
 use crate::base::units::HostPort;
 use crate::model::http::{HttpOptions, StatusPattern};
 
-/// The names of all presets.
+/// The names of all presets (built-in scripts).
 pub const NAMES: [&str; 10] =
     ["http", "https", "smtp", "ssh", "imap", "pop3", "ftp", "redis", "mysql", "postgres"];
 
@@ -242,7 +242,8 @@ fn postgres_login(user: &str) -> Vec<Step> {
     let len = (4 + POSTGRES_VERSION.len() + parameters.len()) as u32;
     let startup = [&len.to_be_bytes(), POSTGRES_VERSION, parameters.as_bytes()].concat();
 
-    // AuthenticationOk is not enough, because the server checks its reserved connections after it.
+    // AuthenticationOk is not enough, because PostgreSQL enforces the reserved-connection limit
+    // only after authentication.
     let reply = Expect {
         // A request for a plain password, an MD5 hash, GSSAPI or SSPI.
         start: patterns(&[
@@ -331,8 +332,8 @@ fn patterns(texts: &[impl AsRef<[u8]>]) -> Vec<Vec<u8>> {
 /// Returns the fixed part of HandshakeResponse41 (MySQL client/server protocol, "Connection Phase
 /// Packets").
 fn mysql_client_header(with_tls: bool) -> Vec<u8> {
-    // LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION, PLUGIN_AUTH and CONNECT_ATTRS. MySQL counts a
-    // login without PLUGIN_AUTH as an error of the host.
+    // The flags LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION, PLUGIN_AUTH and CONNECT_ATTRS.
+    // Without PLUGIN_AUTH, MySQL counts each login as a connection error for the client's host.
     const CAPABILITIES: u32 = 0x18_8201;
     const CAPABILITY_SSL: u32 = 0x800;
     const PACKET_LEN_MAX: u32 = 1 << 24;

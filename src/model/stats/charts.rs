@@ -1,17 +1,17 @@
-//! The chart data of one row: probe and loss counts per hour and per day (UTC), and median
-//! latencies at four time scales.
+//! The chart data for one agent's probes of one target: probe and loss counts per hour and per day
+//! (UTC), and median latencies at four time scales.
 //!
-//! A manager may hold 100,000 rows, so the data is compressed. Latencies are stored as histogram
-//! bucket numbers (accurate to 1.6%), and every bar except the newest is delta-encoded. Updating an
-//! older bar means re-encoding the series, which is rare because results arrive almost in time
-//! order.
+//! A manager may hold 100,000 of these, so the data is compressed. Latencies are stored as
+//! histogram bucket numbers (accurate to 1.6%), and every bar except the newest is delta-encoded.
+//! Updating an older bar means re-encoding the series, which is rare because results arrive almost
+//! in time order.
 
 use super::{Ratio, ResultAccumulator, bucket_midpoint, bucket_of};
 use crate::base::keyword::words;
 use crate::model::Wall;
 
 words! {
-    /// A series of equally long bars that ends at the current time.
+    /// A series of chart bars that each cover the same length of time, ending at the current time.
     pub enum Series {
         Hours = "hour",
         Days = "day",
@@ -84,7 +84,7 @@ impl Probes {
     }
 }
 
-/// All chart series of one row.
+/// All chart series for one agent's probes of one target.
 #[derive(Debug, Clone, Default)]
 pub struct Charts {
     /// The probe count and the loss count of each hour.
@@ -96,7 +96,7 @@ pub struct Charts {
 /// The most recent bars of a series, with `N` values per bar.
 #[derive(Debug, Clone)]
 struct Bars<const N: usize> {
-    /// The bar number of `newest`.
+    /// The index of the bar `newest`, counting from the Unix epoch.
     number: u32,
     newest: [u32; N],
     /// The earlier bars, newest first. Each value is a delta from the previous bar, usually one
@@ -136,7 +136,7 @@ impl<const N: usize> Bars<N> {
     /// Stores `bars`, which are ordered newest first.
     fn encode(&mut self, bars: &[[u32; N]]) {
         self.newest = bars[0];
-        // Omit the empty bars before the first result, so that a new row takes no memory.
+        // Omit the empty bars before the first result, so that a new series takes no memory.
         let oldest_used = bars.iter().rposition(|bar| *bar != [0; N]).unwrap_or_default();
         let mut older = Vec::with_capacity(4 * bars.len());
         let mut previous = [0; N];

@@ -147,7 +147,7 @@ impl RecentStats {
     }
 }
 
-/// An accumulator for the probe results of one row.
+/// Accumulates one agent's probe results for one target.
 pub trait ResultAccumulator: Default {
     /// Records a probe that started at `at`, which must not be after `now`. `answered_us` is its
     /// latency, or `None` if it failed. `is_estimate` is set if the latency was reconstructed from

@@ -1,4 +1,5 @@
-//! `tcpmon-manager remove --with-data`: removes targets, and asks the manager to forget their data.
+//! `tcpmon-manager remove --with-data`: removes targets, and asks the manager to permanently hide
+//! ("forget") their recorded data.
 
 use std::path::Path;
 use std::slice::from_ref;
@@ -16,7 +17,8 @@ use crate::model::maintenance::{Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
 
-/// The word in a [`FORGET`] request that separates the patterns from the other names.
+/// The word in a [`FORGET`] request that separates the target patterns from the names of agents,
+/// groups and receivers.
 const SEPARATOR: &str = "/";
 
 /// What was removed from the fleet file.
@@ -85,7 +87,7 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
 }
 
 impl Removal {
-    /// Returns the words of the [`FORGET`] request.
+    /// Returns the arguments of the [`FORGET`] request to send to the manager.
     fn request<'a>(&'a self, selectors: &'a [String]) -> Vec<&'a str> {
         let patterns = selectors.iter().filter_map(|text| text.parse::<Pattern>().ok());
         let groups: Vec<Pattern> = patterns.filter(Pattern::is_group).collect();

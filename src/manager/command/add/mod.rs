@@ -32,7 +32,7 @@ use crate::sys::files;
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_add::*;
 
-/// Maximum length, in bytes, of the originally typed name that is kept in a target's comment.
+/// Maximum length, in bytes, of the original name that is saved in a renamed target's comment.
 const TYPED_NAME_BYTES_MAX: usize = 200;
 /// Maximum number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;
@@ -120,8 +120,8 @@ pub fn add(args: &Args) -> Result<String, EarlyExit> {
 
 /// Asks the running manager to reload the fleet file if it uses the one at `path`.
 ///
-/// Returns lines that tell the user whether the file is being monitored, and how to call the
-/// `heartbeats`.
+/// Returns lines that tell the user whether the file's targets are being monitored, and which URL
+/// to request for each of the `heartbeats`.
 fn reload_if_in_use(args: &Args, path: &Path, heartbeats: &[Name]) -> Result<String> {
     if args::running_fleet_path(args).is_some_and(|used| used == absolute_path(path)) {
         let data = args::data_dir(args)?;
@@ -254,12 +254,12 @@ fn read_list(input: impl Read) -> Result<String> {
     }
 }
 
-/// The outcome of adding rows to a fleet.
+/// The outcome of adding a list of targets to a fleet.
 #[derive(Debug, Default)]
 pub struct AddOutcome {
     /// The names of the new targets.
     added: Vec<String>,
-    /// The number of rows whose target was already in the fleet.
+    /// The number of input rows whose target was already in the fleet.
     existing: usize,
     /// One message for each row that was skipped, with the reason.
     skipped: Vec<String>,
@@ -271,7 +271,7 @@ pub struct AddOutcome {
     group_without_agent: Option<Name>,
     /// For each new target whose name could not be kept, the old and the new name.
     renamed: Vec<String>,
-    /// The names of the new heartbeats.
+    /// The names of the new heartbeat targets.
     heartbeats: Vec<Name>,
     /// The names of the new targets that have credentials, and that only the manager will probe.
     manager_only: Vec<String>,
@@ -358,7 +358,7 @@ impl fmt::Display for AddOutcome {
 /// The two kinds of key can't collide, because only addresses contain a colon.
 type TargetIndex = HashMap<String, Vec<usize>>;
 
-/// Adds a target for each row that isn't in the fleet yet.
+/// Adds a target for each input row that isn't in the fleet yet.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
@@ -408,7 +408,8 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let sites: Vec<Name> = sites.map(|group| group.name.clone()).collect();
     let all_in_sites =
         rows.iter().all(|row| row.group.as_ref().is_some_and(|group| sites.contains(group)));
-    // Heartbeats and credentials outside a site go to the manager, not to every site.
+    // Heartbeats and targets with credentials don't count here: without a group, they are assigned
+    // only to the manager rather than to all agents.
     if outcome.added.len() > outcome.heartbeats.len() + outcome.manager_only.len() && !all_in_sites
     {
         outcome.sites = sites;
@@ -417,7 +418,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     outcome
 }
 
-/// Returns whether the fleet has remote agents, but none for the group of a new target.
+/// Returns whether the fleet has remote agents, but none of them belongs to `target`'s group.
 fn is_left_to_manager(fleet: &Fleet, target: &FleetTarget) -> bool {
     let group = fleet.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
     fleet.agents.iter().any(|agent| !agent.is_built_in())
@@ -475,7 +476,8 @@ fn new_target(
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
     if let Some(group) = &row.group {
-        // Different sites often have devices with the same name, so prefix the group on a clash.
+        // Different sites often have devices with the same name, so if the name is taken, prefix it
+        // with the group's name.
         let is_taken = look_up(fleet, index, &names[0])
             .any(|other| other.group != row.group && (other.group.is_some() || !is_named));
         if is_taken {
@@ -490,7 +492,8 @@ fn new_target(
         let exchange_matches = exchange == Exchange::default() || exchange == target.exchange;
         exchange_matches && (!is_named || address == target.full_address())
     });
-    // The target may already exist under the default name that the fleet file's shorthand gives it.
+    // The target may already be in the fleet file without an explicit name, in which case it has a
+    // default name derived from its address.
     let exists_unnamed = row.names.is_empty()
         && look_up(fleet, index, &default_name_for(&address)).any(|target| {
             target.name.as_str().starts_with('-') && target.full_address() == address
@@ -567,7 +570,8 @@ fn remove_targets(fleet: &mut Fleet, selectors: &[String]) -> Result<Vec<FleetTa
             }
         };
         match matches[..] {
-            // Further problems are only counted, so skip the expensive search for a similar name.
+            // Problems beyond the limit are counted but not shown, so skip the expensive search for
+            // a similar name.
             [] if problems.len() >= PROBLEMS_MAX => problems.push(String::new()),
             [] if pattern.as_ref().is_some_and(|pattern| fleet.matches_any(pattern)) => {}
             [] => problems.push(fleet.no_match_message(selector)),

@@ -1,7 +1,8 @@
 //! Chooses the names of the targets that `add` creates.
 //!
-//! These rules apply only when a target is added. A fleet file's own shorthand for unnamed targets
-//! never changes, because a target's history is recorded under its name.
+//! These rules apply only when a target is added. The default names of unnamed targets in a fleet
+//! file follow separate rules, which must never change, because a target's history is recorded
+//! under its name.
 
 use crate::base::text::truncate;
 use crate::model::config::{Service, default_name_for};
@@ -35,8 +36,9 @@ const TRANSLITERATIONS: &[(&str, &str)] = &[
 ];
 const COMBINING_DIAERESIS: char = '\u{308}';
 
-/// Returns possible names for a row in order of preference: its own name, then that name with the
-/// service appended, then with the port. A row without a usable name is named after its address.
+/// Returns possible target names for an input row, best first: the row's own name, that name with
+/// the service appended, and that name with the port appended. A row without a usable name is named
+/// after its address.
 pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> {
     let name = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
     if name.is_empty() {

@@ -55,7 +55,8 @@ pub struct Audit {
     /// last.
     pub agents: Vec<AgentAudit>,
     pub damage: Vec<DamagedLines>,
-    /// Run lists that are missing or damaged. Without them, earlier losses can't be detected.
+    /// The paths of the run lists (each agent's list of its runs) that are missing or damaged.
+    /// Without them, earlier data loss can't be detected.
     pub unlisted: Vec<PathBuf>,
 }
 
@@ -64,7 +65,7 @@ pub struct Audit {
 pub struct AgentAudit {
     pub name: Name,
     pub id: Id,
-    /// The agent's runs, oldest first.
+    /// The results for each run of the agent process, oldest first.
     pub epochs: Vec<EpochAudit>,
 }
 
@@ -78,16 +79,17 @@ pub struct EpochAudit {
     pub missing: u64,
     /// The number of records that are stored more than once.
     pub duplicate: u64,
-    /// The number of records after `last` that the agent has announced.
+    /// The number of records after `last` that the agent has reported but the manager has not
+    /// fetched.
     pub to_fetch: u64,
-    /// The number of stored records that retention has since deleted.
+    /// The number of records that were stored, and later deleted by the retention policy.
     pub retired: u64,
 }
 
 /// Audits every history in the data directory.
 pub fn run(data: &Path) -> Result<Audit> {
-    // Load the states before the histories, so that records fetched in between don't count as
-    // still to fetch.
+    // Load the agents' states before their histories, so that records fetched in between aren't
+    // counted as outstanding.
     let mut states = Vec::new();
     for name in agent_state::names(data)? {
         let state = AgentState::load(data, &name)?;
@@ -111,8 +113,8 @@ pub fn run(data: &Path) -> Result<Audit> {
     Ok(audit)
 }
 
-/// Compares one agent's segments with its run list and with the ranges that it has `announced`, and
-/// adds the result to `audit`.
+/// Compares one agent's history files with the saved list of its runs and with the record ranges
+/// that it has `announced`, and adds the result to `audit`.
 fn audit_agent(
     data: &Path,
     name: Name,
@@ -120,8 +122,8 @@ fn audit_agent(
     announced: &[EpochRange],
     audit: &mut Audit,
 ) -> Result<()> {
-    // A running manager may append and delete records during the scan. Neither looks like a loss if
-    // the ends of runs are read before the scan, and the deletions after it.
+    // A running manager may append and delete records during the scan. To avoid reporting either as
+    // a loss, read where each run ends before the scan, and what was deleted after it.
     let list_path = run_log::path(data, id);
     let (runs_before, has_list) = Runs::read(&list_path)?;
     let mut scans = scan_history(&agent_state::history_dir(data, id))?;
@@ -154,7 +156,8 @@ fn audit_agent(
     Ok(())
 }
 
-/// Scans every epoch in a history directory, starting over if retention deletes a segment meanwhile.
+/// Scans every epoch (agent run) in a history directory. Starts over if the retention policy
+/// deletes a file during the scan.
 fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
     loop {
         let mut scans = Vec::new();
@@ -167,12 +170,12 @@ fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
     }
 }
 
-/// A summary of the segment files of one epoch.
+/// A summary of the history files of one epoch (one run of an agent).
 #[derive(Debug, Default)]
 struct EpochScan {
     epoch: Epoch,
     order: u64,
-    /// The sequence number that precedes the oldest segment.
+    /// The sequence number just before the first record in the oldest file.
     before: u64,
     /// The totals for the records up to `before`, if the oldest segment provides them.
     base: Option<Totals>,
@@ -200,10 +203,11 @@ impl EpochScan {
         Ok(scan)
     }
 
-    /// Compares the scan with the run list's entry and with the last sequence number that the agent
-    /// has `announced`.
+    /// Compares the records found on disk with the saved description of the `run`, and with the
+    /// last sequence number that the agent has `announced`.
     fn compare(&self, run: &KnownRun, has_list: bool, announced: u64) -> EpochAudit {
-        // Without a run list, assume that retention deleted everything before the oldest segment.
+        // Without a saved list of runs, assume that the retention policy deleted all records before
+        // the oldest file.
         let deleted = match self.base {
             Some(totals) if !has_list || self.before < run.deleted.last => {
                 Mark { last: self.before, totals }
@@ -214,7 +218,8 @@ impl EpochScan {
         totals += self.totals;
 
         let last_read = self.walked.next - 1;
-        // The agent may have deleted acknowledged records, so they can't count as still to fetch.
+        // Records that were acknowledged but aren't on disk count as missing rather than
+        // outstanding, because the agent may have deleted its copies.
         let last = last_read.max(run.end.last);
         let missing_at_start = self.before.saturating_sub(deleted.last);
         let missing_at_end = last - last_read;

@@ -84,9 +84,9 @@ struct Editor {
     selected: Option<Item>,
     /// The question that the next line of input answers.
     pending: Option<FollowUp>,
-    /// The fleet before the first change, which `rehearse` uses as its baseline.
+    /// The fleet as it was before the first change. The `rehearse` command compares against it.
     original: Option<Fleet>,
-    /// The heartbeats that the last change added, until their URLs have been printed.
+    /// The heartbeat targets that the last change added. Cleared once their URLs have been printed.
     new_heartbeats: Vec<FleetTarget>,
     /// Hints about the targets that the last command added.
     hints: Vec<String>,
@@ -254,7 +254,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Returns an agent that joined by invitation and that the change removes. Its key would be lost.
+    /// Returns an agent that joined by invitation and is in `before` but not in `after`. Removing
+    /// such an agent deletes its key.
     fn locked_out_agent(&self, before: &Fleet, after: &Fleet) -> Option<Name> {
         let agent = before.agents.iter().find(|agent| {
             invitations::key_file_of(&self.data, agent).is_some()
@@ -351,7 +352,7 @@ impl Editor {
     /// Refreshes the list from `fleet` and prints the current page.
     fn print_page(&mut self, console: &mut Console<'_>, fleet: &mut Fleet) -> io::Result<()> {
         let items = all_items(fleet);
-        // Turn to the page with the first change, so that the user sees it.
+        // Show the page that contains the first changed item, so that the user sees the change.
         if let Some(changed) = self.items.iter().zip(&items).position(|(old, new)| old != new) {
             self.page = changed / PAGE_ROWS;
         }

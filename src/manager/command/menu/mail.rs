@@ -90,8 +90,8 @@ fn remove_password(url: &str) -> String {
 }
 
 impl Menu<'_> {
-    /// Saves the receiver's password, and returns its rule. `typed` is the answer to the prompt for
-    /// the password, if there was one.
+    /// Saves the receiver's password, and returns the receiver's configuration. `typed` is the
+    /// password that the user entered at the prompt, if there was a prompt.
     pub(super) fn complete_mail_receiver(
         &self,
         receiver: NewMailReceiver,

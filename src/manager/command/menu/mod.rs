@@ -51,7 +51,7 @@ pub struct Menu<'a> {
     /// The manager in this process, or `None` if the manager runs in another process.
     pub core: Option<&'a Arc<Core>>,
     pub ask: &'a AskManager<'a>,
-    /// Whether to ask for confirmations, which a script wouldn't expect.
+    /// Whether to ask the user to confirm changes. Scripts don't expect such prompts.
     pub confirms: bool,
     /// This machine's time zone, which is written into a new fleet file. `None` if it is unknown.
     pub zone: Option<Zone>,
@@ -201,7 +201,8 @@ impl Menu<'_> {
         })
     }
 
-    /// Replaces the built-in agent with an unmanaged agent on this host, if one is running.
+    /// If an agent that no manager uses is running on this host, adds it to the fleet in place of
+    /// the built-in agent.
     fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
         let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
         if agent.is_empty() {
@@ -235,8 +236,9 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     Ok((path, target.to_string()))
 }
 
-/// Adds what a line of input describes: targets in the syntax of the `add` command, or an agent as
-/// `agent NAME HOST:PORT`. Returns hints for the user, such as that a new target is pinged.
+/// Adds the targets or the agent that a line of input describes. Targets use the syntax of the
+/// `add` command, and an agent is written as `agent NAME HOST:PORT`. Returns hints for the user,
+/// such as that a new target will only be pinged.
 fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
     if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
         let contact = Contact::Dial(address.parse()?);

@@ -29,7 +29,7 @@ words! {
     }
 }
 
-/// Returns the class in which a target is displayed.
+/// Returns the visual category (colour and shape) for a target's status.
 pub fn class(status: &OverallStatus) -> StateClass {
     if status.muted.is_some() {
         return StateClass::Muted;
@@ -57,7 +57,8 @@ impl Cell {
         Cell { class, us: None, text: text.to_string() }
     }
 
-    /// Creates a cell with the latency of the row's most recent successful probe.
+    /// Creates a cell that shows the latency of an agent's most recent successful probe of a
+    /// target.
     fn with_latency(class: StateClass, row: &RowStatus) -> Cell {
         let us = match (row.us, row.why) {
             (Some(us), None) => Some(us),
@@ -151,7 +152,8 @@ impl<'s> LocationMatrix<'s> {
         self
     }
 
-    /// Returns the column indices, sorted by how many columns have the same pattern of classes.
+    /// Returns the column indices, starting with the columns whose combination of states is shared
+    /// by the fewest other columns.
     fn columns_by_rarity(&self) -> Vec<usize> {
         let mut columns: Vec<usize> = (0..self.locations.len()).collect();
         let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
@@ -185,7 +187,8 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     if agent.is_lost && !agent.is_connected() {
         return Some(Cell::with_text(StateClass::Unreachable, "away"));
     }
-    // An agent whose line is down still has valid results for the targets on its LAN.
+    // An agent whose internet connection is down still has valid results for the targets on its
+    // LAN.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
     if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));
@@ -331,7 +334,7 @@ pub fn describe_unavailable_agents<'a>(
     Some(format!("{} {state}", format_list(&names, NAMED_MAX)))
 }
 
-/// Infers the likely source of a problem from which agents see it.
+/// Infers the likely source of a target's problem from the set of agents that observe it.
 fn fault(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> String {
     if target.state == State::Unreachable {
         return "a dependency is down".to_string();

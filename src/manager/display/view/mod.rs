@@ -1,4 +1,5 @@
-//! Renders the board as frames for the live view and as tables for `status`.
+//! Renders the current state of targets and agents as frames for the live view and as tables for
+//! `status`.
 //!
 //! A frame has at most `rows - 1` lines, none wider than the terminal, and all external text is
 //! escaped. The layout depends only on the terminal size, so page boundaries are stable.
@@ -21,7 +22,8 @@ pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
 const FRAME_LINES: usize = 6;
-/// Maximum number of lines reserved for agent notes and events, which get an eighth of the height.
+/// Maximum number of lines for the agent problems and events at the bottom of the screen. Below
+/// this limit, they get an eighth of the height.
 const BOTTOM_MAX: usize = 10;
 /// Maximum number of targets from later pages that are listed by name only.
 const OTHERS_MAX: usize = 40;

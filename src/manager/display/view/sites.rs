@@ -11,7 +11,8 @@ use crate::manager::board::{Snapshot, TargetStatus};
 use crate::model::Name;
 use crate::model::config::Fleet;
 
-/// The label of the targets that have no group and several agents. It is not a valid name.
+/// The site label for targets that are in no group and are probed by several agents. It is not a
+/// valid name, so it can't clash with one.
 const OTHERS: &str = "(others)";
 
 /// The number of a site's targets and agents, by condition.

@@ -14,14 +14,14 @@ const GAP: usize = 2;
 const LOCATION_WIDTH: usize = 9;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
-/// Notes are omitted unless more than this many columns are available.
+/// The notes after a target are omitted unless more than this many terminal columns are free.
 const NOTE_MIN: usize = 3;
 /// Minimum terminal width for the address, latency and agent columns.
 const WIDE: usize = 100;
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
 
-/// Builds the title line and one line per target, with as many location columns as fit.
+/// Builds the header line and one line per target, with as many location columns as fit.
 pub(super) fn lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
@@ -102,7 +102,8 @@ fn add_location_columns(
     let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
     let fit_with_notes = available.saturating_sub(NOTES_RESERVED + GAP) / (LOCATION_WIDTH + GAP);
     let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Two location columns (the outlier and the rest) take priority over the notes.
+    // Omit the notes if necessary to fit two location columns: one for the location that differs
+    // most, and one for all others.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
 
     let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);

@@ -1,9 +1,9 @@
-//! Building blocks for the pages: labels for states, causes, times and statistics, history strips,
-//! and the table of targets.
+//! Building blocks for the pages: labels for states, causes, times and statistics, strips (rows of
+//! uptime bars), and the table of targets.
 //!
-//! During the first days a strip of hours would be mostly empty, so rows show the latest probes
-//! instead. All text is escaped, and public views get no text that could contain an address or an
-//! agent's name.
+//! During the first days, hourly bars would be mostly empty, so the table shows one bar per recent
+//! probe instead. All text is escaped, and public views get no text that could contain an address
+//! or an agent's name.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,9 +26,10 @@ use crate::model::{Name, Wall};
 
 /// Maximum length of displayed external text, in bytes.
 pub const TEXT_LEN_MAX: usize = 160;
-/// Number of probes in a strip while there is little history.
+/// Number of recent probes that are shown as bars while there is too little history for hourly
+/// bars.
 const PROBE_BARS: usize = 30;
-/// Number of bars in a strip.
+/// Number of uptime bars shown per target.
 pub const BARS: usize = Series::Hours.size().1;
 /// Distance between the bars of hours or days, in pixels.
 const HISTORY_PITCH: usize = 4;
@@ -170,12 +171,12 @@ pub fn format_uptime(uptime: &Uptime) -> String {
     }
 }
 
-/// The appearance of one bar in a strip. The variants are in the order in which they are drawn.
+/// The appearance of one uptime bar. The variants are in the order in which they are drawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum BarStyle {
-    /// Down for at least a tenth of the time.
+    /// The target was down for at least a tenth of the bar's period.
     Down,
-    /// Before the start of the history.
+    /// The bar's period is before the start of the history.
     Empty,
     Maintenance,
     /// Some probes failed.
@@ -208,8 +209,8 @@ impl BarStyle {
     }
 }
 
-/// Draws a strip of hours or days. The first `empty_count` bars precede the history. The last bar
-/// is marked as down for as long as an outage is ongoing.
+/// Draws one uptime bar per hour or day. The first `empty_count` bars are before the start of the
+/// history. The last bar is marked as down while an outage is ongoing.
 fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) -> String {
     let mut styles: Vec<BarStyle> = bars.iter().map(BarStyle::from_bar).collect();
     styles[..empty_count.min(bars.len())].fill(BarStyle::Empty);
@@ -221,7 +222,7 @@ fn history_strip(bars: &[Bar], empty_count: usize, unit: Series, is_down: bool) 
     draw_strip(&styles, HISTORY_PITCH, unit.as_str())
 }
 
-/// Draws a strip of the latest probes, which is used while the history is short.
+/// Draws one bar per recent probe. This replaces the uptime bars while there is little history.
 fn probe_strip(recent: &[CompactLatency]) -> String {
     if recent.is_empty() {
         return String::new();
@@ -245,7 +246,7 @@ fn draw_strip(styles: &[BarStyle], pitch: usize, unit: &str) -> String {
         x += width;
     }
 
-    // The style sheet's dash pattern only fits the history's pitch.
+    // The dash pattern in the style sheet only fits the spacing of hourly and daily bars.
     let dashes = if pitch == HISTORY_PITCH { "" } else { " stroke-dasharray=\"11 1\"" };
     let mut content = String::new();
     for (style, data) in paths {
@@ -299,7 +300,7 @@ impl UptimeSummary {
 /// The settings shared by all rows of a table.
 pub struct Table<'v> {
     pub view: &'v View,
-    /// The time that one bar of a strip represents.
+    /// The period that one uptime bar represents.
     pub bar_unit: Series,
     /// The length of the longest history among the rows.
     pub age: Duration,
@@ -314,13 +315,13 @@ impl<'v> Table<'v> {
         Table { view, bar_unit, age, has_silences: false }
     }
 
-    /// Returns whether the history is too short for a strip of hours.
+    /// Returns whether there is too little history for the hourly uptime bars.
     pub fn has_short_history(&self) -> bool {
         self.age < SHORT_HISTORY
     }
 
-    /// Formats the column headings. `first` goes above the names. `bars` goes above the strips,
-    /// unless they show single probes.
+    /// Formats the column headings. `first` is the heading of the name column. `bars` is the
+    /// heading of the uptime bars, unless each bar shows a single probe.
     pub fn column_headings(&self, first: &str, bars: &str) -> String {
         let window = format_window(30, self.age);
         let mut short = "uptime 24 h";
@@ -344,7 +345,8 @@ impl<'v> Table<'v> {
         [day, format_uptime(&summary.month)]
     }
 
-    /// Draws the combined strip of several targets, or nothing while the history is short.
+    /// Draws the combined uptime bars of several targets, or nothing if there is too little
+    /// history.
     pub fn combined_strip<'n>(
         &self,
         summary: &UptimeSummary,
@@ -389,8 +391,8 @@ impl<'v> Table<'v> {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let strip = if self.has_short_history() {
-            // Prefer an agent that agrees with the overall state, since an outvoted one isn't
-            // representative.
+            // Prefer an agent that agrees with the target's overall state, because one that
+            // disagrees isn't representative.
             let rows = status.rows.iter().copied().chain(agent_row);
             let row = rows.max_by_key(|row| (row.state == status.state, row.recent.len()));
             probe_strip(row.map_or(&[], |row| &row.recent))

@@ -69,7 +69,7 @@ impl<T: ServerUrl> FromStr for Endpoint<T> {
         let (url, credentials) = Credentials::take_from(text);
         match url.parse() {
             Ok(url) => Ok(Endpoint { url, credentials }),
-            // One of these characters in the credentials has ended the URL's authority before the
+            // An unescaped delimiter in the credentials made the URL's authority end before the
             // `@`.
             Err(expected) if url.contains("://") && url.contains('@') => {
                 Err(format!("{expected}; in a password, write / as %2F, ? as %3F and # as %23"))
@@ -89,7 +89,7 @@ pub struct UrlTemplate<T> {
 impl<T: ServerUrl> FromStr for UrlTemplate<T> {
     type Err = String;
 
-    /// Checks as much of the URL as is known without the environment.
+    /// Validates the URL as far as possible without expanding environment variables.
     fn from_str(text: &str) -> Result<UrlTemplate<T>, String> {
         let mut template: Template = text.parse()?;
         if template.has_variables() {
@@ -149,7 +149,8 @@ impl<T: ServerUrl> UrlTemplate<T> {
         text.expose().trim().parse().map_err(|expected| self.describe_invalid(expected))
     }
 
-    /// Prefixes the reason why the resolved URL is invalid with the variables that it came from.
+    /// Adds the names of the URL's environment variables to `reason`, which explains why the
+    /// expanded URL is invalid.
     pub(crate) fn describe_invalid(&self, reason: String) -> String {
         format!("the URL from {}: {reason}", self.template.redacted())
     }

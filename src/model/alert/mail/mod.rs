@@ -34,7 +34,7 @@ pub struct MailSettings {
 }
 
 impl MailSettings {
-    /// Checks that the URL's `credentials` and the password keys together specify either one
+    /// Checks that the URL's `credentials` and the password settings together specify either one
     /// complete login or none.
     pub(crate) fn check_login(&self, credentials: Option<&Credentials>) -> Result<(), String> {
         let has_user = credentials.is_some_and(|login| !login.user.expose().is_empty());

@@ -30,7 +30,7 @@ const KINDS: [(&str, Constructor); 8] = [
     ("manager", Subject::Manager),
     ("receiver", Subject::Receiver),
     ("export", Subject::Export),
-    // Coverage events have `agent` as well, so this key must be tried first.
+    // A `coverage` event also has an `agent` key, so `coverage` must be tried first.
     ("coverage", Subject::Coverage),
     ("agent", Subject::Agent),
 ];

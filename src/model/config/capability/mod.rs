@@ -20,10 +20,12 @@ const NAMED_MAX: usize = 4;
 
 /// A feature that an agent may not support.
 struct Capability {
-    /// The capability's name in the agent's hello. It must never change.
+    /// The name under which an agent lists this capability in its hello message. It must never
+    /// change.
     word: &'static str,
     is_needed_by: fn(&Target) -> bool,
-    /// Returns a form of the target that works without the feature, or `None` to withhold it.
+    /// Returns a version of the target that works without the feature, or `None` if the target must
+    /// not be sent to the agent.
     downgrade: fn(&Target) -> Option<Target>,
     /// Describes the effect of the downgrade, as a phrase that completes "the agent ...". `None` if
     /// the downgrade has no visible effect.
@@ -32,8 +34,8 @@ struct Capability {
 
 const TRUSTED_CERT: &str = "trusted-cert";
 
-/// The capabilities of this release. Downgrades are applied from the last row to the first, so the
-/// result of one may need an older capability.
+/// The capabilities of this release. Downgrades are applied from the last entry to the first, so a
+/// downgraded target may still need a capability that is listed earlier.
 const CAPABILITIES: &[Capability] = &[
     Capability {
         word: TRUSTED_CERT,
@@ -100,8 +102,8 @@ impl Default for Capabilities {
 }
 
 impl Capabilities {
-    /// Returns the capabilities of an agent that predates the list in the hello, given the
-    /// `verifies` flag of its status.
+    /// Returns the capabilities of an agent that is too old to list them, based on the `verifies`
+    /// flag in its status.
     pub(crate) fn of_older_agent(verifies: bool) -> Capabilities {
         Capabilities(if verifies { vec![TRUSTED_CERT] } else { Vec::new() })
     }
@@ -161,7 +163,7 @@ fn adapt_without(missing: &[&Capability], targets: &Arc<[Target]>) -> (Arc<[Targ
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Limitation {
     Withheld,
-    /// The agent runs a weaker check, as the caveat explains.
+    /// The agent runs a weaker check. The string describes the difference.
     Downgraded(&'static str),
 }
 

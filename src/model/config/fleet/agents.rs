@@ -35,8 +35,8 @@ pub struct FleetAgent {
     /// Targets that are always expected to respond. While all of them are down, the agent's uplink
     /// is considered down.
     pub anchors: Vec<Name>,
-    /// Whether this is a built-in agent that was added implicitly. It only handles the targets that
-    /// must not be sent to all agents.
+    /// Whether this is a built-in agent that was added implicitly. Such an agent only handles
+    /// heartbeats and targets with credentials, which must not be sent to all agents.
     pub(crate) is_implied: bool,
 }
 
@@ -62,13 +62,14 @@ impl FleetAgent {
         FleetAgent::new(BUILT_IN.parse().expect("the built-in name is valid"), Contact::BuiltIn)
     }
 
-    /// Returns the implicitly added built-in agent, for a fleet whose probing is otherwise done by
-    /// other agents.
+    /// Returns the built-in agent in the form that is added implicitly when remote agents do all
+    /// other probing.
     pub(super) fn implied() -> FleetAgent {
         FleetAgent { is_implied: true, ..FleetAgent::built_in() }
     }
 
-    /// Configures the agent to dial in, using only the key that it receives when it joins.
+    /// Configures the agent to connect to the manager, using only the key that it receives when it
+    /// joins.
     pub fn use_join_key(&mut self) {
         self.contact = Contact::DialsIn;
         self.key_file = None;
@@ -85,7 +86,7 @@ impl Entry for FleetAgent {
         keys.describe("the agent's name");
         keys.name(&mut self.name);
 
-        // The `contact` field is spread over two keys.
+        // The fleet file stores the `contact` field as two separate keys.
         let mut address = match &self.contact {
             Contact::Dial(address) => Some(address.clone()),
             Contact::DialsIn | Contact::BuiltIn => None,
@@ -109,7 +110,8 @@ impl Entry for FleetAgent {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        // The built-in agent needs no connection. It is only listed in order to set its anchors.
+        // The built-in agent needs no connection settings. It is only listed to set its `anchors`,
+        // the targets that show whether its uplink works.
         if self.is_built_in() && self.name.as_str() == BUILT_IN {
             return;
         }

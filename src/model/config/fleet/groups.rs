@@ -67,7 +67,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Selects the time that targets spent in `group`, for queries about the past.
+    /// Selects the periods in which targets belonged to `group`, for queries about the past.
     pub(crate) fn of_group(group: &Name) -> Selection {
         let pattern =
             format!("{GROUP}{group}").parse().expect("a group's name makes a valid pattern");
@@ -89,12 +89,13 @@ impl Selection {
         self.patterns.is_empty() || any_matches(&self.patterns, target)
     }
 
-    /// Returns whether the time that `target` spent in `group` is selected.
+    /// Returns whether the selection includes the periods in which `target` belonged to `group`.
     pub(crate) fn has_part(&self, target: &CatalogueTarget, group: Option<&Name>) -> bool {
         self.matches((&target.label, group))
     }
 
-    /// Returns the selected parts of a target's history. Forgotten time is never selected.
+    /// Returns the selected periods of a target's history. Periods hidden by `remove --with-data`
+    /// are never selected.
     pub(crate) fn spans_of(&self, target: &CatalogueTarget) -> Spans {
         let groups = target.groups().into_iter();
         let selected = groups.filter(|(_, group)| self.has_part(target, *group));
@@ -124,7 +125,7 @@ impl Selection {
                 && (is_target(&name) || self.excluded_agents.contains(&name));
             is_hidden.then_some("others")
         });
-        // Each pass halves a run of adjacent replacements.
+        // Merge adjacent replacements. Each pass halves the length of a run of them.
         redacted.replace("others, others", "others").replace("others, others", "others")
     }
 }
@@ -133,8 +134,8 @@ impl Selection {
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
 
 impl FleetTarget {
-    /// Returns whether the target must not be sent to all agents. A heartbeat has only one
-    /// receiver, and credentials must not be stored at every site.
+    /// Returns whether the target must not be sent to all agents. A heartbeat is received by only
+    /// one agent, and credentials must not be stored at every site.
     fn needs_named_agents(&self) -> bool {
         self.kind.is_heartbeat() || self.has_credentials()
     }

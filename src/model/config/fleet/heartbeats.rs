@@ -8,8 +8,8 @@ use crate::model::config::schema::Keys;
 use crate::model::heartbeat::{GRACE, Heartbeat, PERIOD, RECORD_INTERVAL};
 
 impl FleetTarget {
-    /// Returns the target's settings, with unset ones taken from `defaults`. A heartbeat instead
-    /// has fixed settings, under which a single result changes its state.
+    /// Returns the target's settings, with unset ones taken from `defaults`. A heartbeat ignores
+    /// both and uses fixed settings, so that a single result changes its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
         if !self.kind.is_heartbeat() {
             return self.settings.or(defaults);
@@ -41,7 +41,8 @@ pub(super) fn visit_grace_key(keys: &mut Keys<'_, '_>, heartbeat: &mut Heartbeat
     keys.duration("grace", &mut heartbeat.grace, GRACE);
 }
 
-/// Reports heartbeats that don't have exactly one receiver, or that serve as anchors.
+/// Reports heartbeats that are not assigned to exactly one agent, or that are listed in an agent's
+/// `anchors`.
 pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
     for (index, target) in fleet.targets.iter().enumerate() {
         if !target.kind.is_heartbeat() {

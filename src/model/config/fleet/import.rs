@@ -19,19 +19,19 @@ use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::config::script::Exchange;
 use crate::model::{CheckKind, Name, TargetAddress};
 
-// Each of the `*_TITLES` constants is a comma-separated list of substrings to look for in a column
-// title. A space in a substring matches a word boundary.
+// Keywords that identify a host column. Each `*_TITLES` constant is a comma-separated list of
+// substrings to look for in a column name. A space in a substring matches a word boundary.
 const HOST_TITLES: &str =
     " ip,addr,adress,direcci,indirizz,endpoint, url , uri ,host,server,fqdn,domain,computer";
 const PORT_TITLES: &str = " port,remoteport , tcp ,puerto,порт,端口,ポート";
 const NAME_TITLES: &str = " name , nom , nombre , nome ";
-/// Other common titles, which only help to recognize a header row.
+/// Other common column names, used only to detect a header row.
 const OTHER_TITLES: &str = " service, dienst,proto, target , label ,descri,bezeichn";
-/// Titles of columns that describe the client side of a connection.
+/// Names of columns that describe the client side of a connection.
 const SOURCE_TITLES: &str = "source, src ,quelle,client";
-/// Titles of columns with the internal side of a port mapping.
+/// Names of columns that hold the internal side of a port mapping.
 const INTERNAL_TITLES: &str = " intern, container";
-/// Titles of columns with a row's status or firewall action.
+/// Names of columns that hold a row's status or firewall action.
 const STATUS_TITLES: &str = " status , state , action , aktion ";
 
 /// Status values that mark a port as blocked in a table of firewall rules.
@@ -86,9 +86,9 @@ struct ListedPort<'a> {
     protocol: Option<Protocol>,
 }
 
-/// A table cell together with the title of its column.
+/// A table cell together with the name of its column.
 struct TitledCell<'a> {
-    /// The title in lowercase, with a space on both sides of every word.
+    /// The column name in lowercase, with a space on both sides of every word.
     title: String,
     text: &'a str,
 }
@@ -99,7 +99,7 @@ impl<'a> TitledCell<'a> {
         TitledCell { title: format!(" {title} "), text: trim_markup(text) }
     }
 
-    /// Returns whether the title contains any of the comma-separated `keywords`.
+    /// Returns whether the column name contains any of the comma-separated `keywords`.
     fn title_matches(&self, keywords: &str) -> bool {
         keywords.split(',').any(|keyword| self.title.contains(keyword))
     }
@@ -129,7 +129,8 @@ impl FromStr for FleetTarget {
     }
 }
 
-/// Returns the error for a host without a port in the fleet file, which requires the explicit form.
+/// Returns the error for a host without a port in the fleet file, where a ping target must be
+/// written as `ping://HOST`.
 fn suggest_ping(host: &str) -> String {
     format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
@@ -279,7 +280,7 @@ fn prometheus_targets(text: &str) -> Vec<&str> {
     targets
 }
 
-/// Parses JSON or YAML objects that have both a name and a host, treating keys as column titles.
+/// Parses JSON or YAML objects that have both a name and a host, treating keys as column names.
 fn parse_objects(text: &str) -> Vec<Service> {
     let object_start = if text.trim_start().starts_with(['{', '[']) { "{" } else { "- " };
     let mut services = Vec::new();
@@ -298,8 +299,8 @@ fn parse_objects(text: &str) -> Vec<Service> {
     services
 }
 
-/// Returns whether `line` is a header row: it has no addresses or ports, and at least two
-/// recognized titles.
+/// Returns whether `line` is a header row: it has no addresses or ports, and at least two known
+/// column names.
 fn is_header(line: &str) -> bool {
     let separator = detect_separator(line);
     let cells = split_cells(line, separator, usize::MAX);
@@ -310,7 +311,8 @@ fn is_header(line: &str) -> bool {
     let keywords = [HOST_TITLES, PORT_TITLES, NAME_TITLES, OTHER_TITLES].join(",");
     let recognized =
         cells.iter().filter(|cell| TitledCell::new(cell, "").title_matches(&keywords)).count();
-    // Words separated by single spaces could be a sentence, so then all of them must be titles.
+    // Words separated by single spaces could be a sentence, so in that case every word must be a
+    // known column name.
     let is_tabular = separator != ' ' || line.contains("  ") || recognized == cells.len();
     is_tabular && recognized > 1
 }
@@ -360,7 +362,7 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
     cells.collect()
 }
 
-/// Parses one line, using the column titles in `header` unless that is empty.
+/// Parses one line, using the column names in `header` unless that is empty.
 fn parse_row(line: &str, header: &str) -> Vec<Service> {
     // A line may simply list several addresses, separated by spaces.
     let words: Vec<&str> = line.split_whitespace().collect();
@@ -385,7 +387,7 @@ fn parse_row(line: &str, header: &str) -> Vec<Service> {
     services_in_row(&cells, line)
 }
 
-/// Infers column titles from the content of a row. Returns no titles if it finds no host.
+/// Infers column names from the content of a row. Returns an empty list if it finds no host.
 ///
 /// The host is the first cell with an address or, failing that, the cell before the first port.
 fn guess_titles(texts: &[&str]) -> Vec<&'static str> {
@@ -605,8 +607,9 @@ fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange)
 
 /// Chooses among several port columns.
 ///
-/// A title that starts with the same word as the host's title wins, so `Internal port` goes with
-/// `Internal IP`. Otherwise, the first column that is neither a source nor an internal port wins.
+/// A column whose name starts with the same word as that of the host column wins, so
+/// `Internal port` goes with `Internal IP`. Otherwise, the first column that is neither a source
+/// nor an internal port wins.
 fn choose_port_cell<'c, 'a>(
     port_cells: &[&'c TitledCell<'a>],
     host_cell: Option<&TitledCell>,
@@ -677,8 +680,8 @@ fn hosts_in_cell<'a>(cell: Option<&TitledCell<'a>>) -> Vec<Option<&'a str>> {
     if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
-/// Returns possible names for a row's services, starting with the cells of name columns. The host
-/// name is only included if it comes first and there are other candidates.
+/// Returns possible names for a row's services, starting with the values in its name columns. The
+/// host name is included only if it comes first in the row and is not the only candidate.
 fn candidate_names(cells: &[&TitledCell], host: Option<&str>) -> Vec<String> {
     let mut names = Vec::new();
     let mut other_labels = Vec::new();

@@ -71,8 +71,9 @@ pub struct Fleet {
     pub page: PageSettings,
     /// The directory against which relative paths in the file are resolved.
     pub base: PathBuf,
-    /// The history of the fleet, which is needed to evaluate old results under the names and rules of
-    /// their time. It is empty until the fleet is loaded together with a data directory.
+    /// The history of changes to the fleet, needed to evaluate old results with the names and rules
+    /// that applied at the time. It is empty until the fleet is loaded together with a data
+    /// directory.
     pub catalogue: Arc<Catalogue>,
 }
 
@@ -142,7 +143,7 @@ impl Fleet {
     /// The built-in agent is active if the file has no `agents` list or sets `"local": true`. It is
     /// only written to the list if it has settings of its own.
     fn visit_agent_keys(&mut self, keys: &mut Keys<'_, '_>) {
-        // Split the field into the two keys, for serialization.
+        // For serialization, split the `agents` field into the `agents` and `local` keys.
         self.agents.retain(|agent| *agent != FleetAgent::implied());
         let count = self.agents.len();
         self.agents.retain(|agent| *agent != FleetAgent::built_in());
@@ -158,7 +159,7 @@ impl Fleet {
         keys.describe("whether the manager also probes when there are `agents`");
         keys.flag("local", &mut local);
 
-        // Rebuild the field from the two keys, for parsing.
+        // For parsing, rebuild the `agents` field from the `agents` and `local` keys.
         let wants_built_in = local.unwrap_or(listed.is_none());
         self.agents = listed.unwrap_or_default();
         if wants_built_in && !self.agents.iter().any(FleetAgent::is_built_in) {
@@ -183,7 +184,8 @@ impl Fleet {
         self.targets.iter().find(|target| target.name == *name)
     }
 
-    /// Repartitions all agents into [`Fleet::invited`] and [`Fleet::agents`].
+    /// Moves each agent to [`Fleet::invited`] if `is_invited` returns true for it, and to
+    /// [`Fleet::agents`] otherwise.
     pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {
         self.agents.append(&mut self.invited);
         self.agents.sort_by_key(FleetAgent::is_built_in);

@@ -8,9 +8,10 @@ use crate::model::{
     Wall, Want,
 };
 
-/// Lower bound on the default time between rechecks.
+/// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// By default, rechecks run this many times as often as normal probes.
+/// By default, rechecks (the extra probes that confirm a state change) run this many times as often
+/// as normal probes.
 const RECHECKS_PER_INTERVAL: u32 = 4;
 
 /// Lower bound on the result of [`Fleet::lookback`].

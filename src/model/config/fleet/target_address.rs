@@ -17,7 +17,7 @@ const UNENCODED_PASSWORD: &str = "expected %2F, %3F and %23 for /, ? and # in a 
 /// A URL scheme with a well-known port.
 struct Scheme {
     name: &'static str,
-    /// The preset that checks this protocol. Without one, the probe only connects.
+    /// The built-in script that checks this protocol. Without one, the probe only connects.
     preset: Option<&'static str>,
     port: u16,
     /// The port of the TLS variant, whose name has an `s` appended, as in `imaps`.
@@ -47,7 +47,7 @@ const SCHEMES: &[Scheme] = &[
     Scheme { name: "rdp", preset: None, port: 3389, tls_port: None },
 ];
 
-/// Other schemes that select a check.
+/// Additional URL schemes that select a kind of check.
 const CHECK_SCHEMES: [&str; 5] = ["tcp", "tls", "ping", "icmp", "dns"];
 /// Schemes of real protocols that resemble a supported scheme, and must not be reported as
 /// misspellings.

@@ -29,7 +29,8 @@ pub struct FleetTarget {
     /// The agents of the target's group, which probe it unless `agents` is set. `None` if it has no
     /// group, or the group has no agents.
     pub group_agents: Option<Vec<Name>>,
-    /// Whether "all agents" excludes the built-in agent, because the file does not enable it.
+    /// Whether the built-in agent is left out when this target is assigned to all agents, because
+    /// the fleet file does not enable that agent.
     pub(crate) skips_built_in: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
@@ -117,8 +118,8 @@ impl Entry for FleetTarget {
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
         if self.kind.is_heartbeat() {
-            // For a heartbeat, the keys that are checked below have already been reported as
-            // unknown.
+            // Skip the checks below for a heartbeat, because those keys have already been reported
+            // as unknown.
             return;
         }
         check_port(&self.address, self.family, self.want, object);

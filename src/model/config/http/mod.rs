@@ -19,7 +19,7 @@ use crate::model::script::preset::Preset;
 use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
 use crate::model::{CheckKind, Target};
 
-/// The keys of a preset that only apply to HTTP.
+/// The options of a preset (a built-in script) that only apply to HTTP.
 pub(super) const HTTP_KEYS: [&str; 10] = [
     "method",
     "path",
@@ -235,7 +235,8 @@ pub(super) fn to_script_target(target: &Target) -> Option<Target> {
         redirects: check.redirects,
         ..HttpCheck::default()
     };
-    // The script has a pattern for each status and each of two HTTP versions.
+    // The script needs one pattern for each combination of status and HTTP version, of which there
+    // are two.
     let has_too_many_statuses = 2 * check.status.len() > PATTERNS_MAX;
     if expressible != **check || check.redirects == Redirects::Any || has_too_many_statuses {
         return None;

@@ -1,4 +1,4 @@
-//! Builds the catalogue's tables from its entries.
+//! Builds the catalogue's lookup tables from its log of fleet changes.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -16,8 +16,8 @@ use crate::model::maintenance::{Maintenance, Span};
 use crate::model::{NAME_LEN_MAX, Name, Rules, Until, Versioned, Wall, Want};
 
 impl Catalogue {
-    /// Parses the stored form, and returns the catalogue with the number of damaged lines, which
-    /// are skipped. `load_zone` must fill in the rules of a window's time zone.
+    /// Parses the catalogue file, skipping damaged lines. Returns the catalogue and the number of
+    /// skipped lines. `load_zone` must load the rules of a maintenance window's time zone.
     pub(crate) fn parse(
         bytes: &[u8],
         now: Wall,
@@ -39,7 +39,7 @@ impl Catalogue {
         (Catalogue::build(entries, now), damaged)
     }
 
-    /// Returns the stored form.
+    /// Serializes the catalogue as the text of its file.
     pub(crate) fn to_text(&self) -> String {
         let mut text = String::new();
         for entry in &self.entries {
@@ -52,7 +52,8 @@ impl Catalogue {
         let mut catalogue = Catalogue::default();
         let first_stamp = entries.first().map(|entry| entry.stamp);
         for (entry, at) in entries.iter().zip(dates(&entries, now)) {
-            // Nothing is known about earlier times, so the first settings also apply to them.
+            // Nothing is known about the time before the first edit, so its settings are assumed to
+            // apply to that time too.
             let settings_from = if Some(entry.stamp) == first_stamp { Wall(0) } else { at };
             catalogue.apply(entry, at, settings_from);
         }
@@ -70,7 +71,8 @@ impl Catalogue {
         catalogue
     }
 
-    /// Applies an entry that is dated `at`. Changes to anything but targets apply from `from`.
+    /// Applies a catalogue entry. Changes to targets take effect at `at`, and all other changes at
+    /// `from`.
     fn apply(&mut self, entry: &Entry, at: Wall, from: Wall) {
         match &entry.change {
             Change::Started => self.started = self.started.or(Some(at)),
@@ -137,14 +139,15 @@ impl Catalogue {
         if let Some(index) = self.by_id.get(&id) {
             return self.targets[*index].push(version);
         }
-        // The label and the rules are derived once all entries have been applied.
+        // The target's label and rules are filled in later, once all entries have been applied.
         let rules = self.targets.first().map(|first| Arc::clone(&first.rules)).unwrap_or_default();
         let label = state.name.clone();
         self.by_id.insert(id, self.targets.len());
         self.targets.push(CatalogueTarget { id, label, rules, versions: vec![version] });
     }
 
-    /// Records that a name which may have been forgotten is in use again.
+    /// Records that `name` is in use again from `at`, in case it was hidden by
+    /// `remove --with-data`.
     fn reuse_name(&mut self, name: &Name, at: Wall) {
         if let Some(reused_at) = self.forgotten_names.get_mut(name) {
             *reused_at = at.min(*reused_at);
@@ -190,7 +193,7 @@ impl Catalogue {
         }
     }
 
-    /// Gives each target its label, and fills `by_name`.
+    /// Gives each target its label (a name that is unique in the catalogue), and fills `by_name`.
     fn index_names(&mut self) {
         self.by_name.reserve(self.targets.len());
         for (index, target) in self.targets.iter().enumerate() {
@@ -243,7 +246,7 @@ impl Catalogue {
 /// Returns the time from which each entry applies. The times never decrease.
 ///
 /// An entry with a future date was made before the clock was set back. Its change is already in
-/// effect, so it applies no later than the next entry, or than `now` if it is the last entry.
+/// effect, so its time is capped at that of the next entry, or at `now` for the last entry.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;

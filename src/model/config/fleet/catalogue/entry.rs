@@ -1,4 +1,4 @@
-//! The entries of the catalogue, and their stored form: one line of JSON each.
+//! The entries of the catalogue (the log of fleet changes). Each is stored as one line of JSON.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -18,7 +18,7 @@ use crate::model::{DownWhen, Name, Wall, Want, micros};
 pub struct TargetId(u64);
 
 impl TargetId {
-    /// Derives the ID of a target from its first name and the stamp of the edit that added it.
+    /// Derives the ID of a target from its first name and the timestamp of the edit that added it.
     /// Unlike a counter, this doesn't give another target the same ID if the catalogue is lost.
     pub(super) fn derive(name: &Name, stamp: Wall) -> TargetId {
         let hash = sha256(format!("{} {name}", stamp.0).as_bytes());
@@ -45,8 +45,8 @@ text_fields!(TargetId);
 /// One change to the fleet.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
-    /// Identifies the edit. It equals `clock`, but is increased if necessary to be later than the
-    /// previous stamp.
+    /// A timestamp that identifies the edit. It equals `clock`, unless it had to be increased to be
+    /// later than that of the previous edit.
     pub stamp: Wall,
     /// The time of the edit according to the manager's clock.
     pub clock: Wall,
@@ -55,12 +55,14 @@ pub(super) struct Entry {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Change {
-    /// Assignments are recorded from here on. Any earlier entries were migrated.
+    /// Marks the point from which the agents of each target are recorded. Any earlier entries were
+    /// migrated from an older release.
     Started,
     /// A target was added, changed or added again.
     Target(TargetId, TargetState),
     Removed(TargetId),
-    /// A removed target was identified as an earlier part of another target's history.
+    /// A removed target turned out to be the same as another target, so their histories were
+    /// merged.
     Merged {
         earlier: TargetId,
         into: TargetId,
@@ -75,11 +77,11 @@ pub(super) enum Change {
     /// An agent joined the fleet, or changed.
     Agent(Name, Membership),
     AgentLeft(Name),
-    /// A maintenance window was added under this number.
+    /// A maintenance window was added. The number identifies it.
     Window(u64, Arc<Maintenance>),
     WindowDeleted(u64),
     ForgottenTarget(TargetId),
-    /// The history of all targets in this group up to now was forgotten.
+    /// All data recorded so far for targets in this group was hidden by `remove --with-data`.
     ForgottenGroup(Name),
     /// The name of an agent, group or receiver must no longer be shown.
     ForgottenName(Name),
@@ -89,7 +91,8 @@ pub(super) enum Change {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Membership {
     pub anchors: Vec<TargetId>,
-    /// Whether the agent only receives heartbeats, and so is not one of "all agents".
+    /// Whether this is the implicitly added built-in agent, which doesn't probe the targets that
+    /// are assigned to all agents.
     pub is_implied: bool,
 }
 
@@ -106,15 +109,17 @@ pub(super) struct TargetState {
 pub(super) struct Traits {
     /// The group as it was written in the fleet file.
     pub group: Option<Name>,
-    /// The target's own agents. `None` stands for those of its group, or else for all agents.
+    /// The agents assigned to this target. If `None`, it uses its group's agents, or all agents if
+    /// the group has none.
     pub agents: Option<Vec<Name>>,
-    /// The target's own settings that affect its rules.
+    /// The target's own settings that affect how its results are evaluated.
     pub settings: Settings,
     /// Whether the target is a heartbeat, to which the defaults don't apply.
     pub is_heartbeat: bool,
     pub want: Want,
 
-    /// A checksum that distinguishes checks of the same address, or 0 for a plain connection.
+    /// A checksum that tells apart different checks of the same address. It is 0 for a check that
+    /// only connects.
     pub check: u64,
     pub depends_on: Vec<TargetId>,
     pub tags: Vec<Name>,
@@ -276,7 +281,8 @@ fn read_or<T: Field>(members: &[Member<'_>], key: &str, default: T) -> Result<T,
     Ok(read_member::<Option<T>>(members, key)?.unwrap_or(default))
 }
 
-/// Returns the settings that affect a target's rules, without those that only affect probing.
+/// Returns the settings that affect how results are evaluated, omitting those that only affect
+/// probing.
 pub(super) fn rule_settings(settings: Settings) -> Settings {
     Settings { timeout: None, retries: None, retry_interval: None, ..settings }
 }

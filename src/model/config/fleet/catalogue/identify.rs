@@ -20,23 +20,24 @@ use crate::model::config::schema::to_json_line;
 use crate::model::config::{Exchange, Fleet, FleetTarget};
 use crate::model::{CheckKind, Name};
 
-/// An address and the first agent that probes it. Different sites use the same private addresses.
+/// An address and the first agent that probes it. The agent is included because different sites use
+/// the same private addresses.
 type Location<'a> = (&'a HostPort, Option<&'a Name>);
 
-/// The identities of a fleet's targets.
+/// The result of matching a fleet's targets to the targets that the catalogue already knows.
 pub(super) struct Identities<'c> {
     /// For each target of the fleet, its entry in the catalogue, or `None` if it is new.
     pub known: Vec<Option<&'c CatalogueTarget>>,
     /// The IDs in `known`.
     pub taken: HashSet<TargetId>,
-    /// Pairs of an earlier target and the target that continues its history, because `was` was
-    /// added afterwards.
+    /// Pairs of an old target and a newer one whose histories must be merged, because the user
+    /// added `was` only after the rename.
     pub merges: Vec<(TargetId, TargetId)>,
 }
 
 impl<'c> Identities<'c> {
-    /// Assigns the identity `known` to the target at `index`, unless the target already has an
-    /// identity or `known` is taken.
+    /// Identifies the fleet's target at `index` as the catalogue's target `known`, unless either of
+    /// them has already been matched.
     fn assign(&mut self, index: usize, known: &'c CatalogueTarget) {
         if self.known[index].is_none() && self.taken.insert(known.id) {
             self.known[index] = Some(known);
@@ -75,13 +76,15 @@ impl Catalogue {
         identities
     }
 
-    /// Returns the `was` keys that this edit introduced, by the index of their target.
+    /// Returns the previous names (`was` keys) that this edit newly declares, keyed by target
+    /// index.
     fn new_declarations<'f>(
         &self,
         fleet: &'f Fleet,
         names: &HashSet<&Name>,
     ) -> BTreeMap<usize, &'f Name> {
-        // A target that is renamed again may keep its outdated `was`.
+        // When a target is renamed a second time, its `was` key may still hold the name from before
+        // the first rename.
         let leaving =
             self.targets().filter(|known| known.is_listed() && !names.contains(&known.label));
         let outdated: HashSet<&Name> = leaving.filter_map(declared_name).collect();
@@ -92,8 +95,8 @@ impl Catalogue {
             let namesake = self.listed(&target.name).or_else(|| self.readded(target));
             let is_repeated =
                 outdated.contains(was) || namesake.and_then(declared_name) == Some(was);
-            // When a swap of two names is reverted, both targets keep their `was`, so detect this
-            // case by comparing their services.
+            // If two targets swap their names back, their `was` keys don't change, so detect this
+            // by comparing what they probe.
             let is_swapped_back =
                 self.listed(was).is_some_and(|known| self.is_same_service(known, target))
                     && namesake.is_some_and(|known| !self.is_same_service(known, target));
@@ -147,7 +150,7 @@ impl Catalogue {
     ) {
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
-            // A `was` with the target's own name declares that the target was not renamed.
+            // Setting `was` to the target's own name declares that the target was not renamed.
             let is_undecided =
                 identities.known[index].is_none() && declared.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
@@ -172,7 +175,8 @@ impl Catalogue {
         }
     }
 
-    /// Iterates over the removed targets whose last name was `name`, and whose history can continue.
+    /// Iterates over the removed targets whose last name was `name`, except those that were removed
+    /// with their data.
     fn removed_named<'c>(&'c self, name: &Name) -> impl Iterator<Item = &'c CatalogueTarget> {
         self.named(name).filter(move |known| {
             !known.is_listed() && !known.latest().is_forgotten && known.name() == name
@@ -188,7 +192,8 @@ impl Catalogue {
     fn is_readded(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
         let last = known.latest();
         let (address, first_agent) = self.last_location(known);
-        // The agents of a target that was removed before the migration are unknown.
+        // For a target that was removed before the catalogue existed, it is unknown which agents
+        // probed it.
         let has_unknown_agents = last.span.until <= self.started();
         *address == target.address
             && last.group == target.group
@@ -227,8 +232,8 @@ fn location(target: &FleetTarget) -> Location<'_> {
     (&target.address, target.probers().and_then(<[Name]>::first))
 }
 
-/// Returns a checksum that distinguishes checks of the same address, or 0 for a plain connection.
-/// The catalogue stores only this checksum, because a script may contain secrets.
+/// Returns a checksum that tells apart different checks of the same address, or 0 for a check that
+/// only connects. The catalogue stores only this checksum, because a script may contain secrets.
 pub(super) fn check_of(target: &FleetTarget) -> u64 {
     if target.exchange.script.is_none() && target.kind == CheckKind::Tcp {
         return 0;

@@ -23,8 +23,8 @@ use crate::model::record::{Body, GapReason, Record};
 use crate::model::stats::Spans;
 use crate::model::{ByName, Epoch, Name, Wall};
 
-/// How long an offline agent may keep using a name for its previous target after the name was
-/// reassigned. Within this time, the matcher searches for a `began` record.
+/// How long an offline agent is assumed to keep probing the old target after its name was given to
+/// a new one. Within this time, the matcher looks for a `began` record to tell the two apart.
 const OFFLINE_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The names that one machine has had in the fleet, each with the period in which it applied.
@@ -37,8 +37,8 @@ impl AgentNames {
         AgentNames(vec![(Span::ALL, name.clone())])
     }
 
-    /// Creates the names of an agent from its `former` ones, oldest first, each with the time at
-    /// which the agent first connected under the next name.
+    /// Builds an agent's name history. `former` lists its earlier names, oldest first, each with
+    /// the time at which the agent first connected under the next name.
     pub fn new(catalogue: &Catalogue, former: Vec<(Wall, Name)>, current: &Name) -> AgentNames {
         let mut names = Vec::new();
         let mut from = Wall(0);
@@ -61,11 +61,11 @@ impl AgentNames {
     }
 }
 
-/// What a record belongs to.
+/// The result of looking up the target that a record belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Match<'c> {
     Target(&'c CatalogueTarget),
-    /// The record belongs to data that has been forgotten, and must not be shown anywhere.
+    /// The record's data was removed with `remove --with-data`, and must not be shown anywhere.
     Forgotten,
     /// The record belongs to no target.
     Unassigned,
@@ -89,7 +89,7 @@ enum Outcome {
     Unassigned,
 }
 
-/// The information about one target name from an agent's `began` records.
+/// What an agent's `began` records say about the target that it probes under one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Probing {
     pub address: HostPort,
@@ -100,14 +100,14 @@ pub(crate) struct Probing {
 /// A callback that finds the latest `began` record for a name.
 type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 
-/// The outcomes for the records with one target name.
+/// The cached lookup results for the records that have one target name.
 #[derive(Debug, Clone)]
 struct Slot {
     name: Name,
     probing: Probing,
     /// Whether records were lost after `probing` was determined, which may have made it outdated.
     is_doubtful: bool,
-    /// The outcome up to the first time in `later`.
+    /// The lookup result for records before the first time in `later`.
     first: Outcome,
     later: Box<[(Wall, Outcome)]>,
 }
@@ -119,21 +119,23 @@ impl Slot {
     }
 }
 
-/// Matches the records of one agent, which must be passed to [`Matcher::observe`] in order.
+/// Finds the target of each record from one agent. The records must be passed to
+/// [`Matcher::observe`] in order.
 ///
-/// Only names that the catalogue has assigned to the agent use memory.
+/// Memory is only used for the target names that the catalogue has assigned to the agent.
 #[derive(Debug, Default)]
 pub(crate) struct Matcher {
     catalogue: Arc<Catalogue>,
     agent: AgentNames,
     slots: Vec<Slot>,
     slot_indexes: ByName<usize>,
-    /// The slot of the latest record, cached to avoid a second lookup.
+    /// The index of the cache entry for the latest record's target name, kept to avoid a second
+    /// lookup.
     latest_slot: usize,
     /// The epoch and sequence number of the latest record.
     position: Option<(Epoch, u64)>,
-    /// If the latest record is a `began`, its time and the slot that it replaced. Summarised results
-    /// from before that time are still being routed.
+    /// If the latest record is a `began`, its time and the cache entry that it replaced. That entry
+    /// is still needed for summarised results from before that time.
     replaced: Option<(Wall, Slot)>,
     /// Whether the latest record is a summary, which can precede the `began` record of its results.
     is_in_summary: bool,
@@ -180,8 +182,9 @@ impl Matcher {
 
     /// Processes the next record, whose time on the manager's clock is `at`.
     ///
-    /// Reading can start after the `began` record of a name. If that record could change the match,
-    /// `recall` is asked to find it. Otherwise the address is inferred from the time.
+    /// The caller may have started reading after the `began` record that gives a target's address.
+    /// If that record could change the match, `recall` is asked to find it. Otherwise the address
+    /// is inferred from the time.
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
@@ -276,7 +279,8 @@ impl Matcher {
         self.store(slot);
     }
 
-    /// Records the address of a name. `since` is `None` if the record does not mark a new start.
+    /// Records the address that is probed under `name`. `since` is when probing began, or `None` if
+    /// the record doesn't mark a new start.
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let known = self.slot(name).filter(|slot| slot.probing.address == *address);
         let since = since.or(known.and_then(|slot| slot.probing.since));
@@ -297,7 +301,8 @@ impl Matcher {
         }
     }
 
-    /// Collects the assignments of `name` to this agent, at any address.
+    /// Collects the periods in which a target called `name` was assigned to this agent, whatever
+    /// its address.
     fn assignments(&self, name: &Name) -> Assignments<'_> {
         let catalogue = &*self.catalogue;
         let migrated = Span { from: Wall(0), until: catalogue.started() };
@@ -330,7 +335,7 @@ struct Assignment<'c> {
 }
 
 impl Assignment<'_> {
-    /// Returns the outcome of a record that belongs to this assignment.
+    /// Returns the lookup result for a record at time `at` that belongs to this assignment.
     fn outcome(&self, at: Wall) -> Outcome {
         if self.version.is_forgotten || self.target.version_at(at).is_forgotten {
             return Outcome::Forgotten;
@@ -343,7 +348,7 @@ impl Assignment<'_> {
     }
 }
 
-/// The assignments of one name to one agent, oldest first.
+/// The periods in which a target with one particular name was assigned to one agent, oldest first.
 struct Assignments<'m> {
     matcher: &'m Matcher,
     all: Vec<Assignment<'m>>,
@@ -366,9 +371,11 @@ impl<'m> Assignments<'m> {
         may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
     }
 
-    /// Computes the outcome for every time, so that each record needs only a lookup.
+    /// Precomputes which target a record belongs to at any time, so that each record needs only a
+    /// lookup.
     fn slot(&self, name: &Name, probing: Probing) -> Slot {
-        // The outcome can change only where an assignment or a version begins or ends.
+        // A record's target can change only at times when an assignment or a target version begins
+        // or ends.
         let mut spans = Vec::new();
         for (position, assignment) in self.all.iter().enumerate() {
             spans.push(assignment.span);
@@ -393,7 +400,8 @@ impl<'m> Assignments<'m> {
         Slot { name: name.clone(), probing, is_doubtful: false, first, later: later.into() }
     }
 
-    /// Applies the rules in the module documentation.
+    /// Decides which target a record at time `at` belongs to, using the rules in the module
+    /// documentation.
     fn outcome(&self, probing: &Probing, at: Wall) -> Outcome {
         if let Some(outcome) = self.migrated_outcome(probing, at) {
             return outcome;
@@ -425,9 +433,11 @@ impl<'m> Assignments<'m> {
         }
     }
 
-    /// Returns the outcome of a record from before the migration, if a migrated target had its name.
+    /// Finds the target of a record that predates the catalogue, if a migrated target had the
+    /// record's name.
     ///
-    /// Earlier addresses may be unknown, so the address only chooses between several targets.
+    /// Addresses from that time may be unknown, so the address is only used to choose between
+    /// several targets.
     fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
         let catalogue = &self.matcher.catalogue;
         if !catalogue.predates(at) {

@@ -29,7 +29,7 @@ struct Edit {
     defaults: Option<Defaults>,
     /// The targets that the edit changed or removed.
     targets: Vec<FleetTarget>,
-    /// The agents whose anchors the edit changed.
+    /// The agents whose `anchors` setting the edit changed.
     agents: Vec<FleetAgent>,
     maintenance: Option<Vec<Maintenance>>,
     renamed: Vec<Rename>,
@@ -107,7 +107,7 @@ impl Catalogue {
     }
 }
 
-/// Adds the changes of maintenance windows to the `changes` of each edit.
+/// Adds the additions and removals of maintenance windows to the `changes` of each edit.
 fn add_windows(edits: &[Edit], current: &[Maintenance], changes: &mut [Vec<Change>]) {
     let earlier = edits.iter().enumerate();
     let earlier =
@@ -156,7 +156,7 @@ impl<'f> FleetState<'f> {
         state
     }
 
-    /// Creates a target without a state for `name`, and returns its ID.
+    /// Creates a target called `name` whose settings are not known yet, and returns its ID.
     fn add_holder(&mut self, name: &Name, stamp: Wall) -> TargetId {
         let id = TargetId::derive(name, stamp);
         self.holders.insert(name.clone(), self.targets.len());
@@ -269,7 +269,8 @@ impl<'f> FleetState<'f> {
         let renamed = renamed_groups(
             &moves,
             |group| self.is_gone(group, edit, after),
-            // Ignore other targets in the new group, because they may have been added later.
+            // Only check whether edits up to this one mention the new group. Other targets that are
+            // in it may have been added later.
             |group| !earlier.iter().chain([edit]).any(|edit| mentions_group(edit, group)),
         );
         renamed.into_iter().map(|(from, to)| (from.clone(), to.clone())).collect()

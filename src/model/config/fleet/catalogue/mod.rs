@@ -39,7 +39,7 @@ pub(crate) use matcher::{AgentNames, Match, Matcher, Probing};
 pub(crate) use target::CatalogueTarget;
 pub(crate) use windows::{MaintenancePeriod, Occurrences};
 
-/// The label of every target that was removed with its data.
+/// The placeholder name under which every target that was removed with its data appears.
 pub(crate) const FORGOTTEN: &str = "forgotten-with-its-data";
 
 /// The end of a span that has not ended.
@@ -48,20 +48,23 @@ const NEVER: Wall = Span::ALL.until;
 /// Values with the times from which they apply, oldest first.
 type Dated<T> = Vec<(Wall, T)>;
 
-/// The history of a fleet. The default value has no entries.
+/// The history of all changes to a fleet's configuration. The default value is empty.
 #[derive(Debug, Clone, Default)]
 pub struct Catalogue {
-    /// The stored form, oldest first. All other fields are derived from it.
+    /// The entries as stored on disk, oldest first. All other fields are derived from them.
     entries: Vec<Entry>,
-    /// The time since which assignments are recorded. Earlier entries were migrated.
+    /// The time since which the agents of each target have been recorded. Earlier entries were
+    /// migrated from an older release.
     started: Option<Wall>,
-    /// The period in which the clock must stay for the entries to keep their dates.
+    /// The entries' effective dates are valid while the current time is in this period. Outside it,
+    /// they must be recomputed.
     dated_for: Span,
     /// All targets, including removed ones, in order of creation.
     targets: Vec<CatalogueTarget>,
     /// The index in `targets` for each ID. Merged targets share an index.
     by_id: HashMap<TargetId, usize>,
-    /// The indexes of the targets that have each name as their label, or ever had it as their name.
+    /// Maps a name to the indexes of the targets that have it as their unique label, or were ever
+    /// called by it.
     by_name: ByName<Vec<usize>>,
     defaults: Dated<Settings>,
     /// The agents of each group.
@@ -70,8 +73,8 @@ pub struct Catalogue {
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
     /// All maintenance windows, by number.
     windows: BTreeMap<u64, ListedWindow>,
-    /// The forgotten names of agents, groups and receivers, each with the time at which the name
-    /// came into use again.
+    /// The names of agents, groups and receivers that were removed with their data, each with the
+    /// time at which the name came into use again.
     forgotten_names: HashMap<Name, Wall>,
 }
 
@@ -82,8 +85,8 @@ impl PartialEq for Catalogue {
 }
 
 impl Fleet {
-    /// Returns the fleet's catalogue. A fleet that was parsed without a data directory gets one in
-    /// which it has never changed.
+    /// Returns the fleet's catalogue of changes. If the fleet was parsed without a data directory,
+    /// the catalogue treats it as never having changed.
     pub(crate) fn catalogue(&self) -> Arc<Catalogue> {
         if !self.catalogue.is_empty() {
             return Arc::clone(&self.catalogue);
@@ -92,7 +95,7 @@ impl Fleet {
         Arc::new(migrated).updated(self, Wall::LAST)
     }
 
-    /// Records in the catalogue that this fleet applies from `now` on.
+    /// Updates the catalogue to mark this fleet configuration as effective from `now`.
     pub(crate) fn update_catalogue(&mut self, now: Wall) {
         self.catalogue = self.catalogue.updated(self, now);
     }
@@ -103,8 +106,8 @@ impl Catalogue {
         self.entries.is_empty()
     }
 
-    /// Returns the stamp of the latest edit. State that refers to targets by name is saved with
-    /// this stamp, so that [`Catalogue::current_name`] can apply later edits to it.
+    /// Returns the timestamp of the latest edit. State that refers to targets by name is saved with
+    /// this timestamp, so that [`Catalogue::current_name`] can apply later renames to it.
     pub(crate) fn stamp(&self) -> Wall {
         self.entries.last().map_or(Wall(0), |entry| entry.stamp)
     }
@@ -115,19 +118,20 @@ impl Catalogue {
         !self.is_empty() && !self.dated_for.contains(now)
     }
 
-    /// Returns whether `at` precedes the catalogue, so that assignments are unknown.
+    /// Returns whether `at` is before the catalogue was started, when the agents of each target
+    /// were not yet recorded.
     pub(crate) fn predates(&self, at: Wall) -> bool {
         at < self.started()
     }
 
-    /// Returns whether `target` was in the fleet when the catalogue was migrated. Such a target is
-    /// assumed to have been there before.
+    /// Returns whether `target` was already in the fleet when the catalogue was created from an
+    /// older release's data. Such a target is assumed to have existed before then.
     pub(crate) fn was_migrated(&self, target: &CatalogueTarget) -> bool {
         self.predates(target.added())
             && self.started.is_none_or(|at| target.lifetime().contains(at))
     }
 
-    /// Returns the time since which assignments are recorded.
+    /// Returns the time since which the agents of each target have been recorded.
     pub(crate) fn started(&self) -> Wall {
         self.started.unwrap_or(NEVER)
     }
@@ -145,12 +149,13 @@ impl Catalogue {
         })
     }
 
-    /// Iterates over the targets, including removed ones but not forgotten ones.
+    /// Iterates over all current and removed targets, except those that were removed with their
+    /// data.
     pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &CatalogueTarget> {
         self.targets.iter().filter(|target| !target.is_forgotten())
     }
 
-    /// Returns the target with this label.
+    /// Returns the target with this label, which is a name that is unique within the catalogue.
     pub(crate) fn get(&self, label: &Name) -> Option<&CatalogueTarget> {
         self.named(label).find(|target| target.label == *label)
     }
@@ -169,7 +174,8 @@ impl Catalogue {
         self.by_name.get(name).into_iter().flatten().map(|index| &self.targets[*index])
     }
 
-    /// Returns the target that had most recently been given `name` as of `stamp`.
+    /// Returns the target that was the last to be given `name`, counting only edits up to the
+    /// timestamp `stamp`.
     pub(crate) fn holder(&self, name: &Name, stamp: Wall) -> Option<&CatalogueTarget> {
         let versions = self.versions_named(name).filter(|(_, version)| version.stamp <= stamp);
         let latest = versions.max_by_key(|(_, version)| (version.stamp, version.span.until));
@@ -195,8 +201,8 @@ impl Catalogue {
         }
     }
 
-    /// Returns whether `name`, as used at the time `at`, refers to something that has been
-    /// forgotten.
+    /// Returns whether `name`, as used at the time `at`, refers to something that was removed with
+    /// its data.
     pub(crate) fn has_forgotten(&self, name: &Name, at: Wall) -> bool {
         if self.forgotten_names.get(name).is_some_and(|reused_at| at < *reused_at) {
             return true;
@@ -206,7 +212,8 @@ impl Catalogue {
         latest.is_some_and(|(_, version)| version.is_forgotten)
     }
 
-    /// Replaces the forgotten names in a text that was written at the time `at`.
+    /// Redacts the names of everything that was removed with its data from a text that was written
+    /// at the time `at`.
     pub(crate) fn redact(&self, text: &str, at: Wall) -> String {
         replace_words(text, |word| {
             let name = word.parse().ok()?;
@@ -218,7 +225,8 @@ impl Catalogue {
     pub(crate) fn dependencies(&self, target: &CatalogueTarget) -> Vec<(&Name, Span)> {
         let mut all: Vec<(&Name, Span)> = Vec::new();
         for (index, version) in target.versions.iter().enumerate() {
-            // The first version also applies to the earlier results that the target claims.
+            // The first version's dependencies also apply to any of the target's results that
+            // predate it.
             let from = if index == 0 { Wall(0) } else { version.span.from };
             for parent in self.labels(&version.state.traits.depends_on) {
                 match all.iter_mut().find(|(known, span)| *known == parent && span.until == from) {
@@ -230,7 +238,8 @@ impl Catalogue {
         all
     }
 
-    /// Returns the periods in which an agent had anchors, oldest first, each with their labels.
+    /// Returns the periods in which an agent had anchors (targets that show whether its uplink
+    /// works), oldest first, each with the anchors' labels.
     pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
         let mut all = Vec::new();
         for (span, member) in self.presence(agent) {
@@ -261,9 +270,11 @@ impl Catalogue {
         candidates
     }
 
-    /// Returns the periods in which `target` was assigned to an agent, without forgotten ones.
+    /// Returns the periods in which `target` was assigned to an agent, except those whose data was
+    /// removed.
     ///
-    /// Earlier assignments are unknown, so those at the migration are assumed to have always held.
+    /// Assignments from before the catalogue was created are unknown, so the first known ones are
+    /// assumed to have always held.
     pub(crate) fn assigned(&self, target: &CatalogueTarget, agent: &AgentNames) -> Spans {
         let mut spans = Vec::new();
         for version in &target.versions {
@@ -277,7 +288,7 @@ impl Catalogue {
         Spans::new(spans).without(&target.forgotten())
     }
 
-    /// Returns the parts of a version's span in which the target was assigned to an agent.
+    /// Returns the periods in which this version of a target was assigned to an agent.
     fn assigned_in(&self, version: &Version, agent: &AgentNames) -> Vec<Span> {
         let recorded = Span { from: self.started(), until: NEVER };
         let mut spans = Vec::new();
@@ -298,8 +309,8 @@ impl Catalogue {
         spans
     }
 
-    /// Calls `visit` for each part of a version's span with the target's agents at that time.
-    /// `None` stands for all agents.
+    /// Splits the lifetime of a target version wherever its agents changed, and calls `visit` with
+    /// each period and its agents. `None` stands for all agents.
     fn visit_agents<'c>(
         &'c self,
         version: &'c Version,
@@ -323,10 +334,11 @@ impl Catalogue {
         all.filter_map(|(span, member)| Some((span, member.as_ref()?)))
     }
 
-    /// Returns whether a viewer of `part` may see that `agent` probed `target` during `period`.
+    /// Returns whether a viewer who is limited to the selection `part` may see that `agent` probed
+    /// `target` during `period`.
     ///
-    /// The viewer of a group sees only the agents that belonged to it. A group without agents of its
-    /// own has the agents that are in no group.
+    /// The viewer of a group sees only the agents that belonged to it. For a group without agents
+    /// of its own, the viewer sees the agents that are in no group.
     pub(crate) fn shows_agent(
         &self,
         part: &Selection,

@@ -14,7 +14,7 @@ use crate::model::{Name, Rules, Versioned, Wall, Want};
 pub(super) struct Version {
     /// The period for which the fleet had this version.
     pub span: Span,
-    /// The stamp of the edit that introduced this version.
+    /// The timestamp that identifies the edit that introduced this version.
     pub stamp: Wall,
     pub state: TargetState,
     /// The group to which this period is attributed. It differs from the group in `state` if that
@@ -27,7 +27,7 @@ pub(super) struct Version {
 #[derive(Debug, Clone)]
 pub struct CatalogueTarget {
     pub id: TargetId,
-    /// The name that is unique within the catalogue.
+    /// The target's name, with a suffix if necessary to make it unique within the catalogue.
     pub label: Name,
     pub rules: Arc<Versioned<Rules>>,
     /// The versions, oldest first. Never empty.
@@ -45,7 +45,8 @@ impl CatalogueTarget {
         &self.versions[next.saturating_sub(1)]
     }
 
-    /// Divides all time among the versions, in the same way as [`CatalogueTarget::version_at`].
+    /// Returns each version with the period for which [`CatalogueTarget::version_at`] returns it.
+    /// Together, the periods cover all time.
     pub(super) fn eras(&self) -> impl Iterator<Item = (Span, &Version)> {
         self.versions.iter().enumerate().map(|(index, version)| {
             let from = if index == 0 { Wall(0) } else { version.span.from };
@@ -59,7 +60,7 @@ impl CatalogueTarget {
         self.latest().span.until == NEVER
     }
 
-    /// Returns whether all of the target's history has been forgotten.
+    /// Returns whether all of the target's history was hidden by `remove --with-data`.
     pub fn is_forgotten(&self) -> bool {
         self.versions.iter().all(|version| version.is_forgotten)
     }
@@ -74,12 +75,13 @@ impl CatalogueTarget {
         (!self.is_listed()).then(|| self.latest().span.until)
     }
 
-    /// Returns the periods in which the target was in the fleet, excluding forgotten periods.
+    /// Returns the periods in which the target was in the fleet, except those hidden by
+    /// `remove --with-data`.
     pub fn lifetime(&self) -> Spans {
         Spans::new(self.remembered().map(|version| version.span).collect())
     }
 
-    /// Returns the periods whose data has been forgotten.
+    /// Returns the periods whose data was hidden by `remove --with-data`.
     pub fn forgotten(&self) -> Spans {
         let forgotten = self.eras().filter(|(_, version)| version.is_forgotten);
         Spans::new(forgotten.map(|(era, _)| era).collect())
@@ -89,7 +91,7 @@ impl CatalogueTarget {
         self.versions.iter().filter(|version| !version.is_forgotten)
     }
 
-    /// Returns the latest version that has not been forgotten, if there is one.
+    /// Returns the latest version that was not hidden by `remove --with-data`, if there is one.
     fn last_remembered(&self) -> &Version {
         self.remembered().next_back().unwrap_or(self.latest())
     }
@@ -136,8 +138,8 @@ impl CatalogueTarget {
         self.version_at(at).group.as_ref()
     }
 
-    /// Divides all time that has not been forgotten into consecutive periods, each with the group
-    /// to which it is attributed.
+    /// Returns the group to which the target is attributed in each consecutive period, omitting
+    /// periods hidden by `remove --with-data`.
     pub fn groups(&self) -> Vec<(Span, Option<&Name>)> {
         let mut periods: Vec<(Span, Option<&Name>)> = Vec::new();
         for (era, version) in self.eras().filter(|(_, version)| !version.is_forgotten) {

@@ -1,4 +1,5 @@
-//! Appends entries for an edit of the fleet or for forgotten data, and drops obsolete entries.
+//! Appends catalogue entries when the fleet is edited or data is removed, and drops obsolete
+//! entries.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -64,8 +65,8 @@ impl Catalogue {
         if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
     }
 
-    /// Returns whether the latest edit has an earlier clock time than a previous edit, and the
-    /// clock has since caught up.
+    /// Returns whether the latest edit is dated before an older edit, and the current time has
+    /// since passed the older edit's date.
     fn has_early_clock(&self, now: Wall) -> bool {
         let newest = self.dated_for.from;
         newest <= now && self.entries.last().is_some_and(|last| last.clock < newest)
@@ -193,8 +194,8 @@ impl Catalogue {
         diff_windows(current, &fleet.maintenance, next, changes);
     }
 
-    /// Returns the catalogue after forgetting the removed targets and the groups that `patterns`
-    /// select, and the `names` of agents, groups and receivers.
+    /// Returns a copy of the catalogue that hides the data of the removed targets and the groups
+    /// that `patterns` select, and also hides the `names` of agents, groups and receivers.
     pub(crate) fn forgetting(&self, patterns: &[Pattern], names: &[Name], now: Wall) -> Catalogue {
         let mut changes = Vec::new();
         let (globs, exact): (Vec<&Pattern>, Vec<&Pattern>) =
@@ -242,8 +243,8 @@ impl Catalogue {
         Some(Catalogue::build(entries, now))
     }
 
-    /// Returns a catalogue in which the current rules, dependencies, anchors and maintenance windows
-    /// have always applied, for rehearsing them on past results.
+    /// Returns a catalogue in which the current rules, dependencies, `anchors` and maintenance
+    /// windows have always applied, so that they can be tried out on past results.
     pub(crate) fn with_current_rules(&self) -> Catalogue {
         let mut catalogue = self.clone();
         for target in &mut catalogue.targets {
@@ -289,8 +290,8 @@ fn subject(change: &Change) -> Option<(Subject<'_>, bool)> {
     })
 }
 
-/// Appends the changes that turn the `current` windows into the `listed` ones, numbering new windows
-/// from `next`. Returns the listed windows with their numbers.
+/// Appends the changes that turn the `current` maintenance windows into the `listed` ones,
+/// numbering new windows from `next`. Returns the `listed` windows with their numbers.
 pub(super) fn diff_windows<'w>(
     mut current: Vec<(u64, &Maintenance)>,
     listed: &'w [Maintenance],

@@ -101,7 +101,8 @@ impl Occurrences<'_> {
     }
 }
 
-/// Appends a period, or extends the last one if an edit of the target has split them.
+/// Appends a period, or merges it into the previous one if only an edit of the target separates the
+/// two.
 fn push_period(periods: &mut Vec<MaintenancePeriod>, period: MaintenancePeriod) {
     match periods.last_mut() {
         Some(last)
@@ -156,8 +157,8 @@ fn matches_afterwards(
             let group = grouped.state.traits.group.as_ref();
             return group.is_some_and(|group| pattern.matches_group(group));
         }
-        // Only a wildcard matches a removed target, because its exact name refers to the target
-        // that has since taken that name.
+        // A removed target can only be matched by a wildcard, because an exact name refers to the
+        // target that has since taken that name.
         pattern.matches(named.state.name.as_str())
             && (!is_removed || pattern.as_str().contains('*'))
     })
